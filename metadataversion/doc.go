@@ -2,6 +2,8 @@
 // version writes to __consumer_offsets and __transaction_state, which records each release can read, and what a
 // downgrade to a version therefore loses. The package does no I/O. Callers pass records as bytes.
 //
+// [Plan.Refusal] decides whether a downgrade needs force.
+//
 // # Invariant
 //
 // A plan lists exactly the losses that the downgrade causes. So [Planner.Visit] calls [Rewriter.Rewrite], as the

@@ -201,12 +201,7 @@ func (p *Planner) Plan() *Plan {
 	plan := p.plan
 	plan.Losses, plan.Ignored = sortedLosses(p.losses), sortedLosses(p.ignored)
 	plan.Fatal, plan.ConsumerGroups = slices.Clone(plan.Fatal), slices.Sorted(slices.Values(plan.ConsumerGroups))
-	for v := plan.From.Version; v > plan.To.Version && v.Known(); v-- {
-		if !v.IsBackwardCompatible() {
-			plan.Between = append(plan.Between, v)
-		}
-	}
-	slices.Reverse(plan.Between)
+	plan.Between = IncompatibleBetween(plan.From.Version, plan.To.Version)
 	if !plan.To.Release.Tolerates() && plan.To.Version < plan.From.Version {
 		plan.Via = plan.To.Release.Tolerant()
 	}

@@ -92,7 +92,7 @@ func (l Loss) TypeName() string {
 	return name
 }
 
-// Reason is an error that describes a loss. Such losses are the reason why a downgrade is refused.
+// Reason is an error that describes a loss. A downgrade with any loss needs force.
 type Reason struct {
 	Loss
 	To Target
@@ -227,9 +227,13 @@ func (p *Plan) WriteTo(w io.Writer) (int64, error) {
 	return out.n, out.err
 }
 
-// writeAffected begins a report with the deleted groups and the failing clients. It ends with the heading of the losses.
+// writeAffected begins a report with the incompatible versions, the deleted groups and the failing clients. It ends with
+// the heading of the losses.
 func (p *Plan) writeAffected(out io.Writer, maxGroups, maxClients int) {
 	fmt.Fprintf(out, "From %s to %s: %s, %d to rewrite, %d to delete.\n", p.From, p.To, table.Count(p.Records, "record"), p.Rewritten, p.Deleted)
+	if len(p.Between) > 0 {
+		fmt.Fprintf(out, "It crosses %s.\n", Crossed(p.Between))
+	}
 	if groups := p.NameConsumerGroups(maxGroups); groups != "" {
 		fmt.Fprintln(out, groups)
 	}

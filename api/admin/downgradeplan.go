@@ -24,7 +24,7 @@ func downgradePlan(p *metadataversion.Plan, cluster *adminpb.UnchangedCluster) *
 		From: p.From.String(), To: p.To.String(), Tolerates: p.To.Release.Tolerates(), Steps: p.Steps(),
 		Records: p.Records, Rewritten: p.Rewritten, Deleted: p.Deleted, FatalClients: p.FatalClients, Text: text.String(),
 		Losses: downgradeLosses(p.Losses, p.To), Ignored: downgradeLosses(p.Ignored, p.To), Features: featureChanges(p.From, p.To),
-		DeletedConsumerGroups: p.DeletedConsumerGroups, Cluster: cluster, Summary: summary,
+		DeletedConsumerGroups: p.DeletedConsumerGroups, Cluster: cluster, Summary: summary, Refusal: p.Refusal(),
 	}
 	for _, id := range p.ConsumerGroups {
 		out.ConsumerGroups = append(out.ConsumerGroups, validUTF8(id))
@@ -79,10 +79,13 @@ const (
 	maxExample = 512
 )
 
-// lossyStatus returns the error for a downgrade that would lose data. The error lists every loss, but leaves out
+// refusedStatus returns the error for a downgrade that needs force. The error lists every loss, but leaves out
 // examples and texts that do not fit.
-func lossyStatus(p *metadataversion.Plan) error {
+func refusedStatus(p *metadataversion.Plan) error {
 	detail := &adminpb.DowngradeRefused{From: p.From.String(), To: p.To.String(), Losses: downgradeLosses(p.Losses, p.To)}
+	for _, v := range p.Between {
+		detail.Between = append(detail.Between, &adminpb.IncompatibleVersion{Version: v.String()})
+	}
 	var reasons []string
 	size := 0
 	if groups := validUTF8(p.NameConsumerGroups(5)); groups != "" && len(groups) <= maxMessage {
@@ -112,7 +115,11 @@ func lossyStatus(p *metadataversion.Plan) error {
 			shorten(l)
 		}
 	}
-	return withDetail(status.Newf(codes.FailedPrecondition, "the downgrade to %s would lose data: %s", p.To, strings.Join(reasons, "; ")), detail)
+	message := p.Refusal()
+	if p.Lossy() {
+		message += ": " + strings.Join(reasons, "; ")
+	}
+	return withDetail(status.New(codes.FailedPrecondition, message+". To downgrade anyway, force it"), detail)
 }
 
 func rewriteStatus(s upgrade.RewriteStatus) *adminpb.Rewrite {

@@ -193,7 +193,7 @@ func changeStatus(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return status.FromContextError(ctx.Err()).Err()
 	case errors.As(err, &lossy):
-		return lossyStatus(lossy.Plan)
+		return refusedStatus(lossy.Plan)
 	case errors.Is(err, upgrade.ErrRewriting), errors.Is(err, upgrade.ErrNoCheckpoint), errors.Is(err, upgrade.ErrUnsupported):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}

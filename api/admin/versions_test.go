@@ -93,8 +93,16 @@ func TestDowngrade(t *testing.T) {
 		t.Errorf("%v, %v", d, err)
 	}
 
-	// A downgrade without losses works, and can be repeated.
-	started, last, err := downgrade(t, c, "4.0", false)
+	// Incompatible versions need force even without losses. The downgrade can then be repeated without force.
+	_, _, err = downgrade(t, c, "4.0", false)
+	s = status.Convert(err)
+	if s.Code() != codes.FailedPrecondition || !strings.Contains(s.Message(), "4.1-IV0, 4.2-IV0, 4.2-IV1, which are not backward compatible (KIP-915), although nothing") {
+		t.Fatalf("an incompatible downgrade: %v", err)
+	}
+	if refused := s.Details()[0].(*adminpb.DowngradeRefused); len(refused.GetBetween()) != 3 || len(refused.GetLosses()) != 0 {
+		t.Errorf("%v", refused)
+	}
+	started, last, err := downgrade(t, c, "4.0", true)
 	if err != nil || started.GetUnchanged() || started.GetCheckpoint() != "" || last.GetUnderWay() || last.GetShardsDone() != last.GetShards() {
 		t.Errorf("%v, %v, %v", started, last, err)
 	}
@@ -150,7 +158,7 @@ func TestRefusalFitsIntoHeaders(t *testing.T) {
 			}}})
 		}
 	}
-	s := status.Convert(lossyStatus(p))
+	s := status.Convert(refusedStatus(p))
 	if size := base64.StdEncoding.EncodedLen(proto.Size(s.Proto())) + len(s.Message()); size > headers-500 || len(s.Details()) != 1 {
 		t.Fatalf("%d bytes, %d details", size, len(s.Details()))
 	}

@@ -95,7 +95,7 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 }
 
 // updateOwnFeatures changes only kcoord's records. As in Kafka, either all updates are made or none. A safe downgrade
-// loses no stored data, and an unsafe one writes a checkpoint first. The response is sent when the version has changed.
+// is backward compatible and loses no stored data, and an unsafe one is forced. The response is sent when the version has changed.
 // Records are rewritten later. The broker gets requests that only name share.version and streams.version.
 func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
 	if !c.srv.o.Embedded && updatesOnlyBrokerGroups(req) {
@@ -252,7 +252,11 @@ func (u featureUpdate) withResult(err error) featureUpdate {
 		for _, r := range lossy.Plan.Reasons() {
 			reasons = append(reasons, r.Error())
 		}
-		u.refuse(u.mainFeature, "Refusing to perform the requested downgrade because it would lose what is stored: %s.", strings.Join(reasons, "; "))
+		refusal := lossy.Plan.Refusal()
+		if reasons != nil {
+			refusal += ": " + strings.Join(reasons, "; ")
+		}
+		u.refuse(u.mainFeature, "Refusing to perform the requested downgrade because %s. To downgrade anyway, add --unsafe.", refusal)
 	default:
 		if errors.Is(err, context.DeadlineExceeded) {
 			u.code = kerr.RequestTimedOut.Code

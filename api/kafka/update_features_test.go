@@ -35,7 +35,7 @@ func TestUpdateFeatures(t *testing.T) {
 	}{
 		{"safe downgrade", updateOf(featureupdate.SafeDowngrade, mv, 30), false, 0, "", metadataversion.V4_3_IV0, 2},
 		{"validated", updateOf(featureupdate.SafeDowngrade, mv, 30), true, 0, "", 0, 2},
-		{"lossy", updateOf(featureupdate.SafeDowngrade, mv, 20), false, 95, "would lose what is stored", 0, 2},
+		{"lossy", updateOf(featureupdate.SafeDowngrade, mv, 20), false, 95, "would lose data", 0, 2},
 		{"forced", updateOf(featureupdate.UnsafeDowngrade, mv, 20), false, 0, "", metadataversion.V3_8_IV0, 0},
 		{"forced, validated", updateOf(featureupdate.UnsafeDowngrade, mv, 20), true, 0, "", 0, 2},
 		{"not said to be one", updateOf(featureupdate.Upgrade, mv, 20), false, 95, "Can't downgrade the version", 0, 2},

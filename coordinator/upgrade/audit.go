@@ -31,6 +31,9 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 			raised[f] = max(raised[f], level)
 		}
 		undo = shell.Command("kcoord upgrade --to %s --yes", from.Version) + noteLevels(from.Levels, raised)
+	case metadataversion.IncompatibleBetween(to.Version, from.Version) != nil:
+		undo = shell.Command("kcoord downgrade --to %s --force", from.Version) + " # add --dry-run first, to see what would be lost" +
+			noteLevels(from.Levels, to.Levels.Lowered(from.Version))
 	default:
 		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version) + noteLevels(from.Levels, to.Levels.Lowered(from.Version))
 	}
@@ -79,8 +82,11 @@ func undoFeatures(from, to Finalized) string {
 func (v *Versions) logBegin(r *Result) {
 	log := v.audit()
 	log.Warn().Stringer("from", r.From).Stringer("to", r.To).Strs("features", changedFeatures(r)).Int64("records", r.Plan.Records).
-		Int64("rewrite", r.Plan.Rewritten).Int64("delete", r.Plan.Deleted).Bool("forced", r.Plan.Lossy()).
+		Int64("rewrite", r.Plan.Rewritten).Int64("delete", r.Plan.Deleted).Bool("forced", r.Plan.Refusal() != "").
 		Str("checkpoint", r.Checkpoint).Int64("bytes", r.CheckpointBytes).Msg("the downgrade starts")
+	if len(r.Plan.Between) > 0 {
+		log.Warn().Msgf("the downgrade is forced: it crosses %s", metadataversion.Crossed(r.Plan.Between))
+	}
 	for _, reason := range r.Plan.Reasons() {
 		log.Warn().Msgf("the downgrade is forced: %v", reason)
 	}

@@ -24,20 +24,24 @@ var (
 	ErrNoCheckpoint = errors.New("this coordinator has no folder for checkpoints, and a lossy downgrade needs one")
 )
 
-// LossyError refuses a downgrade that would lose something.
+// LossyError refuses a downgrade that needs force: it would lose something, or it crosses a version that is not backward
+// compatible.
 type LossyError struct{ Plan *metadataversion.Plan }
 
 func (l *LossyError) Error() string {
-	return fmt.Sprintf("a downgrade from %s to %s would lose data: %v", l.Plan.From, l.Plan.To, l.Plan.Err())
+	if !l.Plan.Lossy() {
+		return l.Plan.Refusal()
+	}
+	return fmt.Sprintf("%s: %v", l.Plan.Refusal(), l.Plan.Err())
 }
 
-// Unwrap returns an error that wraps metadataversion.ErrLossy.
+// Unwrap returns an error that wraps metadataversion.ErrLossy, or nil if nothing would be lost.
 func (l *LossyError) Unwrap() error { return l.Plan.Err() }
 
 // Change is a request to change the finalized version or its features.
 type Change struct {
 	To metadataversion.Target
-	// Force allows a lossy downgrade. A checkpoint is taken first.
+	// Force allows a downgrade that is lossy or not backward compatible. A checkpoint is taken first.
 	Force bool
 	// DryRun plans the change and does not make it.
 	DryRun bool
@@ -61,7 +65,7 @@ type Result struct {
 }
 
 // Change changes the finalized version and features. A downgrade is planned first, and refused with a *LossyError if it
-// would lose something and is not forced. Repeating a change is harmless.
+// needs force and is not forced. Repeating a change is harmless.
 func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	if err := c.To.Levels.Check(c.To.Version); err != nil {
 		return nil, err
@@ -115,10 +119,10 @@ func lowers(from, to metadataversion.Target) bool {
 	return false
 }
 
-// planFor sets the result's plan. It fails if the plan is lossy and the change is not forced.
+// planFor sets the result's plan. It fails if the plan needs force and the change is not forced.
 func (v *Versions) planFor(ctx context.Context, c Change, res *Result) (err error) {
 	res.Plan, err = v.PlanDowngrade(ctx, c.To, c.Progress)
-	if err == nil && res.Plan.Lossy() && !c.Force {
+	if err == nil && res.Plan.Refusal() != "" && !c.Force {
 		err = &LossyError{res.Plan}
 	}
 	return err
@@ -141,21 +145,22 @@ func (v *Versions) downgrade(ctx context.Context, c Change, res *Result) error {
 	return err
 }
 
-// beginRewrite takes a checkpoint if the plan is lossy. Then it finalizes the version and starts the rewrite.
+// beginRewrite takes a checkpoint if the plan needs force. Then it finalizes the version and starts the rewrite.
 func (v *Versions) beginRewrite(c Change, res *Result) error {
 	now := time.Now().UTC()
 	r := &Rewrite{
 		From: res.From.String(), To: res.To.String(), Release: res.To.Release.String(), Began: now,
-		Forced: res.Plan.Lossy(), Planned: res.Plan.Rewritten + res.Plan.Deleted,
+		Forced: res.Plan.Refusal() != "", Planned: res.Plan.Rewritten + res.Plan.Deleted,
 	}
 	if v.o.Folder != "" {
 		name := fmt.Sprintf("%s-%s-to-%s", now.Format("20060102T150405.000Z"), res.From.Version, res.To.Version)
 		r.Report = filepath.Join(v.o.Folder, name, "report.jsonl")
 	}
-	if r.Forced {
-		if v.o.Checkpoint == nil || v.o.Folder == "" {
-			return ErrNoCheckpoint
-		}
+	hasCheckpoints := v.o.Checkpoint != nil && v.o.Folder != ""
+	if res.Plan.Lossy() && !hasCheckpoints {
+		return ErrNoCheckpoint
+	}
+	if r.Forced && hasCheckpoints {
 		r.Checkpoint = filepath.Join(filepath.Dir(r.Report), "checkpoint")
 		var err error
 		if r.CheckpointBytes, err = v.o.Checkpoint(r.Checkpoint); err != nil {

@@ -4,10 +4,10 @@
 // records that the older release cannot read:
 //
 //  1. The type Versions makes a plan: it reads the latest record of every key and lists what the older release would
-//     lose. It refuses a lossy downgrade unless the downgrade is forced.
+//     lose. Without force, it refuses a downgrade that is lossy or that crosses an incompatible version.
 //  2. All shards switch to the older record formats. Then Versions makes another plan, so that a record that was
 //     written after the first plan cannot get lost unnoticed.
-//  3. If the downgrade is lossy, Versions takes a checkpoint.
+//  3. If the downgrade needs force, Versions takes a checkpoint.
 //  4. Versions stores the new version and the beginning of the rewrite in one record (see ledger).
 //  5. A rewrite in the background replaces records, shard by shard. It is an ordinary request to the shard's state
 //     machine, so groups and transactions continue meanwhile. The report lists every loss before it happens.

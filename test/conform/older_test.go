@@ -108,7 +108,7 @@ func TestOlderVersions(t *testing.T) {
 			s := devSuite(t, func(t *testing.T) scenario.Target {
 				n := rig.NewDev(t, nil)
 				target := start(t, n)
-				_, err := n.Admin("downgrade", "--to", version, "--yes")
+				_, err := n.Admin("downgrade", "--to", version, "--force")
 				rig.Check(t, err)
 				return target
 			})

@@ -42,6 +42,7 @@ type features struct {
 
 // downgradeAndUpgrade begins and ends at the newest metadata.version.
 func (f features) downgradeAndUpgrade(topic string) {
+	f.fails("downgrade --metadata 4.1", `crosses 4.2-IV0, 4.2-IV1, .* nothing that is stored would be lost.*--unsafe`)
 	offsets := kadm.Offsets{}
 	offsets.Add(kadm.Offset{Topic: topic, At: 5, LeaderEpoch: -1})
 	rig.Check(f.t, kadm.NewClient(f.at.Franz(f.t)).CommitAllOffsets(f.t.Context(), "keeps-a-topic-id", offsets))
@@ -50,7 +51,7 @@ func (f features) downgradeAndUpgrade(topic string) {
 	}
 	f.succeeds("describe", finalized("4.4-IV2"), `transaction.version .*FinalizedVersionLevel: [12]`)
 	f.fails("upgrade --metadata 3.4", `Can't downgrade the version of this feature without setting the upgrade type`)
-	f.fails("downgrade --metadata 3.4", `would lose what is stored: OffsetCommitValue: 1 record of 1 group would lose topicId`)
+	f.fails("downgrade --metadata 3.4", `4.2-IV1, which are not backward compatible \(KIP-915\), and would lose data: OffsetCommitValue: 1 record of 1 group would lose topicId`)
 	f.fails("downgrade --metadata 3.4 --dry-run", `Can not downgrade metadata.version to 8.*would lose topicId`)
 	f.succeeds("downgrade --metadata 3.4 --unsafe --dry-run", `metadata.version can be downgraded to 8`)
 	f.succeeds("describe", finalized("4.4-IV2"))

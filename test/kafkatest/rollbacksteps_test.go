@@ -158,7 +158,7 @@ func (o *operator) carryOut(step string) {
 	case says(`Run this check again\.`):
 	case says(`Choose Kafka (\S+) instead`):
 		o.release = m[1]
-	case says(`Run kafka-features.sh --bootstrap-server ` + string(o.broker.Direct) + ` (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.$`):
+	case says(`Run kafka-features.sh --bootstrap-server ` + string(o.broker.Direct) + ` (\w+(?: --feature [a-z.]+=\d+)+)(, and restart the brokers one after the other)?\.( Through kcoord, .*)?$`):
 		o.changeFeatures(m[1])
 		if m[2] != "" {
 			o.broker.Stop()
@@ -279,7 +279,7 @@ func TestRollbackStepsForStreamsAndShareGroups(t *testing.T) {
 		return o.sharer.PollFetches(nil).NumRecords() > 0 //nolint:staticcheck // without a context, franz-go does not wait
 	})
 	o.rollBack("lossy", "protocol=streams", "share groups", checkAgain,
-		`downgrade --feature share.version=0 --feature streams.version=0 --feature metadata.version=27\.`, newSnapshot)
+		`downgrade --feature share.version=0 --feature streams.version=0 --feature metadata.version=27\. Through kcoord, .* 4.2-IV0, 4.2-IV1, .* --unsafe`, newSnapshot)
 }
 
 func TestRollbackStepsForReleaseWithoutKIP915(t *testing.T) {

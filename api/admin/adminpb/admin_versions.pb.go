@@ -67,9 +67,11 @@ type DescribeVersionsResponse struct {
 	Features map[string]int32 `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	Epoch    int64            `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The running rewrite, or else the last one. Absent: there was none.
-	Rewrite       *Rewrite `protobuf:"bytes,5,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Rewrite *Rewrite `protobuf:"bytes,5,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
+	// Absent while kcoord has not compared its needs with the cluster's features, and if the cluster has no features.
+	ClusterFeatures *ClusterFeatures `protobuf:"bytes,6,opt,name=cluster_features,json=clusterFeatures,proto3" json:"cluster_features,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DescribeVersionsResponse) Reset() {
@@ -137,6 +139,140 @@ func (x *DescribeVersionsResponse) GetRewrite() *Rewrite {
 	return nil
 }
 
+func (x *DescribeVersionsResponse) GetClusterFeatures() *ClusterFeatures {
+	if x != nil {
+		return x.ClusterFeatures
+	}
+	return nil
+}
+
+// ClusterFeatures compares the cluster's features with the needs of kcoord's groups and transactional ids.
+type ClusterFeatures struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TooLow        []*LowFeature          `protobuf:"bytes,1,rep,name=too_low,json=tooLow,proto3" json:"too_low,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterFeatures) Reset() {
+	*x = ClusterFeatures{}
+	mi := &file_admin_versions_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterFeatures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterFeatures) ProtoMessage() {}
+
+func (x *ClusterFeatures) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_versions_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterFeatures.ProtoReflect.Descriptor instead.
+func (*ClusterFeatures) Descriptor() ([]byte, []int) {
+	return file_admin_versions_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ClusterFeatures) GetTooLow() []*LowFeature {
+	if x != nil {
+		return x.TooLow
+	}
+	return nil
+}
+
+// LowFeature is a feature that the cluster has turned off, although groups or transactional ids of kcoord need it.
+type LowFeature struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// group.version or transaction.version.
+	Feature string `protobuf:"bytes,1,opt,name=feature,proto3" json:"feature,omitempty"`
+	// The number of groups or transactional ids that need it.
+	Affected int64 `protobuf:"varint,2,opt,name=affected,proto3" json:"affected,omitempty"`
+	// The first of them.
+	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
+	// Says in whole sentences what is affected, and what to do.
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// The command that raises the feature.
+	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LowFeature) Reset() {
+	*x = LowFeature{}
+	mi := &file_admin_versions_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LowFeature) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LowFeature) ProtoMessage() {}
+
+func (x *LowFeature) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_versions_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LowFeature.ProtoReflect.Descriptor instead.
+func (*LowFeature) Descriptor() ([]byte, []int) {
+	return file_admin_versions_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LowFeature) GetFeature() string {
+	if x != nil {
+		return x.Feature
+	}
+	return ""
+}
+
+func (x *LowFeature) GetAffected() int64 {
+	if x != nil {
+		return x.Affected
+	}
+	return 0
+}
+
+func (x *LowFeature) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *LowFeature) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *LowFeature) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 // A rewrite changes the stored records so that the older release can read them.
 type Rewrite struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -146,7 +282,7 @@ type Rewrite struct {
 	// Milliseconds since 1970.
 	Began  int64 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`
 	Forced bool  `protobuf:"varint,5,opt,name=forced,proto3" json:"forced,omitempty"`
-	// The folder of the checkpoint. Empty if nothing was lost.
+	// The folder of the checkpoint. Empty if the downgrade needed no force.
 	Checkpoint string `protobuf:"bytes,6,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	// The file that lists the losses, with a line of JSON for each record.
 	Report     string `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`
@@ -170,7 +306,7 @@ type Rewrite struct {
 
 func (x *Rewrite) Reset() {
 	*x = Rewrite{}
-	mi := &file_admin_versions_proto_msgTypes[2]
+	mi := &file_admin_versions_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +318,7 @@ func (x *Rewrite) String() string {
 func (*Rewrite) ProtoMessage() {}
 
 func (x *Rewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[2]
+	mi := &file_admin_versions_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +331,7 @@ func (x *Rewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewrite.ProtoReflect.Descriptor instead.
 func (*Rewrite) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{2}
+	return file_admin_versions_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Rewrite) GetUnderWay() bool {
@@ -320,7 +456,7 @@ type PlanDowngradeRequest struct {
 
 func (x *PlanDowngradeRequest) Reset() {
 	*x = PlanDowngradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[3]
+	mi := &file_admin_versions_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +468,7 @@ func (x *PlanDowngradeRequest) String() string {
 func (*PlanDowngradeRequest) ProtoMessage() {}
 
 func (x *PlanDowngradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[3]
+	mi := &file_admin_versions_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +481,7 @@ func (x *PlanDowngradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowngradeRequest.ProtoReflect.Descriptor instead.
 func (*PlanDowngradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{3}
+	return file_admin_versions_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PlanDowngradeRequest) GetTo() string {
@@ -366,7 +502,7 @@ type PlanProgress struct {
 
 func (x *PlanProgress) Reset() {
 	*x = PlanProgress{}
-	mi := &file_admin_versions_proto_msgTypes[4]
+	mi := &file_admin_versions_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +514,7 @@ func (x *PlanProgress) String() string {
 func (*PlanProgress) ProtoMessage() {}
 
 func (x *PlanProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[4]
+	mi := &file_admin_versions_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +527,7 @@ func (x *PlanProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanProgress.ProtoReflect.Descriptor instead.
 func (*PlanProgress) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{4}
+	return file_admin_versions_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PlanProgress) GetShardsDone() int32 {
@@ -428,7 +564,7 @@ type PlanDowngradeResponse struct {
 
 func (x *PlanDowngradeResponse) Reset() {
 	*x = PlanDowngradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[5]
+	mi := &file_admin_versions_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -440,7 +576,7 @@ func (x *PlanDowngradeResponse) String() string {
 func (*PlanDowngradeResponse) ProtoMessage() {}
 
 func (x *PlanDowngradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[5]
+	mi := &file_admin_versions_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -453,7 +589,7 @@ func (x *PlanDowngradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowngradeResponse.ProtoReflect.Descriptor instead.
 func (*PlanDowngradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{5}
+	return file_admin_versions_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PlanDowngradeResponse) GetStep() isPlanDowngradeResponse_Step {
@@ -511,7 +647,7 @@ type DowngradePlan struct {
 	Records   int64    `protobuf:"varint,7,opt,name=records,proto3" json:"records,omitempty"`
 	Rewritten int64    `protobuf:"varint,8,opt,name=rewritten,proto3" json:"rewritten,omitempty"`
 	Deleted   int64    `protobuf:"varint,9,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// What would be lost. Empty: the downgrade needs no force.
+	// What would be lost.
 	Losses []*DowngradeLoss `protobuf:"bytes,10,rep,name=losses,proto3" json:"losses,omitempty"`
 	// What the target ignores without losing it.
 	Ignored      []*DowngradeLoss `protobuf:"bytes,11,rep,name=ignored,proto3" json:"ignored,omitempty"`
@@ -527,14 +663,16 @@ type DowngradePlan struct {
 	// The cluster behind kcoord, which the downgrade does not change. Absent for kcoord dev.
 	Cluster *UnchangedCluster `protobuf:"bytes,17,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// A shorter text, without the types of records.
-	Summary       string `protobuf:"bytes,18,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary string `protobuf:"bytes,18,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Why the downgrade needs force. Empty if it needs none. Releases before 0.5.0 leave it empty, and refuse only losses.
+	Refusal       string `protobuf:"bytes,19,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DowngradePlan) Reset() {
 	*x = DowngradePlan{}
-	mi := &file_admin_versions_proto_msgTypes[6]
+	mi := &file_admin_versions_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +684,7 @@ func (x *DowngradePlan) String() string {
 func (*DowngradePlan) ProtoMessage() {}
 
 func (x *DowngradePlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[6]
+	mi := &file_admin_versions_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +697,7 @@ func (x *DowngradePlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradePlan.ProtoReflect.Descriptor instead.
 func (*DowngradePlan) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{6}
+	return file_admin_versions_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DowngradePlan) GetFrom() string {
@@ -688,6 +826,13 @@ func (x *DowngradePlan) GetSummary() string {
 	return ""
 }
 
+func (x *DowngradePlan) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 type UnchangedCluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if kcoord does not know it.
@@ -700,7 +845,7 @@ type UnchangedCluster struct {
 
 func (x *UnchangedCluster) Reset() {
 	*x = UnchangedCluster{}
-	mi := &file_admin_versions_proto_msgTypes[7]
+	mi := &file_admin_versions_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +857,7 @@ func (x *UnchangedCluster) String() string {
 func (*UnchangedCluster) ProtoMessage() {}
 
 func (x *UnchangedCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[7]
+	mi := &file_admin_versions_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +870,7 @@ func (x *UnchangedCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnchangedCluster.ProtoReflect.Descriptor instead.
 func (*UnchangedCluster) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{7}
+	return file_admin_versions_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UnchangedCluster) GetMetadataVersion() string {
@@ -753,7 +898,7 @@ type FeatureChange struct {
 
 func (x *FeatureChange) Reset() {
 	*x = FeatureChange{}
-	mi := &file_admin_versions_proto_msgTypes[8]
+	mi := &file_admin_versions_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +910,7 @@ func (x *FeatureChange) String() string {
 func (*FeatureChange) ProtoMessage() {}
 
 func (x *FeatureChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[8]
+	mi := &file_admin_versions_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +923,7 @@ func (x *FeatureChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureChange.ProtoReflect.Descriptor instead.
 func (*FeatureChange) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{8}
+	return file_admin_versions_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FeatureChange) GetFeature() string {
@@ -812,7 +957,7 @@ type IncompatibleVersion struct {
 
 func (x *IncompatibleVersion) Reset() {
 	*x = IncompatibleVersion{}
-	mi := &file_admin_versions_proto_msgTypes[9]
+	mi := &file_admin_versions_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +969,7 @@ func (x *IncompatibleVersion) String() string {
 func (*IncompatibleVersion) ProtoMessage() {}
 
 func (x *IncompatibleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[9]
+	mi := &file_admin_versions_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +982,7 @@ func (x *IncompatibleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncompatibleVersion.ProtoReflect.Descriptor instead.
 func (*IncompatibleVersion) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{9}
+	return file_admin_versions_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IncompatibleVersion) GetVersion() string {
@@ -878,7 +1023,7 @@ type DowngradeLoss struct {
 
 func (x *DowngradeLoss) Reset() {
 	*x = DowngradeLoss{}
-	mi := &file_admin_versions_proto_msgTypes[10]
+	mi := &file_admin_versions_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +1035,7 @@ func (x *DowngradeLoss) String() string {
 func (*DowngradeLoss) ProtoMessage() {}
 
 func (x *DowngradeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[10]
+	mi := &file_admin_versions_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +1048,7 @@ func (x *DowngradeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeLoss.ProtoReflect.Descriptor instead.
 func (*DowngradeLoss) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{10}
+	return file_admin_versions_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DowngradeLoss) GetLog() string {
@@ -979,7 +1124,7 @@ type EntityRecords struct {
 
 func (x *EntityRecords) Reset() {
 	*x = EntityRecords{}
-	mi := &file_admin_versions_proto_msgTypes[11]
+	mi := &file_admin_versions_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1136,7 @@ func (x *EntityRecords) String() string {
 func (*EntityRecords) ProtoMessage() {}
 
 func (x *EntityRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[11]
+	mi := &file_admin_versions_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1149,7 @@ func (x *EntityRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityRecords.ProtoReflect.Descriptor instead.
 func (*EntityRecords) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{11}
+	return file_admin_versions_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EntityRecords) GetEntity() string {
@@ -1036,7 +1181,7 @@ type LossExample struct {
 
 func (x *LossExample) Reset() {
 	*x = LossExample{}
-	mi := &file_admin_versions_proto_msgTypes[12]
+	mi := &file_admin_versions_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1193,7 @@ func (x *LossExample) String() string {
 func (*LossExample) ProtoMessage() {}
 
 func (x *LossExample) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[12]
+	mi := &file_admin_versions_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1206,7 @@ func (x *LossExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossExample.ProtoReflect.Descriptor instead.
 func (*LossExample) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{12}
+	return file_admin_versions_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LossExample) GetEntity() string {
@@ -1114,7 +1259,7 @@ type FatalClient struct {
 
 func (x *FatalClient) Reset() {
 	*x = FatalClient{}
-	mi := &file_admin_versions_proto_msgTypes[13]
+	mi := &file_admin_versions_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1126,7 +1271,7 @@ func (x *FatalClient) String() string {
 func (*FatalClient) ProtoMessage() {}
 
 func (x *FatalClient) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[13]
+	mi := &file_admin_versions_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1139,7 +1284,7 @@ func (x *FatalClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FatalClient.ProtoReflect.Descriptor instead.
 func (*FatalClient) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{13}
+	return file_admin_versions_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FatalClient) GetEntity() string {
@@ -1173,17 +1318,19 @@ func (x *FatalClient) GetInTransaction() bool {
 // A detail of FAILED_PRECONDITION: every loss. Examples and texts are left out if the error would be too large for the
 // headers that clients accept.
 type DowngradeRefused struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Losses        []*DowngradeLoss       `protobuf:"bytes,3,rep,name=losses,proto3" json:"losses,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	From   string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To     string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	Losses []*DowngradeLoss       `protobuf:"bytes,3,rep,name=losses,proto3" json:"losses,omitempty"`
+	// The crossed versions that are not backward compatible. Only the plan has their reasons.
+	Between       []*IncompatibleVersion `protobuf:"bytes,4,rep,name=between,proto3" json:"between,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DowngradeRefused) Reset() {
 	*x = DowngradeRefused{}
-	mi := &file_admin_versions_proto_msgTypes[14]
+	mi := &file_admin_versions_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1342,7 @@ func (x *DowngradeRefused) String() string {
 func (*DowngradeRefused) ProtoMessage() {}
 
 func (x *DowngradeRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[14]
+	mi := &file_admin_versions_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1355,7 @@ func (x *DowngradeRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeRefused.ProtoReflect.Descriptor instead.
 func (*DowngradeRefused) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{14}
+	return file_admin_versions_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DowngradeRefused) GetFrom() string {
@@ -1232,10 +1379,17 @@ func (x *DowngradeRefused) GetLosses() []*DowngradeLoss {
 	return nil
 }
 
+func (x *DowngradeRefused) GetBetween() []*IncompatibleVersion {
+	if x != nil {
+		return x.Between
+	}
+	return nil
+}
+
 type DowngradeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	To    string                 `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
-	// Take a checkpoint, and downgrade even if data is lost.
+	// Take a checkpoint, and downgrade even if data is lost or a version is not backward compatible.
 	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1243,7 +1397,7 @@ type DowngradeRequest struct {
 
 func (x *DowngradeRequest) Reset() {
 	*x = DowngradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[15]
+	mi := &file_admin_versions_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1409,7 @@ func (x *DowngradeRequest) String() string {
 func (*DowngradeRequest) ProtoMessage() {}
 
 func (x *DowngradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[15]
+	mi := &file_admin_versions_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1422,7 @@ func (x *DowngradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeRequest.ProtoReflect.Descriptor instead.
 func (*DowngradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{15}
+	return file_admin_versions_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DowngradeRequest) GetTo() string {
@@ -1299,7 +1453,7 @@ type DowngradeResponse struct {
 
 func (x *DowngradeResponse) Reset() {
 	*x = DowngradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[16]
+	mi := &file_admin_versions_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1465,7 @@ func (x *DowngradeResponse) String() string {
 func (*DowngradeResponse) ProtoMessage() {}
 
 func (x *DowngradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[16]
+	mi := &file_admin_versions_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1478,7 @@ func (x *DowngradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeResponse.ProtoReflect.Descriptor instead.
 func (*DowngradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{16}
+	return file_admin_versions_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DowngradeResponse) GetStep() isDowngradeResponse_Step {
@@ -1387,7 +1541,7 @@ func (*DowngradeResponse_Rewrite) isDowngradeResponse_Step() {}
 // DowngradeStarted means that the version was lowered. New records are written in the formats of the target.
 type DowngradeStarted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty if nothing is lost.
+	// Empty if the downgrade needs no force.
 	Checkpoint      string `protobuf:"bytes,1,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	CheckpointBytes int64  `protobuf:"varint,2,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"`
 	Report          string `protobuf:"bytes,3,opt,name=report,proto3" json:"report,omitempty"`
@@ -1399,7 +1553,7 @@ type DowngradeStarted struct {
 
 func (x *DowngradeStarted) Reset() {
 	*x = DowngradeStarted{}
-	mi := &file_admin_versions_proto_msgTypes[17]
+	mi := &file_admin_versions_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1565,7 @@ func (x *DowngradeStarted) String() string {
 func (*DowngradeStarted) ProtoMessage() {}
 
 func (x *DowngradeStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[17]
+	mi := &file_admin_versions_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1578,7 @@ func (x *DowngradeStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeStarted.ProtoReflect.Descriptor instead.
 func (*DowngradeStarted) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{17}
+	return file_admin_versions_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DowngradeStarted) GetCheckpoint() string {
@@ -1466,7 +1620,7 @@ type UpgradeRequest struct {
 
 func (x *UpgradeRequest) Reset() {
 	*x = UpgradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[18]
+	mi := &file_admin_versions_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1632,7 @@ func (x *UpgradeRequest) String() string {
 func (*UpgradeRequest) ProtoMessage() {}
 
 func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[18]
+	mi := &file_admin_versions_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1645,7 @@ func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{18}
+	return file_admin_versions_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UpgradeRequest) GetTo() string {
@@ -1522,7 +1676,7 @@ type UpgradeResponse struct {
 
 func (x *UpgradeResponse) Reset() {
 	*x = UpgradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[19]
+	mi := &file_admin_versions_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1688,7 @@ func (x *UpgradeResponse) String() string {
 func (*UpgradeResponse) ProtoMessage() {}
 
 func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[19]
+	mi := &file_admin_versions_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1701,7 @@ func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{19}
+	return file_admin_versions_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UpgradeResponse) GetFrom() string {
@@ -1583,16 +1737,26 @@ var File_admin_versions_proto protoreflect.FileDescriptor
 const file_admin_versions_proto_rawDesc = "" +
 	"\n" +
 	"\x14admin_versions.proto\x12\x0fkcoord.admin.v1\"\x19\n" +
-	"\x17DescribeVersionsRequest\"\xb7\x02\n" +
+	"\x17DescribeVersionsRequest\"\x84\x03\n" +
 	"\x18DescribeVersionsResponse\x12)\n" +
 	"\x10metadata_version\x18\x01 \x01(\tR\x0fmetadataVersion\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12S\n" +
 	"\bfeatures\x18\x03 \x03(\v27.kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntryR\bfeatures\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x03R\x05epoch\x122\n" +
-	"\arewrite\x18\x05 \x01(\v2\x18.kcoord.admin.v1.RewriteR\arewrite\x1a;\n" +
+	"\arewrite\x18\x05 \x01(\v2\x18.kcoord.admin.v1.RewriteR\arewrite\x12K\n" +
+	"\x10cluster_features\x18\x06 \x01(\v2 .kcoord.admin.v1.ClusterFeaturesR\x0fclusterFeatures\x1a;\n" +
 	"\rFeaturesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x8b\x04\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"G\n" +
+	"\x0fClusterFeatures\x124\n" +
+	"\atoo_low\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.LowFeatureR\x06tooLow\"\x86\x01\n" +
+	"\n" +
+	"LowFeature\x12\x18\n" +
+	"\afeature\x18\x01 \x01(\tR\afeature\x12\x1a\n" +
+	"\baffected\x18\x02 \x01(\x03R\baffected\x12\x14\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12\x18\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\"\x8b\x04\n" +
 	"\aRewrite\x12\x1b\n" +
 	"\tunder_way\x18\x01 \x01(\bR\bunderWay\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -1627,7 +1791,7 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x15PlanDowngradeResponse\x12;\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.kcoord.admin.v1.PlanProgressH\x00R\bprogress\x124\n" +
 	"\x04plan\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.DowngradePlanH\x00R\x04planB\x06\n" +
-	"\x04step\"\xcc\x05\n" +
+	"\x04step\"\xe6\x05\n" +
 	"\rDowngradePlan\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1c\n" +
@@ -1647,7 +1811,8 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x17deleted_consumer_groups\x18\x0f \x01(\x03R\x15deletedConsumerGroups\x12'\n" +
 	"\x0fconsumer_groups\x18\x10 \x03(\tR\x0econsumerGroups\x12;\n" +
 	"\acluster\x18\x11 \x01(\v2!.kcoord.admin.v1.UnchangedClusterR\acluster\x12\x18\n" +
-	"\asummary\x18\x12 \x01(\tR\asummary\"Q\n" +
+	"\asummary\x18\x12 \x01(\tR\asummary\x12\x18\n" +
+	"\arefusal\x18\x13 \x01(\tR\arefusal\"Q\n" +
 	"\x10UnchangedCluster\x12)\n" +
 	"\x10metadata_version\x18\x01 \x01(\tR\x0fmetadataVersion\x12\x12\n" +
 	"\x04note\x18\x02 \x01(\tR\x04note\"M\n" +
@@ -1682,11 +1847,12 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x1f\n" +
 	"\vproducer_id\x18\x03 \x01(\x03R\n" +
 	"producerId\x12%\n" +
-	"\x0ein_transaction\x18\x04 \x01(\bR\rinTransaction\"n\n" +
+	"\x0ein_transaction\x18\x04 \x01(\bR\rinTransaction\"\xae\x01\n" +
 	"\x10DowngradeRefused\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x126\n" +
-	"\x06losses\x18\x03 \x03(\v2\x1e.kcoord.admin.v1.DowngradeLossR\x06losses\"8\n" +
+	"\x06losses\x18\x03 \x03(\v2\x1e.kcoord.admin.v1.DowngradeLossR\x06losses\x12>\n" +
+	"\abetween\x18\x04 \x03(\v2$.kcoord.admin.v1.IncompatibleVersionR\abetween\"8\n" +
 	"\x10DowngradeRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\xcd\x01\n" +
@@ -1728,64 +1894,69 @@ func file_admin_versions_proto_rawDescGZIP() []byte {
 	return file_admin_versions_proto_rawDescData
 }
 
-var file_admin_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_admin_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_admin_versions_proto_goTypes = []any{
 	(*DescribeVersionsRequest)(nil),  // 0: kcoord.admin.v1.DescribeVersionsRequest
 	(*DescribeVersionsResponse)(nil), // 1: kcoord.admin.v1.DescribeVersionsResponse
-	(*Rewrite)(nil),                  // 2: kcoord.admin.v1.Rewrite
-	(*PlanDowngradeRequest)(nil),     // 3: kcoord.admin.v1.PlanDowngradeRequest
-	(*PlanProgress)(nil),             // 4: kcoord.admin.v1.PlanProgress
-	(*PlanDowngradeResponse)(nil),    // 5: kcoord.admin.v1.PlanDowngradeResponse
-	(*DowngradePlan)(nil),            // 6: kcoord.admin.v1.DowngradePlan
-	(*UnchangedCluster)(nil),         // 7: kcoord.admin.v1.UnchangedCluster
-	(*FeatureChange)(nil),            // 8: kcoord.admin.v1.FeatureChange
-	(*IncompatibleVersion)(nil),      // 9: kcoord.admin.v1.IncompatibleVersion
-	(*DowngradeLoss)(nil),            // 10: kcoord.admin.v1.DowngradeLoss
-	(*EntityRecords)(nil),            // 11: kcoord.admin.v1.EntityRecords
-	(*LossExample)(nil),              // 12: kcoord.admin.v1.LossExample
-	(*FatalClient)(nil),              // 13: kcoord.admin.v1.FatalClient
-	(*DowngradeRefused)(nil),         // 14: kcoord.admin.v1.DowngradeRefused
-	(*DowngradeRequest)(nil),         // 15: kcoord.admin.v1.DowngradeRequest
-	(*DowngradeResponse)(nil),        // 16: kcoord.admin.v1.DowngradeResponse
-	(*DowngradeStarted)(nil),         // 17: kcoord.admin.v1.DowngradeStarted
-	(*UpgradeRequest)(nil),           // 18: kcoord.admin.v1.UpgradeRequest
-	(*UpgradeResponse)(nil),          // 19: kcoord.admin.v1.UpgradeResponse
-	nil,                              // 20: kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
-	nil,                              // 21: kcoord.admin.v1.Rewrite.LostEntry
+	(*ClusterFeatures)(nil),          // 2: kcoord.admin.v1.ClusterFeatures
+	(*LowFeature)(nil),               // 3: kcoord.admin.v1.LowFeature
+	(*Rewrite)(nil),                  // 4: kcoord.admin.v1.Rewrite
+	(*PlanDowngradeRequest)(nil),     // 5: kcoord.admin.v1.PlanDowngradeRequest
+	(*PlanProgress)(nil),             // 6: kcoord.admin.v1.PlanProgress
+	(*PlanDowngradeResponse)(nil),    // 7: kcoord.admin.v1.PlanDowngradeResponse
+	(*DowngradePlan)(nil),            // 8: kcoord.admin.v1.DowngradePlan
+	(*UnchangedCluster)(nil),         // 9: kcoord.admin.v1.UnchangedCluster
+	(*FeatureChange)(nil),            // 10: kcoord.admin.v1.FeatureChange
+	(*IncompatibleVersion)(nil),      // 11: kcoord.admin.v1.IncompatibleVersion
+	(*DowngradeLoss)(nil),            // 12: kcoord.admin.v1.DowngradeLoss
+	(*EntityRecords)(nil),            // 13: kcoord.admin.v1.EntityRecords
+	(*LossExample)(nil),              // 14: kcoord.admin.v1.LossExample
+	(*FatalClient)(nil),              // 15: kcoord.admin.v1.FatalClient
+	(*DowngradeRefused)(nil),         // 16: kcoord.admin.v1.DowngradeRefused
+	(*DowngradeRequest)(nil),         // 17: kcoord.admin.v1.DowngradeRequest
+	(*DowngradeResponse)(nil),        // 18: kcoord.admin.v1.DowngradeResponse
+	(*DowngradeStarted)(nil),         // 19: kcoord.admin.v1.DowngradeStarted
+	(*UpgradeRequest)(nil),           // 20: kcoord.admin.v1.UpgradeRequest
+	(*UpgradeResponse)(nil),          // 21: kcoord.admin.v1.UpgradeResponse
+	nil,                              // 22: kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
+	nil,                              // 23: kcoord.admin.v1.Rewrite.LostEntry
 }
 var file_admin_versions_proto_depIdxs = []int32{
-	20, // 0: kcoord.admin.v1.DescribeVersionsResponse.features:type_name -> kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
-	2,  // 1: kcoord.admin.v1.DescribeVersionsResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
-	21, // 2: kcoord.admin.v1.Rewrite.lost:type_name -> kcoord.admin.v1.Rewrite.LostEntry
-	4,  // 3: kcoord.admin.v1.PlanDowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
-	6,  // 4: kcoord.admin.v1.PlanDowngradeResponse.plan:type_name -> kcoord.admin.v1.DowngradePlan
-	8,  // 5: kcoord.admin.v1.DowngradePlan.features:type_name -> kcoord.admin.v1.FeatureChange
-	9,  // 6: kcoord.admin.v1.DowngradePlan.between:type_name -> kcoord.admin.v1.IncompatibleVersion
-	10, // 7: kcoord.admin.v1.DowngradePlan.losses:type_name -> kcoord.admin.v1.DowngradeLoss
-	10, // 8: kcoord.admin.v1.DowngradePlan.ignored:type_name -> kcoord.admin.v1.DowngradeLoss
-	13, // 9: kcoord.admin.v1.DowngradePlan.fatal:type_name -> kcoord.admin.v1.FatalClient
-	7,  // 10: kcoord.admin.v1.DowngradePlan.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
-	11, // 11: kcoord.admin.v1.DowngradeLoss.top:type_name -> kcoord.admin.v1.EntityRecords
-	12, // 12: kcoord.admin.v1.DowngradeLoss.examples:type_name -> kcoord.admin.v1.LossExample
-	10, // 13: kcoord.admin.v1.DowngradeRefused.losses:type_name -> kcoord.admin.v1.DowngradeLoss
-	4,  // 14: kcoord.admin.v1.DowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
-	17, // 15: kcoord.admin.v1.DowngradeResponse.started:type_name -> kcoord.admin.v1.DowngradeStarted
-	2,  // 16: kcoord.admin.v1.DowngradeResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
-	8,  // 17: kcoord.admin.v1.UpgradeResponse.features:type_name -> kcoord.admin.v1.FeatureChange
-	7,  // 18: kcoord.admin.v1.UpgradeResponse.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
-	0,  // 19: kcoord.admin.v1.Versions.DescribeVersions:input_type -> kcoord.admin.v1.DescribeVersionsRequest
-	3,  // 20: kcoord.admin.v1.Versions.PlanDowngrade:input_type -> kcoord.admin.v1.PlanDowngradeRequest
-	15, // 21: kcoord.admin.v1.Versions.Downgrade:input_type -> kcoord.admin.v1.DowngradeRequest
-	18, // 22: kcoord.admin.v1.Versions.Upgrade:input_type -> kcoord.admin.v1.UpgradeRequest
-	1,  // 23: kcoord.admin.v1.Versions.DescribeVersions:output_type -> kcoord.admin.v1.DescribeVersionsResponse
-	5,  // 24: kcoord.admin.v1.Versions.PlanDowngrade:output_type -> kcoord.admin.v1.PlanDowngradeResponse
-	16, // 25: kcoord.admin.v1.Versions.Downgrade:output_type -> kcoord.admin.v1.DowngradeResponse
-	19, // 26: kcoord.admin.v1.Versions.Upgrade:output_type -> kcoord.admin.v1.UpgradeResponse
-	23, // [23:27] is the sub-list for method output_type
-	19, // [19:23] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	22, // 0: kcoord.admin.v1.DescribeVersionsResponse.features:type_name -> kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
+	4,  // 1: kcoord.admin.v1.DescribeVersionsResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
+	2,  // 2: kcoord.admin.v1.DescribeVersionsResponse.cluster_features:type_name -> kcoord.admin.v1.ClusterFeatures
+	3,  // 3: kcoord.admin.v1.ClusterFeatures.too_low:type_name -> kcoord.admin.v1.LowFeature
+	23, // 4: kcoord.admin.v1.Rewrite.lost:type_name -> kcoord.admin.v1.Rewrite.LostEntry
+	6,  // 5: kcoord.admin.v1.PlanDowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
+	8,  // 6: kcoord.admin.v1.PlanDowngradeResponse.plan:type_name -> kcoord.admin.v1.DowngradePlan
+	10, // 7: kcoord.admin.v1.DowngradePlan.features:type_name -> kcoord.admin.v1.FeatureChange
+	11, // 8: kcoord.admin.v1.DowngradePlan.between:type_name -> kcoord.admin.v1.IncompatibleVersion
+	12, // 9: kcoord.admin.v1.DowngradePlan.losses:type_name -> kcoord.admin.v1.DowngradeLoss
+	12, // 10: kcoord.admin.v1.DowngradePlan.ignored:type_name -> kcoord.admin.v1.DowngradeLoss
+	15, // 11: kcoord.admin.v1.DowngradePlan.fatal:type_name -> kcoord.admin.v1.FatalClient
+	9,  // 12: kcoord.admin.v1.DowngradePlan.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
+	13, // 13: kcoord.admin.v1.DowngradeLoss.top:type_name -> kcoord.admin.v1.EntityRecords
+	14, // 14: kcoord.admin.v1.DowngradeLoss.examples:type_name -> kcoord.admin.v1.LossExample
+	12, // 15: kcoord.admin.v1.DowngradeRefused.losses:type_name -> kcoord.admin.v1.DowngradeLoss
+	11, // 16: kcoord.admin.v1.DowngradeRefused.between:type_name -> kcoord.admin.v1.IncompatibleVersion
+	6,  // 17: kcoord.admin.v1.DowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
+	19, // 18: kcoord.admin.v1.DowngradeResponse.started:type_name -> kcoord.admin.v1.DowngradeStarted
+	4,  // 19: kcoord.admin.v1.DowngradeResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
+	10, // 20: kcoord.admin.v1.UpgradeResponse.features:type_name -> kcoord.admin.v1.FeatureChange
+	9,  // 21: kcoord.admin.v1.UpgradeResponse.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
+	0,  // 22: kcoord.admin.v1.Versions.DescribeVersions:input_type -> kcoord.admin.v1.DescribeVersionsRequest
+	5,  // 23: kcoord.admin.v1.Versions.PlanDowngrade:input_type -> kcoord.admin.v1.PlanDowngradeRequest
+	17, // 24: kcoord.admin.v1.Versions.Downgrade:input_type -> kcoord.admin.v1.DowngradeRequest
+	20, // 25: kcoord.admin.v1.Versions.Upgrade:input_type -> kcoord.admin.v1.UpgradeRequest
+	1,  // 26: kcoord.admin.v1.Versions.DescribeVersions:output_type -> kcoord.admin.v1.DescribeVersionsResponse
+	7,  // 27: kcoord.admin.v1.Versions.PlanDowngrade:output_type -> kcoord.admin.v1.PlanDowngradeResponse
+	18, // 28: kcoord.admin.v1.Versions.Downgrade:output_type -> kcoord.admin.v1.DowngradeResponse
+	21, // 29: kcoord.admin.v1.Versions.Upgrade:output_type -> kcoord.admin.v1.UpgradeResponse
+	26, // [26:30] is the sub-list for method output_type
+	22, // [22:26] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_admin_versions_proto_init() }
@@ -1793,11 +1964,11 @@ func file_admin_versions_proto_init() {
 	if File_admin_versions_proto != nil {
 		return
 	}
-	file_admin_versions_proto_msgTypes[5].OneofWrappers = []any{
+	file_admin_versions_proto_msgTypes[7].OneofWrappers = []any{
 		(*PlanDowngradeResponse_Progress)(nil),
 		(*PlanDowngradeResponse_Plan)(nil),
 	}
-	file_admin_versions_proto_msgTypes[16].OneofWrappers = []any{
+	file_admin_versions_proto_msgTypes[18].OneofWrappers = []any{
 		(*DowngradeResponse_Progress)(nil),
 		(*DowngradeResponse_Started)(nil),
 		(*DowngradeResponse_Rewrite)(nil),
@@ -1808,7 +1979,7 @@ func file_admin_versions_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_versions_proto_rawDesc), len(file_admin_versions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

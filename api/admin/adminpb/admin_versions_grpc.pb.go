@@ -31,19 +31,19 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Versions shows and changes the metadata.version of kcoord's own records, and never the cluster's. A downgrade that would
-// lose stored data is refused unless it is forced.
+// Versions shows and changes the metadata.version of kcoord's own records, and never the cluster's. A downgrade needs force
+// if it crosses a version that is not backward compatible (KIP-915), or if it would lose stored data.
 type VersionsClient interface {
 	// DescribeVersions returns the finalized version, and the progress of a rewrite.
 	DescribeVersions(ctx context.Context, in *DescribeVersionsRequest, opts ...grpc.CallOption) (*DescribeVersionsResponse, error)
 	// PlanDowngrade reads all records and returns what a downgrade would do to them. It sends its progress, and the plan as
 	// the last message. INVALID_ARGUMENT: the version is unknown, or higher than the finalized one.
 	PlanDowngrade(ctx context.Context, in *PlanDowngradeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PlanDowngradeResponse], error)
-	// Downgrade plans a downgrade and makes it if nothing would be lost, or if it is forced. A forced downgrade takes a
+	// Downgrade plans a downgrade and makes it. A downgrade that needs force takes a
 	// checkpoint first. The call sends the progress of the plan, then a DowngradeStarted, then the progress of the rewrite.
 	// The rewrite continues if the call ends early, and the same call shows its progress again. Errors:
 	//
-	//	FAILED_PRECONDITION  data would be lost, and nothing was changed (details: DowngradeRefused)
+	//	FAILED_PRECONDITION  the downgrade needs force, and nothing was changed (details: DowngradeRefused)
 	//	INVALID_ARGUMENT     the version is unknown, or higher than the finalized one
 	Downgrade(ctx context.Context, in *DowngradeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DowngradeResponse], error)
 	// Upgrade raises the version, and raises the features to the defaults of that version. INVALID_ARGUMENT: the version is
@@ -121,19 +121,19 @@ func (c *versionsClient) Upgrade(ctx context.Context, in *UpgradeRequest, opts .
 // All implementations must embed UnimplementedVersionsServer
 // for forward compatibility.
 //
-// Versions shows and changes the metadata.version of kcoord's own records, and never the cluster's. A downgrade that would
-// lose stored data is refused unless it is forced.
+// Versions shows and changes the metadata.version of kcoord's own records, and never the cluster's. A downgrade needs force
+// if it crosses a version that is not backward compatible (KIP-915), or if it would lose stored data.
 type VersionsServer interface {
 	// DescribeVersions returns the finalized version, and the progress of a rewrite.
 	DescribeVersions(context.Context, *DescribeVersionsRequest) (*DescribeVersionsResponse, error)
 	// PlanDowngrade reads all records and returns what a downgrade would do to them. It sends its progress, and the plan as
 	// the last message. INVALID_ARGUMENT: the version is unknown, or higher than the finalized one.
 	PlanDowngrade(*PlanDowngradeRequest, grpc.ServerStreamingServer[PlanDowngradeResponse]) error
-	// Downgrade plans a downgrade and makes it if nothing would be lost, or if it is forced. A forced downgrade takes a
+	// Downgrade plans a downgrade and makes it. A downgrade that needs force takes a
 	// checkpoint first. The call sends the progress of the plan, then a DowngradeStarted, then the progress of the rewrite.
 	// The rewrite continues if the call ends early, and the same call shows its progress again. Errors:
 	//
-	//	FAILED_PRECONDITION  data would be lost, and nothing was changed (details: DowngradeRefused)
+	//	FAILED_PRECONDITION  the downgrade needs force, and nothing was changed (details: DowngradeRefused)
 	//	INVALID_ARGUMENT     the version is unknown, or higher than the finalized one
 	Downgrade(*DowngradeRequest, grpc.ServerStreamingServer[DowngradeResponse]) error
 	// Upgrade raises the version, and raises the features to the defaults of that version. INVALID_ARGUMENT: the version is

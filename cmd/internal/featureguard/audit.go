@@ -30,6 +30,7 @@ func (c cause) MarshalZerologObject(e *zerolog.Event) {
 // Undo implements features.Cause. It uses the cluster's earlier levels, which may differ from kcoord's.
 func (c cause) Undo() string {
 	flags := map[string][]string{}
+	note := ""
 	for _, u := range c.Updates {
 		before, isKnown := c.Before[u.Name]
 		verb := "downgrade"
@@ -44,6 +45,8 @@ func (c cause) Undo() string {
 			return fmt.Sprintf("not possible: Kafka refuses to lower %s from %d to %d", u.Name, u.Level, before)
 		case u.Name == mv.FeatureName && u.Level > mv.Latest.Level(): // Kafka may refuse this too
 			return ""
+		case u.Name == mv.FeatureName && mv.IncompatibleBetween(versionOf(u.Level), versionOf(before)) != nil:
+			note = " # not backward compatible: read kcoord's refusal, and then add --unsafe"
 		}
 		flags[verb] = append(flags[verb], "--feature", fmt.Sprintf("%s=%d", u.Name, before))
 	}
@@ -53,7 +56,7 @@ func (c cause) Undo() string {
 			commands = append(commands, shell.Command("kafka-features --bootstrap-server KCOORD %s %s", verb, flags[verb]))
 		}
 	}
-	undo := strings.Join(commands, " && ")
+	undo := strings.Join(commands, " && ") + note
 	if c.IsUnsafe && undo != "" {
 		return "lost records stay lost; to set the levels back, run: " + undo
 	}

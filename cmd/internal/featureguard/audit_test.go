@@ -27,6 +27,7 @@ func TestUndo(t *testing.T) {
 		{unsafe(request(gv + "-0")), levels{gv: 1}, "lost records stay lost; to set the levels back, run: " + tool + "upgrade --feature group.version=1"},
 		{request(tv+"+2", mdv+"+33"), levels{mdv: 21, tv: 0}, "not possible: Kafka refuses to lower metadata.version from 33 to 21"},
 		{request("kraft.version+1"), levels{"kraft.version": 0}, "not possible: Kafka refuses to lower kraft.version from 1 to 0"},
+		{request(mdv + "+29"), levels{mdv: 27}, tool + "downgrade --feature metadata.version=27 # not backward compatible: read kcoord's refusal, and then add --unsafe"},
 		{request(mdv + "+99"), levels{mdv: 33}, ""},
 		{unsafe(request(mdv + "-20")), levels{mdv: 20}, ""},
 		{request(mdv + "-20"), nil, ""},
@@ -38,7 +39,7 @@ func TestUndo(t *testing.T) {
 			t.Fatal(err)
 		}
 		var line struct{ Undo string }
-		if err := json.Unmarshal(out.Bytes(), &line); err != nil || line.Undo != c.want {
+		if err := json.NewDecoder(bytes.NewReader(out.Bytes())).Decode(&line); err != nil || line.Undo != c.want {
 			t.Errorf("the log has %s, want the undo %q", &out, c.want)
 		}
 		if w.undo != nil && *w.undo != c.want {

@@ -1,6 +1,7 @@
 package featureguard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,11 +24,16 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 		return to, "", nil
 	}
 	var atBrokers string
+	var crossed mv.Crossed
 	var reading sync.WaitGroup
-	reading.Go(func() { atBrokers = g.checkBrokers(ctx, r) })
+	reading.Go(func() { crossed, atBrokers = g.checkBrokers(ctx, r) })
 	own, err := g.checkOwn(ctx, to)
 	reading.Wait()
-	if reasons := strings.TrimSpace(own + " " + atBrokers); err == nil && reasons != "" {
+	reasons := strings.TrimSpace(own + " " + atBrokers)
+	if crossed != nil {
+		reasons = fmt.Sprintf("It crosses %s. %s", crossed, cmp.Or(reasons, "Nothing would be lost, in kcoord or at the brokers."))
+	}
+	if err == nil && reasons != "" {
 		refusal = "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe."
 	}
 	return to, refusal, err
@@ -51,7 +57,10 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 		return nil, nil
 	}
 	_, err = g.own.Change(ctx, upgrade.Change{To: to, DryRun: true})
-	if _, isLossy := errors.AsType[*upgrade.LossyError](err); isLossy || errors.Is(err, upgrade.ErrUnsupported) || errors.Is(err, upgrade.ErrRewriting) {
+	switch {
+	case isOnlyIncompatible(err): // the versions of the cluster decide: see changeOwn
+		err = nil
+	case errors.Is(err, mv.ErrLossy), errors.Is(err, upgrade.ErrUnsupported), errors.Is(err, upgrade.ErrRewriting):
 		obstacles, err = append(obstacles, explain(err)), nil
 	}
 	if err != nil || now.Levels[mv.TransactionVersion] == 0 || to.Levels[mv.TransactionVersion] > 0 || to.Version < mv.V4_0_IV0 {
@@ -72,8 +81,15 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 	return obstacles, nil
 }
 
-// checkBrokers returns why the brokers' records forbid a change, as a sentence, or "".
-func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
+// isOnlyIncompatible reports whether a change of kcoord's records was refused although it would lose nothing.
+func isOnlyIncompatible(err error) bool {
+	refused, is := errors.AsType[*upgrade.LossyError](err)
+	return is && !refused.Plan.Lossy()
+}
+
+// checkBrokers returns the incompatible versions that the cluster would cross. It also returns why the brokers' records
+// forbid the change, as a sentence, or "".
+func (g *Guard) checkBrokers(ctx context.Context, r features.Request) (crossed mv.Crossed, reason string) {
 	var from, to mv.Target
 	var obstacles []string
 	versions, err := g.brokers.Versions(ctx)
@@ -81,6 +97,7 @@ func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
 		from, to, err = clusterTargets(versions, r)
 	}
 	if err == nil && from != to {
+		crossed = mv.IncompatibleBetween(from.Version, to.Version)
 		obstacles, err = g.brokers.Obstacles(ctx, from, to)
 	}
 	if err != nil {
@@ -88,12 +105,12 @@ func (g *Guard) checkBrokers(ctx context.Context, r features.Request) string {
 		if ctx.Err() != nil {
 			cause = "it takes longer than the client waits (request.timeout.ms)"
 		}
-		return fmt.Sprintf("kcoord cannot check the brokers' records with its account: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide.", cause, releaseFor(r))
+		return crossed, fmt.Sprintf("kcoord cannot check the brokers' records with its account: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide.", cause, releaseFor(r))
 	}
 	if len(obstacles) == 0 {
-		return ""
+		return crossed, ""
 	}
-	return fmt.Sprintf("At the brokers: %s. To list all names, run kcoord downgrade --source BROKER --to %s -o wide.", strings.Join(obstacles, "; "), releaseFor(r))
+	return crossed, fmt.Sprintf("At the brokers: %s. To list all names, run kcoord downgrade --source BROKER --to %s -o wide.", strings.Join(obstacles, "; "), releaseFor(r))
 }
 
 // explain returns an error on one line. For a lossy downgrade, it names the groups and transactional ids.

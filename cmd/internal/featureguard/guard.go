@@ -146,10 +146,7 @@ func (g *Guard) earlierChange(r features.Request) string {
 //
 // REQUIRES: the lock held.
 func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string, err error) {
-	to, err := g.supportedTarget(ctx, r)
-	if err == nil && to != g.own.Finalized().Target() {
-		_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: cause(r)})
-	}
+	err = g.changeOwn(ctx, r)
 	if err == nil {
 		return "", g.drop(r)
 	}
@@ -163,6 +160,23 @@ func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string,
 	refusal = fmt.Sprintf("The cluster has accepted %s, but kcoord's own records have not followed: %s. Correct this, and repeat the command.", describe(r), explain(err))
 	g.log.Warn().Str("audit", "versions").Msg(refusal)
 	return refusal, nil
+}
+
+// changeOwn applies a request to kcoord's records. They may be newer than the cluster, so a downgrade that is compatible
+// for the cluster can be incompatible for them. Without force, they then keep their metadata.version.
+func (g *Guard) changeOwn(ctx context.Context, r features.Request) error {
+	by, now := cause(r), g.own.Finalized().Target()
+	wanted := ownTarget(now, r).Version
+	if crossed := mv.IncompatibleBetween(now.Version, wanted); crossed != nil && !r.IsUnsafe {
+		g.log.Info().Str("audit", "versions").Msgf("kcoord's own records stay at %s, because a downgrade to %s crosses %s: kcoord needs no change for an older cluster", now.Version, wanted, crossed)
+		r.Updates = slices.DeleteFunc(slices.Clone(r.Updates), func(u features.Update) bool { return u.Name == mv.FeatureName })
+	}
+	to, err := g.supportedTarget(ctx, r)
+	if err != nil || to == now {
+		return err
+	}
+	_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: by})
+	return err
 }
 
 // drop ends a request if it is pending.

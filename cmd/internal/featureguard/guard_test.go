@@ -78,6 +78,7 @@ func (w *world) SetPending(r *features.Request) error {
 func (w *world) Change(_ context.Context, c upgrade.Change) (*upgrade.Result, error) {
 	w.Lock()
 	defer w.Unlock()
+	plan := mv.NewPlanner(w.own.Target(), c.To).Plan()
 	switch {
 	case w.failure != nil:
 		return nil, w.failure
@@ -86,6 +87,8 @@ func (w *world) Change(_ context.Context, c upgrade.Change) (*upgrade.Result, er
 	case w.isLossy && !c.Force:
 		loss := mv.Loss{What: mv.TopicID, Records: 3, Type: 1, Entities: 1, Top: []mv.EntityCount{{Entity: "billing", Records: 3}}}
 		return nil, &upgrade.LossyError{Plan: &mv.Plan{To: c.To, Losses: []mv.Loss{loss}}}
+	case plan.Refusal() != "" && !c.Force:
+		return nil, &upgrade.LossyError{Plan: plan}
 	case !c.DryRun:
 		w.own, w.pending = upgrade.Finalized{Version: c.To.Version, Levels: c.To.Levels}, nil
 		w.undo = new(c.By.(features.Cause).Undo())
@@ -171,11 +174,11 @@ func TestOwnRecordsFollow(t *testing.T) {
 		want         string
 	}{
 		{mv.Latest, mv.Latest, request(mdv + "+25"), "4.4-IV2/2/1"},
-		{mv.Latest, mv.Latest, request(mdv + "-19"), "3.7-IV4/0/0"},
+		{mv.Latest, mv.Latest, unsafe(request(mdv + "-19")), "3.7-IV4/0/0"},
 		{mv.Latest, mv.Latest, request(mdv+"-30", tv+"-1"), "4.3-IV0/1/1"},
 		{mv.Latest, mv.Latest, request(gv + "-0"), "4.4-IV2/2/0"},
 		{mv.Latest, mv.Latest, request("streams.version-0", "other.version+3"), "4.4-IV2/2/1"},
-		{mv.V3_7_IV4, mv.Latest, request(mdv+"-21", tv+"-1"), "3.7-IV4/0/0"},
+		{mv.V3_7_IV4, mv.Latest, request(mdv+"-30", tv+"-1"), "3.7-IV4/0/0"},
 		{mv.V3_7_IV4, mv.Latest, request(mdv + "+33"), "4.4-IV2/0/0"},
 		{mv.V3_7_IV4, mv.Latest, request(mdv+"+40", tv+"+3", gv+"+1"), "4.4-IV2/2/1"},
 		{mv.V3_7_IV4, mv.V3_9_IV0, request(mdv+"+33", tv+"+2", "eligible.leader.replicas.version+1"), "3.9-IV0/2/0"},
@@ -203,7 +206,9 @@ func TestRefusals(t *testing.T) {
 		r     features.Request
 		want  string
 	}{
-		"own loss":        {func(w *world) { w.isLossy = true }, request(mdv + "-21"), `In kcoord: .*topicId.*\(billing\)\. To downgrade anyway, add --unsafe`},
+		"own loss":        {func(w *world) { w.isLossy = true }, request(mdv + "-21"), `It crosses 4.0-IV0, .* In kcoord: .*topicId.*\(billing\)\. To downgrade anyway, add --unsafe`},
+		"incompatible":    {func(*world) {}, request(mdv + "-27"), `It crosses 4.2-IV0, 4.2-IV1, which are not backward compatible \(KIP-915\)\. Nothing would be lost.* --unsafe`},
+		"not checked":     {func(w *world) { w.isSlow = true }, request(mdv + "-27"), `compatible \(KIP-915\)\. kcoord cannot check`},
 		"own producers":   {func(w *world) { w.hasVersion2 = true }, request(tv + "-0"), `In kcoord: the producers of 2 transactional ids .*\(payments, and more\): go to transaction.version=1 .*\. To`},
 		"brokers' loss":   {func(w *world) { w.obstacles = []string{"a", "b"} }, request(tv + "-0"), `At the brokers: a; b\. To list all names, run kcoord downgrade --source BROKER --to 3.9-IV0`},
 		"brokers' groups": {func(w *world) { w.obstacles, w.levels["share.version"] = []string{"a"}, 1 }, request("share.version-0"), `At the brokers: a\.`},
@@ -225,6 +230,22 @@ func TestRefusals(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOwnVersionDiffersFromCluster(t *testing.T) {
+	older := newWorld()
+	older.own = upgrade.Finalized{Version: mv.V3_9_IV0}
+	run(t, older, func(_ *testing.T, do func(features.Step, features.Request, string)) {
+		do(features.Begin, request(mdv+"-27"), "It crosses 4.2-IV0, 4.2-IV1, ")
+	})
+
+	newer, r := newWorld(), request(mdv+"-19", tv+"-1")
+	newer.levels[mdv] = 21
+	run(t, newer, func(t *testing.T, do func(features.Step, features.Request, string)) {
+		do(features.Begin, r, "")
+		do(features.Follow, r, "")
+		newer.expect(t, "4.4-IV2/1/1", false)
+	})
 }
 
 func TestBrokersAreReadOnlyForTheirDowngrades(t *testing.T) {

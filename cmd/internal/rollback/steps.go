@@ -86,8 +86,12 @@ func (s *Survey) featureSteps() []string {
 	if flags.Len() == 0 {
 		return nil
 	}
+	lower := s.runFeatures("downgrade" + flags.String() + ".")
+	if crossed := mv.IncompatibleBetween(s.from, s.target.Version); crossed != nil {
+		lower += fmt.Sprintf(" Through kcoord, this is refused at first, because it crosses %s. If the refusal says that nothing would be lost, add --unsafe.", crossed)
+	}
 	return []string{
-		s.runFeatures("downgrade" + flags.String() + "."),
+		lower,
 		fmt.Sprintf("Wait until every broker and controller has a new .checkpoint file in __cluster_metadata-0. That takes up to "+
 			"metadata.log.max.snapshot.interval.ms, by default one hour. Until then, Kafka %s replays the higher levels and does not start.", s.target.Release),
 	}

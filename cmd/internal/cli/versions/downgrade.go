@@ -22,7 +22,7 @@ import (
 
 // DowngradeCommand is kcoord downgrade.
 type DowngradeCommand struct {
-	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first, and refuses to lose data."`
+	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first. Needs --force if it is not backward compatible or loses data."`
 	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions and the progress of the latest downgrade."`
 	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade by restoring its checkpoint. kcoord must be stopped."`
 }
@@ -32,7 +32,7 @@ type downgradeToCommand struct {
 
 	To string `required:"" placeholder:"VERSION" help:"New metadata.version: a name (3.4-IV0), a release (3.4, 3.4.1) or a feature level (8)."`
 	cli.ChangeFlags
-	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if data is lost. In that case kcoord takes a checkpoint first. --unsafe does the same."`
+	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if it is not backward compatible or loses data. In these cases kcoord takes a checkpoint first. --unsafe does the same."`
 
 	Source        []string `sep:"none" placeholder:"DIR|HOST:PORT" help:"Change nothing, and report what an older release would lose of a Kafka cluster's own records. Name a broker, or the log folders of brokers. May be repeated."`
 	CommandConfig string   `placeholder:"FILE" help:"With --source: properties file with the settings for a secured broker, as for Kafka's tools."`
@@ -74,8 +74,8 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 		if err := d.printDowngradePlan(plan); err != nil {
 			return err
 		}
-		if len(plan.GetLosses()) > 0 && !d.Force {
-			return cli.Refuse(fmt.Errorf("the downgrade to %s would lose data, as listed in the plan: nothing was changed. To take a checkpoint and downgrade anyway, add --force", plan.GetTo()))
+		if refusal := refusalOf(plan); refusal != "" && !d.Force {
+			return cli.Refuse(fmt.Errorf("%s: nothing was changed. To take a checkpoint and downgrade anyway, add --force", refusal))
 		}
 		d.Yes = d.Yes || d.Force && !d.DryRun
 		if unchanged := plan.GetFrom() == plan.GetTo() && len(plan.GetFeatures()) == 0; !unchanged || d.DryRun {
@@ -85,6 +85,18 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 		}
 		return d.apply(ctx, api)
 	})
+}
+
+// refusalOf returns why kcoord refuses a plan without force, or "".
+func refusalOf(plan *adminpb.DowngradePlan) string {
+	refusal := plan.GetRefusal()
+	if len(plan.GetLosses()) == 0 {
+		return refusal
+	}
+	if refusal == "" { // older releases only list the losses
+		refusal = fmt.Sprintf("the downgrade to %s would lose data", plan.GetTo())
+	}
+	return refusal + ", as listed in the plan"
 }
 
 func (d *downgradeToCommand) plan(ctx context.Context, api cli.API) (*adminpb.DowngradePlan, error) {

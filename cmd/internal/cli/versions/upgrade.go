@@ -72,9 +72,16 @@ func undoOf(plan *adminpb.UpgradeResponse) string {
 	}
 	undo := "To undo the upgrade, run " + shell.Command("kcoord downgrade --to %s", plan.GetFrom())
 	from, err := metadataversion.ParseTarget(plan.GetFrom())
+	to, toErr := metadataversion.Parse(plan.GetTo())
+	if err != nil || toErr != nil { // the server is newer than this command
+		return undo
+	}
+	if metadataversion.IncompatibleBetween(to, from.Version) != nil {
+		undo += "\n  That is not backward compatible, so read its plan, and then add --force."
+	}
 	for _, change := range plan.GetFeatures() {
 		f, isKnown := metadataversion.FeatureByName(change.GetFeature())
-		if err == nil && isKnown && int32(from.Levels[f]) > change.GetFrom() {
+		if isKnown && int32(from.Levels[f]) > change.GetFrom() {
 			undo += fmt.Sprintf("\n  That leaves %s at %d.", f, from.Levels[f])
 		}
 	}
