@@ -56,6 +56,15 @@ groups:
           summary: "{{ $labels.instance }} sees {{ $value }} brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar."
           description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/coordinator-brokers.md
 
+      - alert: KcoordClusterFeatureTooLow
+        expr: kcoord_cluster_feature_too_low > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster is at {{ $labels.feature }}=0, but {{ $value }} groups or transactional ids of kcoord need that feature."
+          description: kcoord still serves them, but the brokers could not take them over. Raise the feature. `kcoord downgrade status` prints the names and the command. See https://github.com/kcoord/kcoord/blob/main/docs/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord
+
       - alert: KcoordMirrorOld
         expr: kcoord_mirror_age_seconds > 60
         for: 5m

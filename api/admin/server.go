@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -66,6 +67,8 @@ type Options struct {
 	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
 	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. nil: the broker is embedded.
 	ClusterVersion func() string
+	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. It may be nil.
+	FeatureNeeds func() []features.Need
 }
 
 // node returns the Node behind Coordinator, or nil if there is none.
@@ -109,7 +112,7 @@ func New(o Options) *Server {
 		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker})
 		adminpb.RegisterLagsServer(g, lagService)
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
-		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
+		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/versionarg"
@@ -28,7 +29,8 @@ type Versions interface {
 type versions struct {
 	adminpb.UnimplementedVersionsServer
 	versions       Versions
-	clusterVersion func() string // may be nil
+	clusterVersion func() string          // may be nil
+	featureNeeds   func() []features.Need // may be nil
 	draining       chan struct{}
 	watchesOnly    bool
 }
@@ -51,7 +53,28 @@ func (v *versions) DescribeVersions(context.Context, *adminpb.DescribeVersionsRe
 	if s := v.versions.RewriteStatus(); s.To != "" {
 		resp.Rewrite = rewriteStatus(s)
 	}
+	if v.featureNeeds != nil {
+		resp.ClusterFeatures = clusterFeatures(v.featureNeeds())
+	}
 	return resp, nil
+}
+
+func clusterFeatures(needs []features.Need) *adminpb.ClusterFeatures {
+	if needs == nil {
+		return nil
+	}
+	out := &adminpb.ClusterFeatures{}
+	for _, need := range needs {
+		if need.Affected == 0 {
+			continue
+		}
+		low := &adminpb.LowFeature{Feature: need.Feature, Affected: int64(need.Affected), Text: validUTF8(need.Text), Command: need.Command}
+		for _, name := range need.Names {
+			low.Names = append(low.Names, validUTF8(name))
+		}
+		out.TooLow = append(out.TooLow, low)
+	}
+	return out
 }
 
 // parseTarget reads the version in a request.

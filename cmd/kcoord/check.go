@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -38,11 +39,12 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	checks := check.All
+	var found []check.Finding
 	if c.Watch {
-		checks = check.Watch
+		found = check.Watch(ctx, planned, cluster)
+	} else {
+		found = check.All(ctx, planned, cluster, askAdmin(planned.Admin))
 	}
-	found := checks(ctx, planned, cluster)
 	style := table.StyleFor(os.Stdout)
 	fails := 0
 	for _, f := range found {
@@ -59,6 +61,19 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		return fmt.Errorf("%d of %d checks failed", fails, len(found))
 	}
 	return nil
+}
+
+// askAdmin asks the admin API on an address, which is empty if that API is off.
+func askAdmin(address string) check.AskKcoord {
+	return func(ctx context.Context) *adminpb.ClusterFeatures {
+		var resp *adminpb.DescribeVersionsResponse
+		// After an error, the finding names a command that has the flags for credentials, and that shows the error.
+		_ = cli.AdminAt(address).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+			resp, err = api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
+			return err
+		})
+		return resp.GetClusterFeatures()
+	}
 }
 
 func (c *checkCommand) load() (config.Config, error) {

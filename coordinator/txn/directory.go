@@ -21,6 +21,7 @@ type entry struct {
 
 	// For List. These fields are valid even if the id is not in memory.
 	status   state.Status
+	version  int16 // the stored transaction version
 	producer Producer
 	started  time.Time
 
@@ -83,7 +84,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 	t := rec.Txn
 	m.trackCommit(e, t)
 	if t == nil {
-		e.status, e.producer, e.started = state.Dead, state.NoProducer, time.Time{}
+		e.status, e.producer, e.started, e.version = state.Dead, state.NoProducer, time.Time{}, 0
 		m.aborts.Cancel(&e.aborts)
 		m.expiry.Cancel(&e.expires)
 		if !e.Stored {
@@ -91,7 +92,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 		}
 		return
 	}
-	e.status, e.producer, e.started = t.Status, t.Producer, t.Started
+	e.status, e.producer, e.started, e.version = t.Status, t.Producer, t.Started, t.Version
 	switch {
 	case t.Status != state.Ongoing:
 		m.aborts.Cancel(&e.aborts)

@@ -185,6 +185,8 @@ type List struct {
 	// LongerThan selects transactions that began longer ago than this. A negative value selects all.
 	LongerThan time.Duration
 	Pattern    *regexp.Regexp // must match the whole id: see the function Pattern
+	// OnlyVersion2 selects the ids whose latest transaction had transaction version 2.
+	OnlyVersion2 bool
 }
 
 // Explain returns all known facts about an id. The response is an Explanation.

@@ -37,8 +37,9 @@ type ledger struct {
 	Restored  map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
 	HadOwners bool                               `json:"had_owners,omitempty"` // see KeepOwners
 	// Older releases drop these fields when they write the ledger.
-	PrefersCluster bool              `json:"prefers_cluster,omitempty"`
-	Pending        *features.Request `json:"pending,omitempty"`
+	PrefersCluster         bool              `json:"prefers_cluster,omitempty"`
+	Pending                *features.Request `json:"pending,omitempty"`
+	ClusterHadGroupVersion bool              `json:"cluster_had_group_version,omitempty"`
 }
 
 // Rewrite is the stored progress of a rewrite. After a crash, the counts may lack the latest chunk of records.
@@ -90,6 +91,8 @@ type Finalized struct {
 	IsMoving bool
 	// PrefersCluster is true if kafka-features means the cluster by default. Older releases created data without it.
 	PrefersCluster bool
+	// ClusterHadGroupVersion is true if the cluster had turned on group.version while it could still go back to Kafka 3.
+	ClusterHadGroupVersion bool
 
 	hadOwners bool
 }
@@ -107,7 +110,7 @@ func (f Finalized) Writes() metadataversion.RecordVersions {
 // finalized returns the finalized version. It fails if a newer release of kcoord wrote the ledger and this one does not
 // know the version.
 func (l *ledger) finalized() (Finalized, error) {
-	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners, PrefersCluster: l.PrefersCluster}
+	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners, PrefersCluster: l.PrefersCluster, ClusterHadGroupVersion: l.ClusterHadGroupVersion}
 	if l.Format != ledgerFormat {
 		return f, fmt.Errorf("the finalized version is stored in format %d, and this build knows format %d: start the release of kcoord that wrote it, or a newer one", l.Format, ledgerFormat)
 	}
@@ -138,6 +141,7 @@ func (l *ledger) with(f Finalized) *ledger {
 	if l != nil {
 		out.Rewrite, out.Last, out.Restored = l.Rewrite.clone(), l.Last.clone(), l.Restored
 		out.HadOwners, out.PrefersCluster, out.Pending = l.HadOwners, l.PrefersCluster, l.Pending
+		out.ClusterHadGroupVersion = l.ClusterHadGroupVersion
 	}
 	for _, feature := range metadataversion.Features() {
 		out.Features[feature.String()] = f.Levels[feature]
@@ -256,6 +260,15 @@ func (v *Versions) SetPending(r *features.Request) error {
 	defer v.mu.Unlock()
 	l := v.ledger.with(v.Finalized())
 	l.Pending = r
+	return v.store(l)
+}
+
+// NoteClusterGroupVersion stores Finalized.ClusterHadGroupVersion, and waits until it is durable.
+func (v *Versions) NoteClusterGroupVersion(had bool) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	l := v.ledger.with(v.Finalized())
+	l.ClusterHadGroupVersion = had
 	return v.store(l)
 }
 

@@ -12,6 +12,7 @@ tests:
       - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: 300+0x60}
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: 1+0x60}
       - {series: 'kcoord_replicas_without_sidecar{instance="ReplicasWithoutSidecar"}', values: 1+0x60}
+      - {series: 'kcoord_cluster_feature_too_low{instance="ClusterFeatureTooLow",feature="group.version"}', values: 1+0x60}
       - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: 300+0x60}
       - {series: 'kcoord_moves_age_seconds{instance="MoveStuck"}', values: 300+0x60}
       - {series: 'kafka_consumergroup_lag_sum{instance="GroupLags",consumergroup="g",topic="t"}', values: 20000+0x60}
@@ -61,6 +62,7 @@ tests:
           - {labels: '{alertname="KcoordMarkersNotWritten",instance="MarkersNotWritten"}', value: 1}
           - {labels: '{alertname="KcoordGroupBypassed",instance="GroupBypassed"}', value: 1}
           - {labels: '{alertname="KcoordReplicasWithoutSidecar",instance="ReplicasWithoutSidecar"}', value: 1}
+          - {labels: '{alertname="KcoordClusterFeatureTooLow",instance="ClusterFeatureTooLow"}', value: 1}
           - {labels: '{alertname="KcoordMirrorOld",instance="MirrorOld"}', value: 1}
           - {labels: '{alertname="KcoordMoveStuck",instance="MoveStuck"}', value: 1}
           - {labels: '{alertname="KcoordGroupLags",instance="GroupLags"}', value: 1}
@@ -101,6 +103,7 @@ tests:
       - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: _x10 300 0+0x49}
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_replicas_without_sidecar{instance="ReplicasWithoutSidecar"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_cluster_feature_too_low{instance="ClusterFeatureTooLow",feature="group.version"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: _x10 300 0+0x49}
       - {series: 'kcoord_moves_age_seconds{instance="MoveStuck"}', values: _x10 300 0+0x49}
       - {series: 'kafka_consumergroup_lag_sum{instance="GroupLags",consumergroup="g",topic="t"}', values: _x10 20000 0+0x49}

@@ -20,8 +20,8 @@ import (
 
 // Levels of metadata.version, and types of updates.
 const (
-	level37, level38, level39, level44 = 19, 20, 21, 33
-	upgrade, downgrade, unsafe         = 1, 2, 3
+	level37, level38, level39, level41, level42, level44 = 19, 20, 21, 27, 29, 33
+	upgrade, downgrade, unsafe                           = 1, 2, 3
 )
 
 // TestClusterFeatures changes the features of a cluster through a sidecar with default settings. Each part needs the
@@ -37,13 +37,14 @@ func TestClusterFeatures(t *testing.T) {
 	s.AwaitReady()
 	tool := features{t, s.Address}
 	tool.succeeds("describe", `metadata.version .*FinalizedVersionLevel: 3.9-IV0`, `transaction.version .*FinalizedVersionLevel: 0`)
-	rig.Expect(t, outputOf(t)(s.Admin("downgrade", "--to", "4.0", "--dry-run")), `^This changes only kcoord's own records. The cluster stays at\s+metadata.version\s+3.9-IV0`)
+	rig.Expect(t, outputOf(t)(s.Admin("downgrade", "--to", "4.3", "--dry-run")), `^This changes only kcoord's own records. The cluster stays at\s+metadata.version\s+3.9-IV0`)
 
 	plan, _ := s.Admin("downgrade", "--to", "3.4", "--dry-run")
 	rig.Expect(t, s.runPrintedCheck(plan), `\bA rollback to Kafka 3.4 `)
 
 	s.followsSafeDowngrade()
 	s.followsAfterCrash(nearBroker)
+	s.refusesIncompatibleVersions()
 
 	tool.succeeds("upgrade --release-version 4.4", `metadata.version was upgraded to 33`, `transaction.version was upgraded to 2`)
 	s.expectLevels("metadata.version", level44, "4.4-IV2")
@@ -54,15 +55,23 @@ func TestClusterFeatures(t *testing.T) {
 	s.expectLevels("metadata.version", level44, "4.4-IV2")
 
 	s.guardsTransactionVersion(tool)
+	s.noticesDowngradeAtBroker(tool)
 }
 
 func (s *sidecar) followsSafeDowngrade() {
 	t := s.t
 	rig.Check(t, s.update(downgrade, "metadata.version", level38, true))
 	s.expectLevels("metadata.version", level39, "4.4-IV2")
+
+	// The change is compatible for the cluster. kcoord's newer records do not cross incompatible versions without force.
+	rig.Check(t, s.update(downgrade, "metadata.version", level38, false))
+	s.expectLevels("metadata.version", level38, "4.4-IV2")
+	rig.Check(t, s.update(upgrade, "metadata.version", level39, false))
+	s.expectLevels("metadata.version", level39, "4.4-IV2")
+	outputOf(t)(s.Admin("downgrade", "--to", "3.9", "--force"))
+
 	rig.Check(t, s.update(downgrade, "metadata.version", level38, false))
 	s.expectLevels("metadata.version", level38, "3.8-IV0")
-	// The log's undo has the cluster's earlier level, and not kcoord's.
 	undo := regexp.MustCompile(`"undo":"kafka-features --bootstrap-server KCOORD ([^"]+)".*the finalized version has changed`)
 	rig.Await(t, "the undo in the log", func() bool { return undo.MatchString(s.Log()) })
 	features{t, s.Address}.succeeds(undo.FindStringSubmatch(s.Log())[1], "metadata.version was upgraded to 21")
@@ -72,7 +81,7 @@ func (s *sidecar) followsSafeDowngrade() {
 	out := outputOf(t)(s.Admin("upgrade", "--to", "4.4", "--yes"))
 	rig.Expect(t, out, `^This changes only kcoord's own records. The cluster stays at\s+metadata.version\s+3.9-IV0`)
 	s.expectLevels("metadata.version", level39, "4.4-IV2")
-	outputOf(t)(s.Admin(append(printedCommand(t, out, "downgrade --to"), "--yes")...))
+	outputOf(t)(s.Admin(append(printedCommand(t, out, "downgrade --to"), "--force")...))
 	s.expectLevels("metadata.version", level39, "3.9-IV0")
 	outputOf(t)(s.Admin("upgrade", "--to", "4.4", "--yes"))
 }

@@ -207,6 +207,9 @@ func (n *Node) Readiness() (string, error) { return n.get("/readyz") }
 // Metrics returns the page /metrics.
 func (n *Node) Metrics() (string, error) { return n.get("/metrics") }
 
+// Page returns a view of the web page.
+func (n *Node) Page(path string) (string, error) { return n.get(path) }
+
 // Allocations returns the number of objects that the process has allocated on its heap.
 func (n *Node) Allocations() (count float64) {
 	n.t.Helper()

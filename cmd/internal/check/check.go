@@ -46,6 +46,9 @@ type checker struct {
 	found   []Finding
 	started time.Time
 
+	isRunning bool // a kcoord responds on a planned listener
+	askKcoord AskKcoord
+
 	account       upstream.Account
 	conn          *upstream.Conn // logged in with kcoord's account
 	admin         *kadm.Client
@@ -73,8 +76,8 @@ func (c *checker) addCommands(commands ...string) {
 
 // All runs all checks for the planned settings. Their order is the order in which failures should be fixed. The
 // argument cluster is the cluster that the data folder belongs to, or empty.
-func All(ctx context.Context, planned config.Config, cluster string) []Finding {
-	c := &checker{config: planned, cluster: cluster, started: time.Now()}
+func All(ctx context.Context, planned config.Config, cluster string, ask AskKcoord) []Finding {
+	c := &checker{config: planned, cluster: cluster, started: time.Now(), askKcoord: ask}
 	for _, l := range planned.Listeners {
 		c.port(ctx, l)
 	}
@@ -97,7 +100,7 @@ func All(ctx context.Context, planned config.Config, cluster string) []Finding {
 		c.listener(ctx, l)
 	}
 	c.sidecars(ctx)
-	c.run(ctx, c.nodeID, c.settings, c.limits, c.rights, c.owners, c.polls, c.groupSettings, c.groups, c.authorizer, c.clock)
+	c.run(ctx, c.nodeID, c.clusterFeatures, c.settings, c.limits, c.rights, c.owners, c.polls, c.groupSettings, c.groups, c.authorizer, c.clock)
 	return c.found
 }
 

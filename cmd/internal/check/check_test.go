@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -35,7 +36,7 @@ func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 // run runs all checks with settings of the form KEY=VALUE.
 func run(t *testing.T, settings ...string) []Finding {
 	t.Helper()
-	return All(t.Context(), load(t, settings...), "")
+	return All(t.Context(), load(t, settings...), "", answering(&adminpb.ClusterFeatures{}))
 }
 
 func load(t *testing.T, settings ...string) config.Config {

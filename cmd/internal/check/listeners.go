@@ -28,6 +28,7 @@ func (c *checker) port(ctx context.Context, l config.Listener) {
 		socket.Close()
 		c.add(OK, "kcoord can listen on %s.", l.Listen)
 	case instanceAt(ctx, l.Listen, account.ThroughSidecar(l.Upstream, l)) != "":
+		c.isRunning = true
 		c.add(OK, "kcoord is already running on %s.", l.Listen)
 	default:
 		if op, ok := errors.AsType[*net.OpError](err); ok {

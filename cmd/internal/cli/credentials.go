@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/client"
@@ -17,6 +18,14 @@ type tlsFlags struct {
 	TLSCA   string `name:"tls-ca" placeholder:"FILE" env:"KCOORD_TLS_CA" help:"Trusted certificate authorities (default: those of the system)."`
 	TLSCert string `name:"tls-cert" placeholder:"FILE" env:"KCOORD_TLS_CERT" help:"Client certificate, as PEM, PKCS12 or JKS. Set its password in KCOORD_TLS_PASSWORD."`
 	TLSKey  string `name:"tls-key" placeholder:"FILE" env:"KCOORD_TLS_KEY" help:"Private key, if it is not in the file of --tls-cert."`
+}
+
+// AdminAt returns the flags for a command that has none. The credentials come from the environment.
+func AdminAt(address string) *AdminFlags {
+	hasTLS, _ := strconv.ParseBool(os.Getenv("KCOORD_TLS"))
+	return &AdminFlags{Admin: address, tlsFlags: tlsFlags{
+		TLS: hasTLS, TLSCA: os.Getenv("KCOORD_TLS_CA"), TLSCert: os.Getenv("KCOORD_TLS_CERT"), TLSKey: os.Getenv("KCOORD_TLS_KEY"),
+	}}
 }
 
 func (f tlsFlags) hasTLS() bool { return f != tlsFlags{} }

@@ -134,10 +134,13 @@ func explain(err error) string {
 	return strings.Join(reasons, "; ")
 }
 
+// printName escapes and shortens a name that a client has chosen.
+func printName(name string) string { return table.Fit(table.Plain(name), 249) }
+
 func nameEntities(l mv.Loss) string {
 	var names []string
 	for _, e := range l.Top {
-		names = append(names, table.Fit(table.Plain(e.Entity), 249))
+		names = append(names, printName(e.Entity))
 	}
 	switch {
 	case names == nil:

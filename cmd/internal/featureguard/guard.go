@@ -1,5 +1,5 @@
 // Package featureguard checks a change of the cluster's features, and lets kcoord's own records follow it. Package
-// features describes the steps.
+// features describes the steps. A Monitor reports the downgrades that have bypassed this check.
 package featureguard
 
 import (

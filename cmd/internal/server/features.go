@@ -20,8 +20,8 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// startGuard starts the guard of a coordinator. It runs with every features.scope, because other nodes may have another
-// one, and a request may be pending from an earlier start.
+// startGuard starts the guard and the monitor of a coordinator. The guard runs with every features.scope, because other
+// nodes may have another one, and a request may be pending from an earlier start.
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
 	guard := featureguard.New(node.Versions, guardedBrokers{cluster.New(sender)}, s.log)
@@ -29,8 +29,14 @@ func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { guard.Run(ctx) })
+	if !s.isEmbedded && !s.config.WatchesOnly {
+		monitor := featureguard.NewMonitor(monitoredNode{node.Versions, node}, s.clusterFeatures, s.log)
+		s.nodes.monitor.Store(monitor)
+		running.Go(func() { monitor.Run(ctx) })
+	}
 	return func() {
 		s.nodes.guard.Store(nil)
+		s.nodes.monitor.Store(nil)
 		cancel()
 		running.Wait()
 		disconnect()

@@ -20,9 +20,10 @@ import (
 type nodes struct {
 	// latest stays set after its term, because a closed node refuses requests by itself. The admin API uses it only
 	// after this process has led.
-	latest atomic.Pointer[coordinator.Node]
-	open   atomic.Pointer[coordinator.Node]   // nil unless this process coordinates
-	guard  atomic.Pointer[featureguard.Guard] // of the open node
+	latest  atomic.Pointer[coordinator.Node]
+	open    atomic.Pointer[coordinator.Node]     // nil unless this process coordinates
+	guard   atomic.Pointer[featureguard.Guard]   // of the open node
+	monitor atomic.Pointer[featureguard.Monitor] // of the open node; nil for kcoord dev and kcoord watch
 }
 
 // openNode opens a coordinator. The caller sets the options that concern storage.

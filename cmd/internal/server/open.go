@@ -55,7 +55,7 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	}
 	s.coreClosers = len(s.closers)
 	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now}, &ownerMetrics{s.nodes.ownerStats, time.Now})
-	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats), watchMetrics(s.nodes.open.Load))
+	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats), watchMetrics(s.nodes.open.Load), featureMetrics(s.nodes.featureNeeds))
 	if s.isEmbedded {
 		s.awaitEmbedded()
 	} else if !s.config.WatchesOnly {

@@ -27,6 +27,7 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 		for _, f := range slices.Sorted(maps.Keys(resp.GetFeatures())) {
 			fmt.Printf("%s %d\n", f, resp.GetFeatures()[f])
 		}
+		printClusterFeatures(resp.GetClusterFeatures())
 		r := resp.GetRewrite()
 		what := fmt.Sprintf("from %s to %s", r.GetFrom(), r.GetTo())
 		if r.GetFrom() == r.GetTo() {
@@ -45,6 +46,12 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 		}
 		return printLost(r)
 	})
+}
+
+func printClusterFeatures(c *adminpb.ClusterFeatures) {
+	for _, low := range c.GetTooLow() {
+		fmt.Printf("%s\n  %s\n", cli.WrapText(table.Plain(low.GetText()), 80), table.Plain(low.GetCommand()))
+	}
 }
 
 // rewriteProgress returns how many records are rewritten or deleted, and how many were planned. If nothing was planned,

@@ -1,0 +1,149 @@
+package featureguard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/wait"
+	mv "github.com/kcoord/kcoord/metadataversion"
+)
+
+const (
+	// monitorInterval is the time between two comparisons. While a feature is off, each one scans a directory of names.
+	monitorInterval = 5 * time.Second
+	maxNames        = 10
+)
+
+// Coordinator is the part of kcoord whose needs a Monitor compares with the cluster.
+type Coordinator interface {
+	Finalized() upgrade.Finalized
+	NoteClusterGroupVersion(had bool) error
+	// ConsumerGroups returns the groups with group.protocol=consumer.
+	ConsumerGroups(ctx context.Context) ([]string, error)
+	// IDsOfVersion2 returns the transactional ids whose latest transaction had transaction version 2.
+	IDsOfVersion2(ctx context.Context) ([]string, error)
+}
+
+// Monitor notices when the cluster has turned off a feature that kcoord's groups or transactional ids need. The Guard
+// cannot prevent that, because a request can go directly to a controller, or to a broker without a sidecar.
+//
+// It compares levels and does not wait for changes. So it also finds a downgrade from before a start or a failover.
+type Monitor struct {
+	own     Coordinator
+	cluster func() *kmsg.ApiVersionsResponse
+	log     zerolog.Logger
+
+	needs  atomic.Pointer[[]features.Need]
+	warned map[string]bool // by feature; only Run uses it
+}
+
+// NewMonitor returns a monitor. The function cluster returns a broker's latest response, or nil while no broker responds.
+func NewMonitor(own Coordinator, cluster func() *kmsg.ApiVersionsResponse, log zerolog.Logger) *Monitor {
+	return &Monitor{own: own, cluster: cluster, log: log, warned: map[string]bool{}}
+}
+
+// Needs returns the latest result for each feature, or nil if kcoord cannot tell.
+func (m *Monitor) Needs() []features.Need {
+	if needs := m.needs.Load(); needs != nil {
+		return *needs
+	}
+	return nil
+}
+
+// Run compares until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	for {
+		needs, err := m.compare(ctx)
+		if err != nil {
+			m.log.Debug().Err(err).Msg("cannot compare kcoord's needs with the cluster's features; trying again")
+		}
+		m.needs.Store(&needs)
+		for _, need := range needs {
+			m.logChange(need)
+		}
+		if wait.Sleep(ctx, monitorInterval) != nil {
+			return
+		}
+	}
+}
+
+func (m *Monitor) logChange(need features.Need) {
+	isTooLow := need.Affected > 0
+	switch {
+	case isTooLow == m.warned[need.Feature]:
+	case isTooLow:
+		m.log.Warn().Str("feature", need.Feature).Str("command", need.Command).Msg(need.Text)
+	default:
+		m.log.Info().Str("feature", need.Feature).Msg("the cluster's level of the feature is no longer too low for kcoord")
+	}
+	m.warned[need.Feature] = isTooLow
+}
+
+func (m *Monitor) compare(ctx context.Context) ([]features.Need, error) {
+	cluster := m.cluster()
+	if cluster == nil || len(cluster.FinalizedFeatures) == 0 { // a broker that starts, or one with ZooKeeper
+		return nil, nil
+	}
+	groups, err := m.affectedGroups(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	// Kafka also serves transaction version 2 at level 1. Producers choose it only after they have seen level 2.
+	var ids []string
+	if features.Level(cluster, mv.TransactionVersion.String()) == 0 {
+		if ids, err = m.own.IDsOfVersion2(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return []features.Need{
+		needOf(mv.GroupVersion, groups, "group", "group.protocol=consumer", "restart the consumers with group.protocol=classic, and delete the unused groups"),
+		needOf(mv.TransactionVersion, ids, "transactional id", "transaction version 2", "restart the producers, and commit one transaction with each id"),
+	}, nil
+}
+
+// IsKafka4ForGood reports whether a cluster can no longer go back to Kafka 3. Such a cluster normally has group.version and
+// transaction.version.
+func IsKafka4ForGood(cluster *kmsg.ApiVersionsResponse) bool {
+	return features.Level(cluster, mv.FeatureName) >= mv.V4_0_IV1.Level()
+}
+
+// affectedGroups returns the groups that lack group.version. kcoord also serves their protocol in front of an older cluster
+// that never had it, which is no fault. So it remembers whether such a cluster had the feature.
+func (m *Monitor) affectedGroups(ctx context.Context, cluster *kmsg.ApiVersionsResponse) (groups []string, err error) {
+	own := m.own.Finalized()
+	isOn := features.Level(cluster, mv.GroupVersion.String()) > 0
+	isExpected := IsKafka4ForGood(cluster) || own.ClusterHadGroupVersion
+	if !isOn && isExpected && own.Levels[mv.GroupVersion] > 0 { // at level 0, a rewrite deletes kcoord's consumer groups
+		if groups, err = m.own.ConsumerGroups(ctx); err != nil {
+			return nil, err
+		}
+	}
+	had := isOn || len(groups) > 0
+	if had != own.ClusterHadGroupVersion && !IsKafka4ForGood(cluster) {
+		err = m.own.NoteClusterGroupVersion(had)
+	}
+	return groups, err
+}
+
+func needOf(f mv.Feature, names []string, noun, protocol, remedy string) features.Need {
+	need := features.Need{Feature: f.String(), Affected: len(names)}
+	if len(names) == 0 {
+		return need
+	}
+	slices.Sort(names)
+	need.Names = slices.Clone(names[:min(len(names), maxNames)])
+	need.Text = fmt.Sprintf("The cluster is at %s=0, but kcoord has %s with %s (%s). kcoord still serves these clients, but the brokers could not take them over. "+
+		"Raise the feature. If the cluster must stay at level 0, %s.",
+		f, table.Count(int64(len(names)), noun), protocol, table.List(names, len(names), maxNames, printName), remedy)
+	need.Command = fmt.Sprintf("kafka-features.sh --bootstrap-server BROKER upgrade --feature %s=%d", f, f.Highest())
+	return need
+}

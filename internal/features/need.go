@@ -1,0 +1,11 @@
+package features
+
+// Need says how many of kcoord's groups or transactional ids need a feature that the cluster has turned off.
+type Need struct {
+	Feature string
+	// Affected is 0 if the feature is on, or if nothing needs it. The other fields are then empty.
+	Affected int
+	Names    []string // the first of the affected groups or transactional ids
+	Text     string   // says in whole sentences what is affected, and what to do
+	Command  string   // raises the feature
+}
