@@ -302,7 +302,7 @@ func TestPrivateRecordsKeepTheName(t *testing.T) {
 		}
 		do[group.GroupDeleted](t, w.Node, group.Delete{Group: name.ID})
 		to, _ := metadataversion.ParseTarget("2.1")
-		if _, err := w.Versions.Change(t.Context(), upgrade.Change{To: to}); err != nil {
+		if _, err := w.Versions.Change(t.Context(), upgrade.Change{To: to, Force: true}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

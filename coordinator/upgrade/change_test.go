@@ -23,6 +23,7 @@ type fakeStore struct {
 	storage.Backend
 	durable, inFlight []storage.Record
 	readErr, flushErr error
+	written           []metadataversion.Target // the versions that the shard was told to write
 }
 
 func (*fakeStore) Err() error                                     { return nil }
@@ -50,7 +51,7 @@ func (s *fakeStore) open(t *testing.T, o upgrade.Options) *upgrade.Versions {
 	v.Start([]*upgrade.Shard{{
 		Log:        metadataversion.GroupLog,
 		Entity:     func([]byte) (string, bool) { return "", false },
-		SetVersion: func(upgrade.Finalized) {},
+		SetVersion: func(f upgrade.Finalized) { s.written = append(s.written, f.Target()) },
 		Rewrite: func(_ machine.Rewrite, reply func(machine.Rewritten, error)) {
 			if s.inFlight != nil {
 				s.durable, s.inFlight = append(s.durable, s.inFlight...), nil
@@ -70,7 +71,7 @@ var (
 
 func TestChangesThatKeepTheVersion(t *testing.T) {
 	down, forced := upgrade.Change{To: oldTarget}, upgrade.Change{To: oldTarget, Force: true}
-	dryRun := upgrade.Change{To: oldTarget, DryRun: true}
+	dryRun := upgrade.Change{To: oldTarget, Force: true, DryRun: true}
 	lossy := fakeStore{durable: consumerGroupRecord}
 	private := fakeStore{durable: []storage.Record{{Key: ownership.Key("g", "label"), Value: []byte("{}")}}}
 	checkpoint := func(string) (int64, error) { return 0, io.ErrShortWrite }
@@ -112,9 +113,27 @@ func TestRefusedPlanEndsTheChange(t *testing.T) {
 func TestSecondPlanWaitsForRecordsInFlight(t *testing.T) {
 	var s fakeStore
 	write := func(upgrade.Progress) { s.inFlight = consumerGroupRecord }
-	_, err := s.open(t, upgrade.Options{}).Change(t.Context(), upgrade.Change{To: oldTarget, Progress: write})
-	if !errors.Is(err, metadataversion.ErrLossy) {
-		t.Errorf("got %v", err)
+	compatible := latestTarget
+	compatible.Levels[metadataversion.GroupVersion] = 0
+	v := s.open(t, upgrade.Options{})
+	_, err := v.Change(t.Context(), upgrade.Change{To: compatible, Progress: write})
+	if !errors.Is(err, metadataversion.ErrLossy) || v.Finalized().Target() != latestTarget {
+		t.Errorf("got %v, at %+v", err, v.Finalized())
+	}
+	if !slices.Equal(s.written, []metadataversion.Target{compatible, latestTarget}) {
+		t.Errorf("the shard has not returned to the finalized version: %v", s.written)
+	}
+}
+
+func TestNoteAboutTheClusterOutlivesChanges(t *testing.T) {
+	var s fakeStore
+	v := s.open(t, upgrade.Options{})
+	if err := errors.Join(v.NoteClusterGroupVersion(true), v.SetMoving(true)); err != nil {
+		t.Fatal(err)
+	}
+	next, err := upgrade.Open(upgrade.Options{Backend: &s})
+	if err != nil || !next.Finalized().ClusterHadGroupVersion {
+		t.Errorf("the next start lacks the note: %v", err)
 	}
 }
 
@@ -156,7 +175,7 @@ func firstVersionIs(first metadataversion.Version) func(metadataversion.Target) 
 
 func TestLevelsOfTheTarget(t *testing.T) {
 	v := new(fakeStore).open(t, upgrade.Options{})
-	c := upgrade.Change{To: oldTarget, DryRun: true}
+	c := upgrade.Change{To: oldTarget, Force: true, DryRun: true}
 	c.To.Levels[metadataversion.GroupVersion] = 1
 	res, err := v.Change(t.Context(), c)
 	if err != nil || res.To != oldTarget {
@@ -183,7 +202,7 @@ func TestChangeDuringRewrite(t *testing.T) {
 		{metadataversion.TargetOf(metadataversion.V3_3_IV3), upgrade.ErrRewriting},
 		{otherLevels, upgrade.ErrRewriting},
 	} {
-		_, err := v.Change(t.Context(), upgrade.Change{To: step.to})
+		_, err := v.Change(t.Context(), upgrade.Change{To: step.to, Force: true})
 		if !errors.Is(err, step.want) {
 			t.Errorf("step %d: got %v, want %v", i, err, step.want)
 		}

@@ -46,7 +46,7 @@ func downgradeAndRestore(t *testing.T, from, to metadataversion.Target, recs []s
 	fs := vfs.NewMem()
 	b := openPebble(t, fs)
 	n := openNode(t, b, b.Checkpoint)
-	if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: from}); err != nil {
+	if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: from, Force: true}); err != nil {
 		t.Fatalf("from %s: %v", from, err)
 	}
 	n.Versions.AwaitRewrite()

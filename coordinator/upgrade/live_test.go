@@ -1,7 +1,6 @@
 package upgrade_test
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,7 +28,7 @@ func TestRewriteWaitsForTransactions(t *testing.T) {
 	if done := do[group.TxnCommitted](t, n, group.TxnCommit{TxnOffsetCommitRequest: req}); done.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("%+v", done)
 	}
-	if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: to}); err != nil {
+	if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: to, Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	for s := n.Versions.RewriteStatus(); s.Waiting == 0; s = n.Versions.RewriteStatus() {
@@ -92,7 +91,7 @@ func TestGroupsAreServedDuringARewrite(t *testing.T) {
 			}
 		})
 	}
-	if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: to}); err != nil {
+	if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: to, Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	before := served.Load()
@@ -119,50 +118,35 @@ func TestGroupsAreServedDuringARewrite(t *testing.T) {
 	}
 }
 
-// TestCommitBetweenPlanAndDowngrade makes a plan, and then commits an offset that the downgrade would lose. If the
-// downgrade is not forced, it must be refused. If it is forced, the checkpoint must contain the offset.
+// TestCommitBetweenPlanAndDowngrade makes a plan, and then commits an offset that the downgrade would lose. The result
+// must list the loss, and the checkpoint must contain the offset.
 func TestCommitBetweenPlanAndDowngrade(t *testing.T) {
-	for _, force := range []bool{false, true} {
-		b := openPebble(t, vfs.NewMem())
-		inCheckpoint := 0
-		n := openNode(t, b, func(string) (int64, error) {
-			inCheckpoint = len(latestRecords(t, b))
-			return 1, nil
-		})
-		to := metadataversion.TargetOf(metadataversion.V3_3_IV3)
-		plans := 0
-		_, err := n.Versions.Change(t.Context(), upgrade.Change{To: to, Force: force, Progress: func(p upgrade.Progress) {
-			if p.Shards < p.Of {
-				return
-			}
-			if plans++; plans == 1 {
-				req := commit("g", "t", 5)
-				req.Topics[0].TopicID = [16]byte{1}
-				do[*kmsg.OffsetCommitResponse](t, n, req)
-			}
-		}})
-		var lossy *upgrade.LossyError
-		switch {
-		case !force && (!errors.As(err, &lossy) || n.Versions.Finalized().Version != metadataversion.Latest || inCheckpoint != 0):
-			t.Errorf("unforced: %v, at %s", err, n.Versions.Finalized().Version)
-		case force && (err != nil || inCheckpoint != 1):
-			t.Errorf("forced: %v, %d records in the checkpoint", err, inCheckpoint)
+	b := openPebble(t, vfs.NewMem())
+	inCheckpoint := 0
+	n := openNode(t, b, func(string) (int64, error) {
+		inCheckpoint = len(latestRecords(t, b))
+		return 1, nil
+	})
+	to := metadataversion.TargetOf(metadataversion.V3_3_IV3)
+	plans := 0
+	res, err := n.Versions.Change(t.Context(), upgrade.Change{To: to, Force: true, Progress: func(p upgrade.Progress) {
+		if p.Shards < p.Of {
+			return
 		}
-		if force {
-			awaitRewrite(t, n)
-		} else { // shards must write in the latest version again
-			req := commit("h", "t", 5)
+		plans++
+		if plans == 1 {
+			req := commit("g", "t", 5)
 			req.Topics[0].TopicID = [16]byte{1}
 			do[*kmsg.OffsetCommitResponse](t, n, req)
-			plan, err := n.Versions.PlanDowngrade(t.Context(), to, nil)
-			if err != nil || plan.Losses[0].Records != 2 {
-				t.Errorf("%v, %v", plan, err)
-			}
 		}
-		n.Close()
-		if err := b.Close(); err != nil {
-			t.Fatal(err)
-		}
+	}})
+	if err != nil || !res.Plan.Lossy() || inCheckpoint != 1 {
+		t.Errorf("%+v, %v, %d records in the checkpoint", res, err, inCheckpoint)
+	}
+	awaitRewrite(t, n)
+	n.Close()
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
 	}
 }
 

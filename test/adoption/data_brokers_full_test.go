@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -41,8 +43,32 @@ func TestBesideCoordinatorBrokers(t *testing.T) {
 				t.Fatalf("the downgrade through %s was not refused: %s", n, out)
 			}
 		}
+		checkBypassedGuard(t, data, split.Kcoord)
 	})
 	t.Run("streams-and-share", func(t *testing.T) {
 		checkBrokerGroups(t, data.For(t), split.Kcoord, func() { restartLeader(split.Kcoord) })
 	})
+}
+
+// checkBypassedGuard turns off group.version at a data broker. Each node must report the group, also after a failover.
+func checkBypassedGuard(t *testing.T, data *rig.Broker, c *rig.Cluster) {
+	const upgrade, downgrade = 1, 2
+	set := func(kind int8, level int16) {
+		resp, err := rig.Ask[*kmsg.UpdateFeaturesResponse](rig.Address(data.Client.Advertised), &kmsg.UpdateFeaturesRequest{
+			Version: 2, TimeoutMillis: 60_000,
+			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "group.version", MaxVersionLevel: level, UpgradeType: kind}},
+		})
+		if err != nil || resp.ErrorCode != 0 {
+			t.Fatalf("setting group.version=%d: %+v, %v", level, resp, err)
+		}
+	}
+	set(downgrade, 0)
+	defer set(upgrade, 1)
+	restartLeader(c)
+	for _, n := range c.Nodes {
+		rig.Await(t, "the warning of "+n.String(), func() bool {
+			out, _ := rig.Run(t, n.WithSettings("check")...)
+			return strings.Contains(out, "WARN  The cluster is at group.version=0, but") && strings.Contains(out, "(guarded)")
+		})
+	}
 }
