@@ -37,11 +37,15 @@ func writeData(t *testing.T, file string, isQuorum bool) {
 
 // archive kills the node, and writes the site's folder to a file.
 func (s *site) archive(dir, file string) {
-	t := s.t
 	s.node.Kill()
 	s.broker.Stop()
-	for _, folder := range []string{s.node.Data(), s.broker.Data()} { // the reserve is large, and holds no data
-		rig.Check(t, os.RemoveAll(filepath.Join(folder, "reserve")))
+	pack(s.t, dir, file)
+}
+
+// pack writes a folder with the data of a node and a broker to an archive.
+func pack(t *testing.T, dir, file string) {
+	for _, folder := range []string{"node", "broker"} { // the reserve is large, and holds no data
+		rig.Check(t, os.RemoveAll(filepath.Join(dir, folder, "reserve")))
 	}
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
