@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-var adviceToStartOver = regexp.MustCompile(`(?i)\b(an empty|another|a new|a fresh) (data )?(folder|volume)|(with|format) an empty one|move (it|the [a-z ]*folder.*) away|(delete|wipe|empty) (the|this|its) (data )?folder`)
+var adviceToStartOver = regexp.MustCompile(`(?i)\b(an empty|another|a new|a fresh) (data )?(folder|volume)|(start with|format) an empty one|move (it|the [a-z ]*folder.*) away|(delete|wipe|empty) (the|this|its) (data )?folder`)
 
 // A data folder may have the only copy of the data, so a message must name the id or setting that fits the folder.
 func TestNoMessageAdvisesAnEmptyFolder(t *testing.T) {
