@@ -37,7 +37,7 @@ func (s *sidecar) noticesDowngradeAtBroker(tool features) {
 		end(t, producer, kgo.TryCommit)
 	}
 	producer := s.Franz(t, kgo.TransactionalID("invoices"))
-	transact(producer, "before")
+	transact(producer, "a")
 
 	for _, feature := range []string{"group.version", "transaction.version"} {
 		resp, err := rig.Ask[*kmsg.UpdateFeaturesResponse](s.broker.Direct, updateRequest(downgrade, feature, 0, false))
@@ -46,7 +46,7 @@ func (s *sidecar) noticesDowngradeAtBroker(tool features) {
 		}
 	}
 	s.awaitTooLow(1, 1)
-	transact(producer, "after")
+	transact(producer, "b")
 	s.crashAndRestart()
 	s.AwaitReady()
 	s.awaitTooLow(1, 1)
@@ -60,9 +60,9 @@ func (s *sidecar) noticesDowngradeAtBroker(tool features) {
 
 	// Both kinds of advice work.
 	tool.succeeds(regexp.MustCompile(`BROKER (upgrade --feature group\S+)`).FindStringSubmatch(check)[1], "was upgraded")
-	transact(s.Franz(t, kgo.TransactionalID("invoices")), "restarted")
+	transact(s.Franz(t, kgo.TransactionalID("invoices")), "c")
 	s.awaitTooLow(0, 0)
-	expectCommitted(t, topic, "before", "after", "restarted")
+	expectCommitted(t, topic, "a", "b", "c")
 }
 
 func (s *sidecar) awaitTooLow(groups, ids int) {
