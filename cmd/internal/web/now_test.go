@@ -47,7 +47,7 @@ func TestNowExplainsProblems(t *testing.T) {
 		})
 		r := h.get("/")
 		r.expect(200, "!Nothing needs attention",
-			"Node 3 does not respond", "!Node 1 does not", "!Node 2 does not", "Node 1 leads in epoch 4",
+			"Node 3 does not respond", "!Node 1 does not", "!Node 2 does not", "Node 1 leads in term 4",
 			"Group billing is stuck in orders-3. Since Dec 31 23:57:00 UTC, 3 min ago. kcoord txns explain %2Dx --percent-encoded Copy",
 			"Group billing has a new problem.", "leaves out 7 more groups", "!Group search",
 			"Late groups 1 Total lag 12,354 Open transactions 7", "Transaction slow has been open for 1 h", "!quick", "The lag is 25 s old",
