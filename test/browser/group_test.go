@@ -19,15 +19,15 @@ import (
 	"github.com/kcoord/kcoord/test/rig"
 )
 
-var readme = flag.Bool("readme", false, "let TestGroup run for longer, and write docs/page.png")
+var readme = flag.Bool("readme", false, "let TestGroup watch a real Kafka for longer, and write docs/page.png")
 
 // TestGroup resets a group by mistake, and undoes that with the command from the page.
 func TestGroup(t *testing.T) {
-	d := startDev(t)
-	rounds := 1
+	start, rounds := startDev, 1
 	if *readme {
-		rounds = 14
+		start, rounds = startWatchedKafka, 14
 	}
+	d := start(t)
 	b := newTab(t, d.Node)
 	b.open("/")
 	first := d.join("billing", "billing-1")
