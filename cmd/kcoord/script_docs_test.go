@@ -2,18 +2,54 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/client"
 )
 
-// Command of scripts for documentation:
+// Commands of scripts for documentation:
 //
 //	docs FILE [REGEXP]  run the commands in the code blocks of a Markdown file ("    $ COMMAND"), and compare their output
 //	                    with the lines that follow. Leave out the lines that match. With -update, write the output into the file
+//	docs-settings FILE [OLD NEW]…
+//	                    write the page's first YAML block into kcoord.yaml, with each text OLD replaced by NEW
+//	docs-grpcurl FILE   send the ListGroups request of the page's grpcurl line to $ADMIN, and print the response
+
+func saveDocumentedSettings(ts *testscript.TestScript, _ bool, args []string) {
+	block := findInPage(ts, args[0], "(?s)```yaml\n(.*?) *```")[1]
+	settings := strings.NewReplacer(args[1:]...).Replace(block)
+	ts.Check(os.WriteFile(ts.MkAbs("kcoord.yaml"), []byte(settings), 0o600))
+}
+
+func listDocumentedGroups(ts *testscript.TestScript, _ bool, args []string) {
+	line := findInPage(ts, args[0], `grpcurl -plaintext -d '(.*)' \S+ (\S+)`)
+	body, method := line[1], line[2]
+	req, resp := &adminpb.ListGroupsRequest{}, &adminpb.ListGroupsResponse{}
+	ts.Check(protojson.Unmarshal([]byte(body), req))
+	conn, err := client.Dial(ts.Getenv("ADMIN"), client.Credentials{})
+	ts.Check(err)
+	defer conn.Close()
+	ts.Check(conn.Invoke(context.Background(), "/"+method, req, resp))
+	fmt.Fprintln(ts.Stdout(), protojson.Format(resp))
+}
+
+// findInPage returns the first match of a pattern, with its submatches.
+func findInPage(ts *testscript.TestScript, page, pattern string) []string {
+	match := regexp.MustCompile(pattern).FindStringSubmatch(ts.ReadFile(page))
+	if match == nil {
+		ts.Fatalf("nothing in %s matches %q", page, pattern)
+	}
+	return match
+}
 
 func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 	raw, err := os.ReadFile(args[0])
@@ -83,12 +119,16 @@ func indent(text string) string {
 }
 
 // runInShell returns what a command prints. "kcoord groups watch" does not end, and is interrupted after its first
-// output.
+// output. The default address of kcoord dev stands for $KAFKA.
 func runInShell(ts *testscript.TestScript, command string) string {
+	command = strings.ReplaceAll(command, "127.0.0.1:9092", ts.Getenv("KAFKA"))
 	cmd := exec.Command("sh", "-c", command)
 	cmd.Dir = ts.MkAbs(".")
 	for _, name := range []string{"PATH", "HOME", "TMPDIR", "KCOORD_ADMIN", "SUDO_USER"} {
 		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
+	}
+	if strings.HasPrefix(command, "go run ") { // it needs the checkout, and the user's caches
+		cmd.Dir, cmd.Env = "../..", os.Environ()
 	}
 	if !strings.Contains(command, " watch ") {
 		out, _ := cmd.CombinedOutput() // some documented commands fail

@@ -83,6 +83,7 @@ func TestScripts(t *testing.T) {
 			"systemd": listenSystemd, "await-systemd": awaitSystemd, "lock": lockFolder, "damage": damageGroup, "damage-txn": damageTxn,
 			"topic": createTopic, "produce": produce, "offsets": commitOffsets, "member": joinGroup, "leave": leaveGroup, "broker": startBroker,
 			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "terminal": runOnTerminal, "docs": runDocumented,
+			"docs-settings": saveDocumentedSettings, "docs-grpcurl": listDocumentedGroups,
 			"request": sendRequest, "eventually": eventually, "consumer": joinConsumerGroup, "heartbeat": sendHeartbeats,
 			"hide-days": hideDays, "commits": commitAs, "member-commits": commitAsMember, "delete-records": deleteRecords,
 		},
