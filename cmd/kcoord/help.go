@@ -1,11 +1,15 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
 )
+
+// description begins kcoord --help and README.md.
+const description = "kcoord is a group and transaction coordinator for Apache Kafka that runs apart from the broker."
 
 // helpSections order the commands in kcoord --help. A family such as "txns" stands for its commands that no earlier
 // section names.
@@ -13,11 +17,11 @@ var helpSections = []struct {
 	title    string
 	commands []string
 }{
+	{"Run kcoord:", []string{"demo", "dev", "serve", "watch", "check", "config", "token"}},
 	{"Everyday commands:", []string{
 		"groups list", "groups describe", "groups watch", "groups history",
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",
 	}},
-	{"Run kcoord:", []string{"demo", "watch", "dev", "check", "serve", "config", "token"}},
 	{"Move in and out:", []string{
 		"groups take", "groups give-back", "groups resume-mirror", "txns take", "txns give-back", "offsets import", "offsets export",
 	}},
@@ -60,6 +64,7 @@ var helpOptions = []kong.Option{
 	kong.Help(func(options kong.HelpOptions, ctx *kong.Context) error {
 		switch selected := ctx.Selected(); {
 		case selected == nil: // the process exits after the help, so the model may change
+			fmt.Fprintf(ctx.Stdout, "%s\n\n", description)
 			ctx.Model.Children = sectionedCommands(ctx.Model.Node)
 		case selected.DefaultCmd != nil:
 			ctx.Path = append(ctx.Path, &kong.Path{Parent: selected, Command: selected.DefaultCmd})

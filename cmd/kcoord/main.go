@@ -1,5 +1,4 @@
-// Command kcoord is a group and transaction coordinator that speaks Kafka's protocol. It runs apart from the broker, as
-// a sidecar or gateway in front of it.
+// Command kcoord is a group and transaction coordinator for Apache Kafka that runs apart from the broker.
 package main
 
 import (
@@ -31,7 +30,7 @@ type commands struct {
 	Watch     watchCommand              `cmd:"" help:"Give the groups of any Kafka a history, undo and a page. It changes nothing there."`
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
-	Demo      demoCommand               `cmd:"" help:"Show in a few seconds how kcoord undoes a reset, and that offsets survive a crash."`
+	Demo      demoCommand               `cmd:"" help:"Show each part of kcoord at work. It needs no Kafka."`
 	Groups    groups.Command            `cmd:"" help:"List, describe, watch, move and delete groups."`
 	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
 	Txns      txns.Command              `cmd:"" help:"List, explain, move and abort transactions."`
@@ -44,7 +43,7 @@ type commands struct {
 	Check     checkCommand              `cmd:"" help:"Check a broker's settings and kcoord's rights before the first start."`
 	Config    configCommand             `cmd:"" help:"Explain the settings of kcoord."`
 	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`
-	Record    recordCommand             `cmd:"" help:"Decode Kafka's coordinator records."`
+	Record    recordCommand             `cmd:"" help:"List and decode Kafka's coordinator records."`
 	Log       logs.Command              `cmd:"" help:"Print and check the segments of a Kafka broker."`
 	Versions  versions.ListCommand      `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
 	Version   versionCommand            `cmd:"" help:"Print the version of kcoord."`
@@ -60,7 +59,6 @@ func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
 	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"),
-		kong.Description("A group and transaction coordinator that speaks Kafka's protocol and runs apart from the broker."),
 		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()})
 	parser := kong.Must(&commands{}, options...)
 	if line, ok := os.LookupEnv("COMP_LINE"); ok { // set by the scripts of kcoord completion

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kcoord
-description: A quorum of kcoord gateways in front of an existing Kafka cluster
+description: A group and transaction coordinator for Apache Kafka, run as a quorum of gateways
 version: 0.5.0-dev
 appVersion: 0.5.0-dev
 kubeVersion: ">=1.27.0-0"
