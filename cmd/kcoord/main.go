@@ -72,7 +72,7 @@ func run(args []string) int {
 		return cli.PrintError(err)
 	}
 	// The demo always cleans up after an interrupt. That takes about a second.
-	ctx, stop := signalContext(call.Command() != "demo")
+	ctx, stop := signalContext(call.Selected().Name != "demo")
 	defer stop()
 	call.BindTo(ctx, (*context.Context)(nil))
 	warnOfPatterns(call)
