@@ -10,11 +10,16 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/groupmeta"
 )
 
 const (
-	olderVersion     = "3.9-IV0"
+	olderVersion     = "3.3-IV3" // cannot read records with tagged fields
 	downgradedOffset = 42
+
+	// Versions of OffsetCommitValue.
+	newestOffsetRecord = 4
+	olderOffsetRecord  = 3
 )
 
 type downgradePart struct {
@@ -27,7 +32,7 @@ func downgradeSteps(d *demo) []step {
 	p := &downgradePart{dev: newDev(d)}
 	return []step{
 		{"Start kcoord, and commit an offset in a transaction", p.prepare},
-		{"Ask the gRPC admin API for " + olderVersion + ", as kcoord downgrade --to 3.9 does", p.ask},
+		{"Ask the gRPC admin API for " + olderVersion + ", as kcoord downgrade --to 3.3 does", p.ask},
 		{"Ask again with force, as --force does", p.force},
 		{"Stop kcoord, run kcoord downgrade restore CHECKPOINT, and start kcoord", p.restore},
 	}
@@ -51,7 +56,7 @@ func (p *downgradePart) prepare(ctx context.Context) (err error) {
 	if p.newest, err = p.version(ctx); err != nil {
 		return err
 	}
-	return p.showState(ctx, p.newest, 4)
+	return p.showState(ctx, p.newest, newestOffsetRecord)
 }
 
 func (p *downgradePart) ask(ctx context.Context) error {
@@ -63,7 +68,7 @@ func (p *downgradePart) ask(ctx context.Context) error {
 	if len(refusal.GetLosses()) == 0 {
 		return fmt.Errorf("expected a refusal with its reasons: %w", err)
 	}
-	if err := p.expectState(ctx, p.newest, 4); err != nil {
+	if err := p.expectState(ctx, p.newest, newestOffsetRecord); err != nil {
 		return err
 	}
 	p.detail("Refused with FAILED_PRECONDITION. Nothing has changed.")
@@ -96,7 +101,7 @@ func (p *downgradePart) force(ctx context.Context) error {
 		return fmt.Errorf("expected a checkpoint and a finished rewrite, but got: %v", rewrite)
 	}
 	p.detail("kcoord took a checkpoint, and rewrote its records.")
-	return p.showState(ctx, olderVersion, 3)
+	return p.showState(ctx, olderVersion, olderOffsetRecord)
 }
 
 func (p *downgradePart) restore(ctx context.Context) error {
@@ -107,7 +112,7 @@ func (p *downgradePart) restore(ctx context.Context) error {
 	if err := p.start(ctx); err != nil {
 		return err
 	}
-	return p.showState(ctx, p.newest, 4)
+	return p.showState(ctx, p.newest, newestOffsetRecord)
 }
 
 // downgrade calls Downgrade, and returns the last progress of the rewrite.
@@ -146,6 +151,13 @@ func (p *downgradePart) expectState(ctx context.Context, metadataVersion string,
 	if got != metadataVersion {
 		return fmt.Errorf("metadata.version is %s instead of %s", got, metadataVersion)
 	}
+	stored, err := p.server.groupRecord(ctx, &groupmeta.OffsetCommitValue{})
+	if err != nil {
+		return err
+	}
+	if stored.version != recordVersion {
+		return fmt.Errorf("the OffsetCommitValue has version %d instead of %d", stored.version, recordVersion)
+	}
 	return nil
 }
 
@@ -153,6 +165,6 @@ func (p *downgradePart) showState(ctx context.Context, metadataVersion string, r
 	if err := p.expectState(ctx, metadataVersion, recordVersion); err != nil {
 		return err
 	}
-	p.detail("metadata.version is %s. The offset is %d.", metadataVersion, downgradedOffset)
+	p.detail("metadata.version is %s. Offset %d is stored as OffsetCommitValue v%d.", metadataVersion, downgradedOffset, recordVersion)
 	return nil
 }
