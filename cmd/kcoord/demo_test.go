@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kcoord/kcoord/cmd/internal/demo"
 )
 
 var demoParts = []string{"records", "fence", "downgrade", "old-clients", "quorum", "undo"}
@@ -189,5 +191,18 @@ func TestDemoNamesItsParts(t *testing.T) {
 		if !strings.Contains(help.stdout.String(), "  "+part+"  ") || !strings.Contains(wrong.stderr.String(), `"`+part+`"`) {
 			t.Errorf("%s is missing:\n%s%s", part, &help.stdout, &wrong.stderr)
 		}
+	}
+}
+
+// TestDemoNoticesAnOpenFence gives the demo a kcoord that accepts transactional commits without a member.
+func TestDemoNoticesAnOpenFence(t *testing.T) {
+	const script = "#!/bin/sh\nexec kcoord \"$@\" --set transaction.offset.commit.legacy=allow\n"
+	lenient := filepath.Join(t.TempDir(), "lenient")
+	if err := os.WriteFile(lenient, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	err := demo.Run(t.Context(), lenient, "fence", io.Discard)
+	if want := "no member, as before KIP-447: the offset was accepted"; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -65,15 +67,22 @@ func (p *downgradePart) ask(ctx context.Context) error {
 		return errors.New("the downgrade was not refused")
 	}
 	refusal := refusalOf(err)
-	if len(refusal.GetLosses()) == 0 {
+	if len(refusal.GetBetween()) == 0 || len(refusal.GetLosses()) == 0 {
 		return fmt.Errorf("expected a refusal with its reasons: %w", err)
 	}
 	if err := p.expectState(ctx, p.newest, newestOffsetRecord); err != nil {
 		return err
 	}
-	p.detail("Refused with FAILED_PRECONDITION. Nothing has changed.")
+	var versions []string
+	for _, incompatible := range refusal.GetBetween() {
+		versions = append(versions, incompatible.GetVersion())
+	}
+	p.detail("Refused (FAILED_PRECONDITION). These versions are not backward compatible:")
+	for line := range slices.Chunk(versions, 8) {
+		p.detail("  %s", strings.Join(line, " "))
+	}
 	for _, loss := range refusal.GetLosses() {
-		p.detail("It would lose: %s of %s", loss.GetWhat(), loss.GetType())
+		p.detail("The downgrade would lose the %s of %s.", loss.GetWhat(), loss.GetType())
 	}
 	return nil
 }
