@@ -3,7 +3,7 @@
 //
 // No check depends on the speed of the machine:
 //
-//   - The demo builds Kafka's requests itself. A client library would join groups and end transactions on its own, and
+//   - The demo builds the coordinator's requests itself. A client library would join a group again on its own, and
 //     would not send the requests that kcoord must refuse.
 //   - Sessions and transactions time out much later than a step.
 //   - Each start listens on new ports, because another program may take a port while kcoord is down.

@@ -6,11 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // Positions in a message of format 0 or 1.
@@ -22,23 +22,11 @@ const (
 
 const gzipCodec = 1
 
-// message is a message of format 0 or 1. The demo encodes it without storage/recordbatch, because it checks that package.
+// message is a message of format 0 or 1. Its offset is the one on the wire, which client libraries hide.
 type message struct {
 	offset int64
 	codec  int8
 	value  []byte
-}
-
-func (m message) encode(format int8) []byte {
-	var b []byte
-	if format == 0 {
-		b = (&kmsg.MessageV0{Offset: m.offset, Attributes: m.codec, Value: m.value}).AppendTo(nil)
-	} else {
-		b = (&kmsg.MessageV1{Offset: m.offset, Magic: 1, Attributes: m.codec, Timestamp: time.Now().UnixMilli(), Value: m.value}).AppendTo(nil)
-	}
-	binary.BigEndian.PutUint32(b[atSize:], uint32(len(b)-atCRC))
-	binary.BigEndian.PutUint32(b[atCRC:], crc32.ChecksumIEEE(b[atFormat:]))
-	return b
 }
 
 // decodeMessage checks the format and checksum of the first message of a set, and returns it with the rest of the set.
@@ -56,25 +44,10 @@ func decodeMessage(set []byte, format int8) (m message, rest []byte, err error) 
 		return m, nil, fmt.Errorf("expected a message of format %d, but got the bytes %.32x", format, set)
 	}
 	end := atCRC + int(binary.BigEndian.Uint32(set[atSize:]))
-	if end < atFormat || end > len(set) || crc32.ChecksumIEEE(set[atFormat:end]) != binary.BigEndian.Uint32(set[atCRC:]) {
+	if end <= atFormat || end > len(set) || !recordbatch.HasValidChecksum(set[:end]) {
 		return m, nil, errors.New("a message has a wrong size or checksum")
 	}
 	return m, set[end:], nil
-}
-
-// wrap compresses values into one wrapper message. A producer counts from 0, because it does not know the offsets yet.
-func wrap(values []string, format int8) ([]byte, error) {
-	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
-	for i, value := range values {
-		if _, err := w.Write(message{offset: int64(i), value: []byte(value)}.encode(format)); err != nil {
-			return nil, err
-		}
-	}
-	if err := w.Close(); err != nil {
-		return nil, err
-	}
-	return message{int64(len(values) - 1), gzipCodec, compressed.Bytes()}.encode(format), nil
 }
 
 // unwrap returns the offsets and values of the messages in a wrapper, as they are on the wire.

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // oldClient describes the clients of an old Kafka release.
@@ -47,7 +49,7 @@ func (p *oldClientsPart) write(ctx context.Context) error {
 	}
 	values := [][]string{{"a", "b", "c"}, {"d", "e", "f"}}
 	for i, old := range []oldClient{kafka08, kafka010} {
-		b, err := p.client.produce(ctx, old, values[i])
+		b, err := old.produce(ctx, p.server.Kafka, values[i])
 		if err != nil {
 			return err
 		}
@@ -80,22 +82,40 @@ func (p *oldClientsPart) read(ctx context.Context, old oldClient) error {
 	return nil
 }
 
-// produce writes values to the topic, in one wrapper.
-func (c *client) produce(ctx context.Context, as oldClient, values []string) (batch, error) {
-	set, err := wrap(values, as.format)
+// produce writes values to the topic, in one wrapper. franz-go chooses the format by the version of Produce.
+func (old oldClient) produce(ctx context.Context, address string, values []string) (batch, error) {
+	versions := kversion.V0_10_0()
+	versions.SetMaxKeyVersion(int16(kmsg.Produce), old.version)
+	batched := make(batchedRecords, len(values))
+	writer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.MaxVersions(versions), kgo.DisableIdempotentWrite(),
+		kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.ManualFlushing(), kgo.WithHooks(batched))
 	if err != nil {
 		return batch{}, err
 	}
-	req := &kmsg.ProduceRequest{
-		Version: as.version, Acks: -1, TimeoutMillis: timeoutMillis,
-		Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: set}}}},
+	defer writer.Close()
+	key := make([]byte, 200) // franz-go compresses only if that saves space
+	results := make(chan kgo.ProduceResult, len(values))
+	for _, value := range values {
+		writer.Produce(ctx, &kgo.Record{Topic: topic, Key: key, Value: []byte(value)}, func(r *kgo.Record, err error) {
+			results <- kgo.ProduceResult{Record: r, Err: err}
+		})
+		select {
+		case <-batched:
+		case <-ctx.Done():
+			return batch{}, fmt.Errorf("the producer does not find the topic %s", topic)
+		}
 	}
-	resp, err := ask(ctx, c, req, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
-	if err != nil {
+	if err := writer.Flush(ctx); err != nil {
 		return batch{}, err
 	}
-	return batch{resp.Topics[0].Partitions[0].BaseOffset, values}, nil
+	first := <-results // the records of a batch succeed or fail together
+	return batch{first.Record.Offset, values}, first.Err
 }
+
+// batchedRecords gets a signal for each record that franz-go has put into a batch. An earlier flush could split the batch.
+type batchedRecords chan struct{}
+
+func (b batchedRecords) OnProduceRecordPartitioned(*kgo.Record, int32) { b <- struct{}{} }
 
 // fetch returns the message that contains an offset.
 func (c *client) fetch(ctx context.Context, as oldClient, offset int64) (message, error) {
