@@ -39,26 +39,24 @@ func goapi(t *testing.T, verb, file string) string {
 
 func TestReleasedGoNames(t *testing.T) {
 	const unreleased = "testdata/unreleased.txt"
-	eachRelease(t, "go-api.gz", func(t *testing.T, file string) {
-		goapi(t, "record", file)
+	if *record != "" {
+		eachRelease(t, "go-api.gz", func(t *testing.T, file string) { goapi(t, "record", file) }, nil)
 		rig.Check(t, os.WriteFile(unreleased, nil, 0o644))
-	}, func(t *testing.T, file string) { goapi(t, "check", file) })
+	}
 
-	t.Run("unreleased", func(t *testing.T) {
-		content, err := os.ReadFile(unreleased)
-		rig.Check(t, err)
-		listed, added := strings.Fields(string(content)), strings.Fields(goapi(t, "added", "../releases/*/go-api.gz"))
-		for _, name := range added {
-			if !slices.Contains(listed, name) {
-				t.Errorf("the next release would promise %s forever: hide it, or add it to %s", name, unreleased)
-			}
+	content, err := os.ReadFile(unreleased)
+	rig.Check(t, err)
+	listed, added := strings.Fields(string(content)), strings.Fields(goapi(t, "check", "../releases/*/go-api.gz"))
+	for _, name := range added {
+		if !slices.Contains(listed, name) {
+			t.Errorf("the next release would promise %s forever: hide it, or add it to %s", name, unreleased)
 		}
-		for _, name := range listed {
-			if !slices.Contains(added, name) {
-				t.Errorf("%s is no new exported name: remove it from %s", name, unreleased)
-			}
+	}
+	for _, name := range listed {
+		if !slices.Contains(added, name) {
+			t.Errorf("%s is no new exported name: remove it from %s", name, unreleased)
 		}
-	})
+	}
 }
 
 func TestReleasedProtos(t *testing.T) {

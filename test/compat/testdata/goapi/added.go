@@ -4,17 +4,12 @@ import (
 	"fmt"
 	"go/types"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 )
 
 // added prints the exported names that none of some recordings has.
-func added(glob string, public []*types.Package) error {
-	files, err := filepath.Glob(glob)
-	if err != nil {
-		return err
-	}
+func added(files []string, public []*types.Package) error {
 	names := namesOf(public)
 	for _, file := range files {
 		released, err := read(file)

@@ -1,10 +1,11 @@
 // Command goapi records the exported Go names of a module, or compares them with a recording.
 //
 //	goapi record FILE MODULE-FOLDER [PATTERN...]
-//	goapi check  FILE MODULE-FOLDER
-//	goapi added  GLOB MODULE-FOLDER
+//	goapi check  GLOB MODULE-FOLDER
 //
-// It uses apidiff as a library, because the apidiff command records local paths and cannot leave out packages. It has
+// check fails if the module breaks one of the recordings. It also prints the names that none of them has.
+//
+// goapi uses apidiff as a library, because the apidiff command records local paths and cannot leave out packages. It has
 // its own module to keep tools out of kcoord's go.mod.
 package main
 
@@ -18,6 +19,7 @@ import (
 	"go/types"
 	"log"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -37,9 +39,9 @@ var (
 
 func main() {
 	log.SetFlags(0)
-	verbs := map[string]func(string, []*types.Package) error{"record": record, "check": check, "added": added}
+	verbs := map[string]func(string, []*types.Package) error{"record": record, "check": check}
 	if len(os.Args) < 4 || verbs[os.Args[1]] == nil {
-		log.Fatal("usage: goapi record|check|added FILE MODULE-FOLDER [PATTERN...]")
+		log.Fatal("usage: goapi record|check FILE MODULE-FOLDER [PATTERN...]")
 	}
 	public, err := load(os.Args[3], os.Args[4:])
 	if err == nil {
@@ -146,7 +148,21 @@ func read(file string) (released []*types.Package, _ error) {
 	return released, nil
 }
 
-func check(file string, public []*types.Package) error {
+func check(glob string, public []*types.Package) error {
+	files, _ := filepath.Glob(glob)
+	if len(files) == 0 {
+		return fmt.Errorf("no recording matches %s", glob)
+	}
+	failures := []error{added(files, public)}
+	for _, file := range files {
+		if err := checkRelease(file, public); err != nil {
+			failures = append(failures, fmt.Errorf("%s:\n%w", file, err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func checkRelease(file string, public []*types.Package) error {
 	released, err := read(file)
 	if err != nil {
 		return err
