@@ -24,7 +24,7 @@ func sendRequest(ts *testscript.TestScript, _ bool, args []string) {
 	nc, err := net.Dial("tcp", ts.Getenv("KAFKA"))
 	ts.Check(err)
 	ts.Defer(func() { nc.Close() })
-	ts.Check(nc.SetDeadline(time.Now().Add(20 * time.Second)))
+	ts.Check(nc.SetDeadline(time.Now().Add(patience)))
 	_, err = nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(args[0])).AppendRequest(nil, req, 1))
 	ts.Check(err)
 	switch _, err := nc.Read(make([]byte, 1024)); {

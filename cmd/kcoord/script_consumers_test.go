@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +24,7 @@ func joinConsumerGroup(ts *testscript.TestScript, _ bool, args []string) {
 func sendHeartbeats(ts *testscript.TestScript, _ bool, args []string) {
 	c := scriptClient(ts, kgo.ClientID("worker"))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	req, want := kmsg.NewPtrConsumerGroupHeartbeatRequest(), int(parseNumber(ts, args[3]))
 	req.Group, req.MemberID, req.RebalanceTimeoutMillis = args[0], args[1], 300_000

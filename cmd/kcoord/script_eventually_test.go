@@ -13,7 +13,7 @@ import (
 
 func eventually(ts *testscript.TestScript, _ bool, args []string) {
 	pattern := regexp.MustCompile("(?m)" + args[0])
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(pollInterval) {
 		_ = ts.Exec("kcoord", args[1:]...)
 		if groups := pattern.FindStringSubmatch(ts.ReadFile("stdout") + ts.ReadFile("stderr")); groups != nil {
 			ts.Setenv("MATCH", groups[len(groups)-1])

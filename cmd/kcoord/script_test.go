@@ -49,6 +49,7 @@ func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"kcoord": mai
 //	damage FOLDER ID      write an unreadable record for a group
 //	damage-txn FOLDER ID  write an unreadable record for a transactional id
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -67,6 +68,7 @@ func TestScripts(t *testing.T) {
 		UpdateScripts: *update,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("NO_COLOR", "1")
+			env.Setenv("GOGC", "400") // most commands then end before their first garbage collection
 			env.Setenv("CA", ca.Truststore)
 			env.Setenv("CERT", alice.Keystore)
 			env.Setenv("UNTRUSTED_CERT", stranger.Keystore)
@@ -91,6 +93,11 @@ func TestScripts(t *testing.T) {
 	maps.Copy(params.Cmds, segmentCommands(sets))
 	testscript.Run(t, params)
 }
+
+const (
+	patience     = 2 * time.Minute       // limits the wait for something that must happen, even on a busy machine
+	pollInterval = 50 * time.Millisecond // leaves CPU time to the process that a script waits for
+)
 
 // running contains what the commands of a script share, such as its kcoord process and its consumers.
 var running sync.Map
@@ -149,7 +156,7 @@ func hangup(ts *testscript.TestScript, _ bool, _ []string) {
 
 func awaitLog(ts *testscript.TestScript, _ bool, args []string) {
 	v, _ := running.Load(ts)
-	timeout := time.After(20 * time.Second)
+	timeout := time.After(patience)
 	for {
 		if regexp.MustCompile(args[0]).MatchString(ts.ReadFile("log")) {
 			return
@@ -204,7 +211,7 @@ func listenSystemd(ts *testscript.TestScript, _ bool, _ []string) {
 
 func awaitSystemd(ts *testscript.TestScript, _ bool, args []string) {
 	v, _ := running.Load("systemd of " + ts.Name())
-	timeout := time.After(20 * time.Second)
+	timeout := time.After(patience)
 	for {
 		select {
 		case message := <-v.(chan string):
@@ -218,7 +225,7 @@ func awaitSystemd(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func awaitReady(ts *testscript.TestScript, _ bool, _ []string) {
-	for end := time.Now().Add(20 * time.Second); ; {
+	for end := time.Now().Add(patience); ; <-time.After(pollInterval) {
 		resp, err := http.Get("http://" + ts.Getenv("HTTP") + "/readyz")
 		ts.Check(err)
 		body, err := io.ReadAll(resp.Body)
