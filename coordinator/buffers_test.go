@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestLargeCommitsLeaveNoBuffers sends the largest possible commits to every shard and deletes their groups. The shards
@@ -48,7 +49,7 @@ func TestLargeCommitsLeaveNoBuffers(t *testing.T) {
 		do[*kmsg.OffsetCommitResponse](t, n, commit(id, "t", 1))
 	}
 	before := heap()
-	for range 3 {
+	for range slow.Pick(1, 3) {
 		for _, id := range groups {
 			large := commit(id, "t", 1)
 			for p := range int32(250) {

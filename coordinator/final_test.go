@@ -10,11 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestDecisionsAreFinal mixes transactions of both versions with elections, restarts, restores, changes of the version
 // and late requests.
 func TestDecisionsAreFinal(t *testing.T) {
+	slow.LimitChecks(t)
 	folder := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) { rapid.SyncTest(t, func(t *rapid.T) { playDecisions(t, folder) }) })
 }

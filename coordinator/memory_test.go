@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/storage/memlog"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // openWith opens a node whose Options.IdleMemory is the argument memory. The second result counts how often groups and
@@ -172,7 +173,7 @@ func TestSlowRetentionCheck(t *testing.T) {
 		})
 		n.Configure(group.Config{Retention: 24 * time.Hour, RetentionCheckInterval: time.Second})
 		longest := 0
-		for range 30 * 60 {
+		for range slow.Pick(5, 30) * 60 {
 			time.Sleep(time.Second)
 			n.checks.mu.Lock()
 			longest = max(longest, len(n.checks.queue))

@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	"github.com/kcoord/kcoord/storage/memlog"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // fakeCluster is a fake cluster that gives out producer ids and accepts markers.
@@ -171,10 +172,7 @@ type app struct {
 // unavailable brokers. No offset of a committed transaction may be lost, none of an aborted one may be visible, no
 // transaction may stay open, and no producer id may be given out twice.
 func TestTransactionsWithCrashes(t *testing.T) {
-	seeds := uint64(150)
-	if testing.Short() {
-		seeds = 20
-	}
+	seeds := slow.Pick[uint64](20, 150)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { playTransactions(t, rand.New(rand.NewPCG(seed, 1))) })

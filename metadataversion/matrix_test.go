@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/txnlog"
 	"pgregory.net/rapid"
 )
@@ -34,7 +35,7 @@ func targets() []Target {
 // plan of a downgrade must list the losses of all rewrites for its target.
 func TestRewriteForEveryTarget(t *testing.T) {
 	store := lines(t)
-	if testing.Short() || raceDetector { // a seventh of the records still has every record type and kind of damage
+	if !slow.Enabled() || raceDetector { // a seventh of the records still has every record type and kind of damage
 		for i := range len(store) / 7 {
 			store[i] = store[7*i]
 		}

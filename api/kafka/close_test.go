@@ -152,7 +152,7 @@ func TestBrokerClosesDuringRequest(t *testing.T) {
 // it yet, because earlier responses come first.
 func (s *testServer) awaitBrokerResponse() {
 	s.t.Helper()
-	for late := time.After(20 * time.Second); ; {
+	for late := time.After(patience); ; {
 		for _, c := range s.srv.connections() {
 			c.mu.Lock()
 			n := len(c.calls)

@@ -65,7 +65,7 @@ func joinConsumer(c *client, id, subscription string) *consumer {
 // beatUntil sends heartbeats until a condition holds.
 func (m *consumer) beatUntil(what string, holds func() bool) {
 	m.t.Helper()
-	for limit := time.Now().Add(10 * time.Second); !holds(); runtime.Gosched() {
+	for limit := time.Now().Add(patience); !holds(); runtime.Gosched() {
 		if m.beat(m.request()); m.last.ErrorCode != 0 || time.Now().After(limit) {
 			m.t.Fatalf("not %s: %+v, assigned %v", what, m.last, m.assigned)
 		}

@@ -116,7 +116,7 @@ func (b *rawBroker) conn(t *testing.T) net.Conn {
 	case nc := <-b.nc:
 		b.nc <- nc
 		return nc
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("nothing was forwarded")
 		return nil
 	}

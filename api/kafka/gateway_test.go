@@ -241,7 +241,7 @@ func (c *fakeCluster) await(what string, so func() bool) {
 	c.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for limit := time.After(10 * time.Second); !so(); {
+	for limit := time.After(patience); !so(); {
 		select {
 		case <-tick.C:
 		case <-limit:

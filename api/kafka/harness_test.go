@@ -29,6 +29,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// patience limits the wait for something that must happen, even on a busy machine.
+const patience = 20 * time.Second
+
 // recordingCoordinator is a coordinator that records its requests. The function decide returns the reply, and false if
 // the request is parked.
 type recordingCoordinator struct {
@@ -185,7 +188,7 @@ func (l *logLines) Write(b []byte) (int, error) {
 // await waits until the log contains s.
 func (l *logLines) await(t testing.TB, s string) string {
 	t.Helper()
-	for limit := time.After(10 * time.Second); ; {
+	for limit := time.After(patience); ; {
 		l.mu.Lock()
 		all := l.all.String()
 		l.mu.Unlock()
@@ -312,7 +315,7 @@ func readFrame(nc net.Conn) ([]byte, error) {
 
 // raw reads a response, and returns its correlation id and the rest.
 func (c *client) raw() (int32, []byte, error) {
-	c.nc.SetReadDeadline(time.Now().Add(20 * time.Second))
+	c.nc.SetReadDeadline(time.Now().Add(patience))
 	b, err := readFrame(c.nc)
 	if err != nil {
 		return 0, nil, err

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // corpus returns the files of testdata/malformed by name. Each contains the bytes that a client sends.
@@ -167,7 +169,7 @@ func TestIdleWhileBrokerIsSilent(t *testing.T) {
 	s.srv.Limit(Limits{MaxIdle: shortIdle})
 	waiting.closed()
 	half.closed()
-	for gone := time.After(20 * time.Second); len(s.srv.connections()) > 0; {
+	for gone := time.After(patience); len(s.srv.connections()) > 0; {
 		select {
 		case <-gone:
 			t.Fatalf("%d connections are left", len(s.srv.connections()))
@@ -176,13 +178,10 @@ func TestIdleWhileBrokerIsSilent(t *testing.T) {
 	}
 }
 
-// TestSilentConnections opens thousands of connections that send nothing or half a frame. They need little memory and
+// TestSilentConnections opens many connections that send nothing or half a frame. They need little memory and
 // do not affect others.
 func TestSilentConnections(t *testing.T) {
-	n := 10_000
-	if testing.Short() {
-		n = 500
-	}
+	n := slow.Pick(500, 10_000)
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)
@@ -267,7 +266,7 @@ func TestMaxSockets(t *testing.T) {
 	a.nc.Close()
 	nc := b.conn(t)
 	nc.Close() // kcoord still waits for the broker's response, although the client is gone
-	for late := time.After(20 * time.Second); s.srv.sockets.open.Load() > 0; {
+	for late := time.After(patience); s.srv.sockets.open.Load() > 0; {
 		select {
 		case <-late:
 			t.Fatalf("%d sockets are still counted", s.srv.sockets.open.Load())

@@ -230,7 +230,7 @@ func TestReadyResponsesShareAWrite(t *testing.T) {
 	}
 	all[0].reply(kmsg.NewPtrHeartbeatResponse(), nil)
 	buf := make([]byte, 4096)
-	c.nc.SetReadDeadline(time.Now().Add(10 * time.Second))
+	c.nc.SetReadDeadline(time.Now().Add(patience))
 	n, err := io.ReadAtLeast(c.nc, buf, 1)
 	if err != nil || n != 50*(4+4+1+4+2+1) {
 		t.Errorf("the first read has %d bytes (%v), not all 50 answers", n, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestUndoNeverGuesses lets an application, restarts and one accident happen to a group. Undo must return exactly to the
@@ -40,7 +41,7 @@ func TestUndoSeldomRefuses(t *testing.T) {
 
 // TestUndoListsSubtleAccidents has many fixed seeds, because only a few combinations of tool and application are hard.
 func TestUndoListsSubtleAccidents(t *testing.T) {
-	for seed := range uint64(1000) {
+	for seed := range slow.Pick[uint64](100, 1000) {
 		playStory(t.Errorf, seed, true)
 	}
 }

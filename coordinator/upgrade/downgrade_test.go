@@ -13,31 +13,28 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/test/testseed"
 )
 
 // TestDowngradeMatrix forces downgrades with pebble: from the latest version to each target, and from each target's
 // version to a random lower one. The restored checkpoint must have the same bytes as the log before the downgrade.
-// TestEveryPair covers the other pairs in memory.
+// TestEveryPair covers the other pairs in memory. Without SLOW_TESTS, the test takes four random pairs.
 func TestDowngradeMatrix(t *testing.T) {
-	every := 29
-	if slow {
-		every = 7
-	}
-	recs := fixtures(t, every)
+	recs := fixtures(t, slow.Pick(29, 7))
 	targets := allTargets(t)
 	rng := rand.New(rand.NewPCG(testseed.Of(t), 0))
+	var pairs [][2]metadataversion.Target
 	for i, from := range targets {
-		var pairs [][2]metadataversion.Target
 		if from.Version != metadataversion.Latest {
 			pairs = append(pairs, [2]metadataversion.Target{metadataversion.TargetOf(metadataversion.Latest), from})
 		}
 		if to := targets[rng.IntN(i+1)]; to.Version < from.Version {
 			pairs = append(pairs, [2]metadataversion.Target{metadataversion.TargetOf(from.Version), to})
 		}
-		for _, p := range pairs {
-			downgradeAndRestore(t, p[0], p[1], recs)
-		}
+	}
+	for _, p := range sample(rng, pairs, 4) {
+		downgradeAndRestore(t, p[0], p[1], recs)
 	}
 }
 
@@ -93,14 +90,14 @@ func downgradeAndRestore(t *testing.T, from, to metadataversion.Target, recs []s
 	}
 }
 
-// allTargets returns versions as targets. If slow is false, it leaves out versions that read and write the same records
-// as the previous version. A version appears twice if some of its patch releases ignore newer records.
+// allTargets returns versions as targets. Without SLOW_TESTS, it leaves out versions that read and write the same
+// records as the previous version. A version appears twice if some of its patch releases ignore newer records.
 func allTargets(t testing.TB) []metadataversion.Target {
 	t.Helper()
 	var all []metadataversion.Target
 	for v := range metadataversion.All() {
 		to := metadataversion.TargetOf(v)
-		if slow || !sameAsPrevious(v) {
+		if slow.Enabled() || !sameAsPrevious(v) {
 			all = append(all, to)
 		}
 		if r := to.Release.Tolerant(); r.String() != to.Release.String() && r.String()[:3] == v.Release() {
@@ -115,12 +112,8 @@ func allTargets(t testing.TB) []metadataversion.Target {
 // the rewrite continues to the same result.
 // A crash may leave half a line in the report. The report must still list each loss once.
 func TestDowngradeSurvivesCrashes(t *testing.T) {
-	every := 29
-	if slow {
-		every = 5
-	}
-	recs := fixtures(t, every)
-	for _, name := range []string{"3.3.2", "3.3.3", "0.10.0", "4.0"} {
+	recs := fixtures(t, slow.Pick(29, 5))
+	for _, name := range slow.Pick([]string{"3.3.2"}, []string{"3.3.2", "3.3.3", "0.10.0", "4.0"}) {
 		t.Run(name, func(t *testing.T) {
 			to, err := metadataversion.ParseTarget(name)
 			if err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -15,36 +14,44 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/memlog"
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/test/testseed"
 )
 
-// If slow is true, the tests also cover versions that read and write the same records as the previous one, and a crash
-// at every single step. That takes minutes of CPU time.
-var slow = os.Getenv("SLOW_TESTS") != ""
-
 // TestEveryPair forces a downgrade from every version to every lower target. It also crashes at a random step and lets
 // the next node finish. Both results must be readable for the target, and the checkpoint must have the original data.
+// Without SLOW_TESTS, each version gets one random target.
 func TestEveryPair(t *testing.T) {
 	recs := oneFixtureOfEach(t)
 	randomSeed := testseed.Of(t)
 	pairs := 0
 	for from := metadataversion.Latest; from >= metadataversion.Lowest; from-- {
-		if !slow && sameAsPrevious(from) {
+		if !slow.Enabled() && sameAsPrevious(from) {
 			continue
 		}
-		pairs += len(targetsBelow(t, from))
+		rng := rand.New(rand.NewPCG(randomSeed, uint64(from)))
+		targets := sample(rng, targetsBelow(t, from), 1)
+		pairs += len(targets)
 		t.Run(from.String(), func(t *testing.T) {
 			t.Parallel()
 			start := memlog.New(coordinator.Index)
 			defer start.Close()
 			fillBackend(t, start, from, recs)
-			rng := rand.New(rand.NewPCG(randomSeed, uint64(from)))
-			for _, to := range targetsBelow(t, from) {
+			for _, to := range targets {
 				downgradeWithCrashes(t, start, to, func(steps int) []int { return []int{rng.IntN(steps)} })
 			}
 		})
 	}
 	t.Logf("%d pairs", pairs)
+}
+
+// sample returns up to n random elements, or all elements if SLOW_TESTS is set. It may reorder its argument.
+func sample[T any](rng *rand.Rand, all []T, n int) []T {
+	if slow.Enabled() {
+		return all
+	}
+	rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all[:min(n, len(all))]
 }
 
 // targetsBelow returns the targets to which a version can be lowered.
@@ -60,17 +67,14 @@ func sameAsPrevious(v metadataversion.Version) bool {
 	return has && len(v.Changes()) == 0 && metadataversion.Defaults(before) == metadataversion.Defaults(v)
 }
 
-// TestEveryStep crashes at every step of downgrades from the latest version, or at every tenth if slow is false. If
+// TestEveryStep crashes at every step of downgrades from the latest version, or at every 30th without SLOW_TESTS. If
 // several targets need the same rewrite, it tests only one of them.
 func TestEveryStep(t *testing.T) {
 	recs := oneFixtureOfEach(t)
 	start := memlog.New(coordinator.Index)
 	defer start.Close()
 	fillBackend(t, start, metadataversion.Latest, recs)
-	stride := 10
-	if slow {
-		stride = 1
-	}
+	stride := slow.Pick(30, 1)
 	first := 0
 	pick := func(steps int) (picked []int) {
 		first++ // each target crashes at different steps

@@ -10,16 +10,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/test/testseed"
 )
 
 // TestCrashAnywhere crashes the file system while three shards append, fold and clean. It keeps a random part of the
 // unsynced data, and checks the result.
 func TestCrashAnywhere(t *testing.T) {
-	crashes := 60
-	if testing.Short() {
-		crashes = 15
-	}
+	crashes := slow.Pick(15, 60)
 	fs := vfs.NewCrashableMem()
 	opts := smallOptions(fs)
 	opts.CleanBytes = 8 << 10

@@ -22,6 +22,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // image contains the files of the data folder "data" by their paths.
@@ -192,6 +193,7 @@ func (k killedFolder) expectExactOrFailed(t logtest.TB, n int64) bool {
 
 // TestAnyDamage: after one flipped bit or failed read, the backend serves exactly the acknowledged records, or refuses.
 func TestAnyDamage(t *testing.T) {
+	slow.LimitChecks(t)
 	var folders []killedFolder // after a first start, with several WALs, with a recycled WAL, and after a restart
 	for _, script := range []string{"sspssss", "sprLLLsLs", "srsspssfssfspfss", "sspfssr"} {
 		folders = append(folders, newKilledFolder(t, script))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/test/testseed"
 )
 
@@ -113,10 +114,7 @@ func busyOptions(fs vfs.FS, rng *rand.Rand) Options {
 // time. It opens the state after a crash, or a checkpoint, and compares it with the history, before and after a
 // cleaning.
 func TestCrashUnderLoad(t *testing.T) {
-	crashes := 25
-	if testing.Short() {
-		crashes = 6
-	}
+	crashes := slow.Pick(6, 25)
 	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	fs := vfs.NewCrashableMem()

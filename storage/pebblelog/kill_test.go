@@ -20,6 +20,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/test/testseed"
 )
 
@@ -123,10 +124,7 @@ func verifyFolder(t *testing.T, dir string, acked [childShards]storage.Offset) {
 
 // TestKill repeatedly starts a process that appends records to the same folder, and kills it.
 func TestKill(t *testing.T) {
-	rounds := 12
-	if testing.Short() {
-		rounds = 3
-	}
+	rounds := slow.Pick(3, 12)
 	dir := filepath.Join(t.TempDir(), "data")
 	var acked [childShards]storage.Offset
 	rng := rand.New(rand.NewPCG(testseed.Of(t), 0))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 func TestMain(m *testing.M) {
@@ -56,6 +57,7 @@ func deferringOptions(fs vfs.FS) Options {
 }
 
 func TestLog(t *testing.T) {
+	slow.LimitChecks(t)
 	for name, opts := range map[string]func(vfs.FS) Options{"folding": smallOptions, "tail": noFoldOptions, "deferring": deferringOptions} {
 		t.Run(name, func(t *testing.T) {
 			seed := uint64(0)

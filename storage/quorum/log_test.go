@@ -13,11 +13,13 @@ import (
 	"github.com/kcoord/kcoord/storage/logtest"
 	"github.com/kcoord/kcoord/storage/quorum/link"
 	"github.com/kcoord/kcoord/storage/raftlog"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestLog runs the tests of all backends on two voters. They need real time, so the nodes never time out, and only
 // handovers change the leader.
 func TestLog(t *testing.T) {
+	slow.LimitChecks(t)
 	logtest.Run(t, func(t logtest.TB) *logtest.Store {
 		terms := make(chan *raftlog.Term, 1)
 		c := newCluster(t, 2, func(o *Options) {

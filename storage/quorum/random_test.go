@@ -4,12 +4,12 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/test/slow"
 	"github.com/kcoord/kcoord/test/testseed"
 )
 
@@ -18,14 +18,12 @@ var schedules = flag.Int("schedules", 0, "the number of schedules in TestRandomS
 // TestRandomSchedules injects random faults under load. The seed fixes the faults, but not the order of the goroutines,
 // so repeat a failed seed with RAPID_SEED, -schedules 1 and -count.
 func TestRandomSchedules(t *testing.T) {
-	count := 10
+	count := slow.Pick(2, 30)
 	switch {
 	case *schedules > 0:
 		count = *schedules
 	case testing.Short():
 		count = 1
-	case os.Getenv("SLOW_TESTS") != "":
-		count = 30
 	}
 	first := testseed.Of(t)
 	for i := range uint64(count) {
@@ -150,11 +148,9 @@ func emptyDisk(c *cluster, n *node) {
 // TestCrashAtEveryWrite crashes a node at its first write, then at its second one, and so on. Meanwhile the quorum
 // commits records, sends a snapshot, adds a voter and removes its leader.
 func TestCrashAtEveryWrite(t *testing.T) {
-	stride := int64(7)
+	stride := slow.Pick[int64](23, 1)
 	if testing.Short() {
 		stride = 61
-	} else if os.Getenv("SLOW_TESTS") != "" {
-		stride = 1
 	}
 	for victim, name := range []string{"leader", "follower", "newcomer"} {
 		for write, hasCrashed := int64(1), true; hasCrashed && !t.Failed(); write += stride {

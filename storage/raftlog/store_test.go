@@ -17,10 +17,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestLog runs the tests of all backends. After each restart, the other node leads.
 func TestLog(t *testing.T) {
+	slow.LimitChecks(t)
 	logtest.Run(t, func(t logtest.TB) *logtest.Store { return leaderStore(newCluster(t, 2), 0) })
 }
 

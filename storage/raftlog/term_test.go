@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestUncommittedStepSupersedesNothing loses a step that has superseded an acknowledged one. The next leader then writes
@@ -188,6 +189,7 @@ func TestEveryNodeTakesCheckpoint(t *testing.T) {
 
 // TestRandomTerms ends terms while steps are in flight, and compares all nodes with the committed steps.
 func TestRandomTerms(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c, want, anyNode := newCluster(t, 2), map[string]string{}, rapid.IntRange(0, 1)
 		for range rapid.IntRange(2, 8).Draw(t, "terms") {

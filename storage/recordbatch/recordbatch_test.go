@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -185,6 +186,7 @@ func TestEmptyBatch(t *testing.T) {
 
 // TestBatchSize compares storage.BatchSize with the size of real batches.
 func TestBatchSize(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		some := func(what string) []byte {
 			size := rapid.SampledFrom([]int{-1, 0, 1, 50, 63, 64, 65, 8191, 8192, 1 << 20}).Draw(t, what)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestStreamMatchesRecords reads Kafka's sets in both ways, also the damaged ones.
@@ -43,6 +45,9 @@ func TestStreamingNeedsLittleMemory(t *testing.T) {
 	}
 	recs[count/2].Value = value // longer than the pieces of all codecs
 	eachFormat(func(name string, magic int8, codec int16) {
+		if magic < 2 && codecNames[codec] != "snappy" && !slow.Enabled() {
+			return // the other combinations still cover each codec and each format
+		}
 		set, s, n := encodeSet(magic, codec, recs), Scanner{Streaming: true}, 0
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kcoord/kcoord/storage/recordbatch"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // brokerFunc is a broker that answers with a function.
@@ -110,6 +111,7 @@ func offsetsIn(set []byte) (offsets []int64) {
 // TestClientsReadEverything simulates a client that stops at the first empty response. It raises a partition's limit
 // when it gets only the beginning of a message.
 func TestClientsReadEverything(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		logs := make([]partitionLog, rapid.IntRange(1, 4).Draw(t, "partitions"))
 		for i := range logs {

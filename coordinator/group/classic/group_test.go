@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestTransitions tries every transition from every state.
@@ -99,14 +101,14 @@ func TestBucket(t *testing.T) {
 	}
 }
 
-// TestMostProtocols joins with as many protocols as a request can name. If each protocol were compared with all others,
-// the test would time out.
+// TestMostProtocols joins with as many protocols as a request can name, if SLOW_TESTS is set. If each protocol were
+// compared with all others, the test would time out.
 func TestMostProtocols(t *testing.T) {
-	r := kmsg.NewPtrJoinGroupRequest()
-	for i := range 1_000_000 {
+	r, count := kmsg.NewPtrJoinGroupRequest(), slow.Pick(100_000, 1_000_000)
+	for i := range count {
 		r.Protocols = append(r.Protocols, kmsg.JoinGroupRequestProtocol{Name: fmt.Sprint(i)}, kmsg.JoinGroupRequestProtocol{Name: fmt.Sprint(i)})
 	}
-	if n := len(protocolsOf(Join{JoinGroupRequest: r})); n != 1_000_000 {
+	if n := len(protocolsOf(Join{JoinGroupRequest: r})); n != count {
 		t.Errorf("%d protocols", n)
 	}
 }

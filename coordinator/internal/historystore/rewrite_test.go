@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 var testName = entity.Name{ID: "g"}
@@ -75,6 +76,7 @@ func equalEvents(a, b []history.Event) bool {
 }
 
 func TestQueries(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		records, events, _ := drawHistory(t)
 		if rapid.Bool().Draw(t, "packed") {
@@ -99,6 +101,7 @@ func TestQueries(t *testing.T) {
 }
 
 func TestThinningKeepsExactEvents(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		old, events, now := drawHistory(t)
 		l := limits{now: now.Add(time.Duration(rapid.IntRange(0, 100).Draw(t, "hours")) * time.Hour).UnixMilli(), share: maxShare}
@@ -133,6 +136,7 @@ func TestThinningKeepsExactEvents(t *testing.T) {
 }
 
 func TestTrimmingLeavesNoGap(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		old, events, now := drawHistory(t)
 		l := limits{now: now.UnixMilli(), share: rapid.Int64Range(0, sizeOf(old)).Draw(t, "share")}

@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 var groupIDs = []string{"a", "b", "d"} // a and d share a partition
@@ -79,6 +80,7 @@ func (w *world) finish() {
 
 // The history does not depend on restarts, crashes and elections: it equals that of a kcoord that starts at the end.
 func TestNoEventIsLostOrRepeated(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			b := newSlowBroker(t)
@@ -115,6 +117,7 @@ func withoutTopicIDs(events []history.Event) []history.Event {
 
 // Compaction and truncation leave kcoord with the broker's offsets.
 func TestOffsetsFollowTheBroker(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			w := newWorld(t.Fatalf, newSlowBroker(t))
@@ -140,6 +143,7 @@ func TestOffsetsFollowTheBroker(t *testing.T) {
 
 // A restore to a time is refused, or goes to offsets that the group had reached by then, whatever compaction has removed.
 func TestRestoresSkipNothing(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			w := newWorld(t.Fatalf, newSlowBroker(t))

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 const (
@@ -16,10 +18,12 @@ const (
 )
 
 func TestConsumerGroup(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) { newWorld(t, false).run(300) })
 }
 
 func TestMigratingGroup(t *testing.T) {
+	slow.LimitChecks(t)
 	rapid.Check(t, func(t *rapid.T) { newWorld(t, true, false).run(300) })
 }
 
