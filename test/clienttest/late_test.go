@@ -31,6 +31,7 @@ type txnProducer interface {
 // delayed request arrives. Kafka cannot distinguish it from a request for the second transaction, and commits the
 // second transaction.
 func TestLateEndTxn(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		open func(t *testing.T, d *lateproxy.Proxy) txnProducer
@@ -173,6 +174,7 @@ func (p *saramaProducer) close() { p.p.Close() }
 // TestLegacyOffsetCommitPolicy commits offsets in transactions with sarama, which sends no member id. The setting
 // transaction.offset.commit.legacy decides whether kcoord accepts them.
 func TestLegacyOffsetCommitPolicy(t *testing.T) {
+	t.Parallel()
 	for policy, allowed := range map[string]bool{"allow": true, "warn": true, "deny": false} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()

@@ -2,27 +2,32 @@ package clienttest
 
 import (
 	"context"
-	"os"
+	"flag"
+	"runtime"
 	"testing"
 	"time"
 
 	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
-func TestMain(m *testing.M) { rig.Main(m) }
-
-// slow reports whether SLOW_TESTS is set. The tests that kill kcoord then take longer.
-var slow = os.Getenv("SLOW_TESTS") != ""
+func TestMain(m *testing.M) {
+	// The tests mostly wait for the clients' timers, so more of them can run at once than there are cores.
+	if runtime.GOMAXPROCS(0) < 4 {
+		_ = flag.Set("test.parallel", "4") // the command line overrides this
+	}
+	rig.Main(m)
+}
 
 // killsOf returns how often a test kills kcoord. With SLOW_TESTS this is the given number, and otherwise a lower one.
 func killsOf(all int) int {
 	switch {
-	case slow:
+	case slow.Enabled():
 		return all
 	case testing.Short():
 		return 2
 	default:
-		return all / 3
+		return 4 // enough for a member to join and to leave
 	}
 }
 

@@ -53,7 +53,9 @@ func start(t *testing.T, n *rig.Node) scenario.Target {
 
 func TestDev(t *testing.T) {
 	t.Parallel()
-	devSuite(t, func(t *testing.T) scenario.Target { return start(t, rig.NewDev(t, nil)) }).run(t)
+	s := devSuite(t, func(t *testing.T) scenario.Target { return start(t, rig.NewDev(t, nil)) })
+	s.atOnce = 8
+	s.run(t)
 }
 
 func devSuite(t *testing.T, startDev func(*testing.T) scenario.Target) suite {

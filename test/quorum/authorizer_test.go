@@ -10,6 +10,7 @@ import (
 
 // A kcoord that knows that its broker has no authorizer serves offsets without that broker, also after a restart.
 func TestStartWithoutBroker(t *testing.T) {
+	t.Parallel()
 	broker := rig.NewDev(t, nil)
 	broker.Start()
 	rig.Check(t, broker.CreateTopic("t"))

@@ -11,9 +11,11 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 func TestLostMajority(t *testing.T) {
+	t.Parallel()
 	c, topic := startWithOffset(t, nil)
 	survivor := c.Others(c.Leader())[0]
 	for _, n := range c.Others(survivor) {
@@ -29,6 +31,7 @@ func TestLostMajority(t *testing.T) {
 
 // A copy of a node's log is no checkpoint. Its restore must either be refused or give a node that leads.
 func TestRestoreOfCopiedLog(t *testing.T) {
+	t.Parallel()
 	c, topic := startWithOffset(t, nil)
 	n, copied := c.Leader(), t.TempDir()
 	c.Kill()
@@ -43,9 +46,9 @@ func TestRestoreOfCopiedLog(t *testing.T) {
 
 // Each node gets a new disk as soon as the previous one is ready, as in a rolling update without persistent volumes.
 func TestRollingNewDisks(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel()
 	c, topic := startWithOffset(t, rig.Settings{"quorum.auto.join.enable": "true"})
-	for _, n := range slices.Repeat(c.Nodes, 2) {
+	for _, n := range slices.Repeat(c.Nodes, slow.Pick(1, 2)) {
 		old := c.Voters()[n.ID]
 		n.Stop()
 		n.LoseDisk()
@@ -61,7 +64,7 @@ func TestRollingNewDisks(t *testing.T) {
 
 // Two new disks are a majority of a static quorum. They must wait for the survivor instead of starting empty.
 func TestStaticNewDisks(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel()
 	b := rig.Dev(t)
 	topic, c := b.NewTopic(), rig.NewQuorum(b, rig.Settings{"quorum.bootstrap.servers": ""})
 	var voters []string
@@ -94,6 +97,7 @@ func TestStaticNewDisks(t *testing.T) {
 
 // The start script of the first node formats its new disk with --standalone again.
 func TestSecondQuorum(t *testing.T) {
+	t.Parallel()
 	c, topic := startWithOffset(t, nil)
 	first := c.Nodes[0]
 	first.LoseDisk()

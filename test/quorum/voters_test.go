@@ -12,6 +12,7 @@ import (
 
 // One voter is dead. RemoveRaftVoter, as from kafka-metadata-quorum, names the healthy follower.
 func TestRemoveLiveVoter(t *testing.T) {
+	t.Parallel()
 	c, topic := startWithOffset(t, nil)
 	followers := c.Others(c.Leader())
 	dead, live := followers[0], followers[1]
@@ -32,6 +33,7 @@ func TestRemoveLiveVoter(t *testing.T) {
 // After a stop of all nodes, the first one is not ready without a second one. So Kubernetes must start all pods at
 // once, and must not restart the first one while it waits.
 func TestOrderedStart(t *testing.T) {
+	t.Parallel()
 	c, topic := startWithOffset(t, nil)
 	c.Kill()
 	first := c.Nodes[0]

@@ -10,6 +10,7 @@ import (
 
 // TestPageOfAFollower also ends the leader, so that the other voter has no majority.
 func TestPageOfAFollower(t *testing.T) {
+	t.Parallel()
 	g := gatewayOf(startBroker(t, "one"))
 	all := startQuorum(t, g, g)
 	var leader, follower *testNode

@@ -42,6 +42,7 @@ func initWithTimeout(t *testing.T, all []*testNode, timeout time.Duration) (err 
 }
 
 func TestTransactionOfAnHour(t *testing.T) {
+	t.Parallel()
 	g := gatewayOf(startGenerousBroker(t))
 	all := startQuorum(t, g, g, g)
 	for _, n := range all {

@@ -27,6 +27,7 @@ func (n *testNode) logs(text string) error {
 }
 
 func TestDifferingRetention(t *testing.T) {
+	t.Parallel()
 	g := gatewayOf(startBroker(t, "one"))
 	all := startQuorum(t, g, g+" offsets.retention.minutes=1")
 	eventually(t, func() error {
@@ -54,6 +55,7 @@ func TestCallsNeedClusterID(t *testing.T) {
 }
 
 func TestSecondQuorumStaysStopped(t *testing.T) {
+	t.Parallel()
 	g := gatewayOf(startBroker(t, "one"))
 	first, dir := startQuorum(t, g, g)[0], t.TempDir()
 	m := datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: 7, DirectoryID: [16]byte{7}, Standalone: true}

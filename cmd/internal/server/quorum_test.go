@@ -47,6 +47,7 @@ func commit(t *testing.T, n *testNode, version int16, id string, offset int64) e
 
 // TestFollower sends all kinds of requests to a follower.
 func TestFollower(t *testing.T) {
+	t.Parallel()
 	g := gatewayOf(startBroker(t, "one"))
 	all := startQuorum(t, g, g, g)
 	for name, check := range map[string]func(t *testing.T, leader, follower *testNode) error{
@@ -115,6 +116,7 @@ func forwardsAdminCalls(t *testing.T, leader, follower *testNode) error {
 // TestFailover checks that clients which look up the coordinator in Metadata follow the leader, and that the
 // history of a transactional id survives.
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	for name, stop := range map[string]func(*testNode){"kill": (*testNode).Kill, "shutdown": func(n *testNode) { n.stdin.Close(); <-n.Exited }} {
 		t.Run(name, func(t *testing.T) {
 			g := gatewayOf(startBroker(t, "one"))
@@ -183,6 +185,7 @@ func namesBothProducers(t *testing.T, n *testNode) error {
 }
 
 func TestMissingMajority(t *testing.T) {
+	t.Parallel()
 	g := gatewayOf(startBroker(t, "one"))
 	leader, followers := findLeader(t, startQuorum(t, g, g))
 	follower := followers[0]
@@ -205,6 +208,7 @@ func TestMissingMajority(t *testing.T) {
 }
 
 func TestLeaderLosesBroker(t *testing.T) {
+	t.Parallel()
 	brokers := []*kfake.Cluster{startBroker(t, "one"), startBroker(t, "one")}
 	all := startQuorum(t, "upstream="+brokers[0].ListenAddrs()[0], "upstream="+brokers[1].ListenAddrs()[0])
 	leader, followers := findLeader(t, all)
@@ -268,6 +272,7 @@ func TestAwaitLeader(t *testing.T) {
 
 // kafkajs adds up the lists of all standbys, and sends them no ApiVersions.
 func TestStandbyListsNoGroupsForKafkajs(t *testing.T) {
+	t.Parallel()
 	gateway := gatewayOf(startBroker(t, "cluster"))
 	all := startQuorum(t, gateway, gateway)
 	eventually(t, func() error {
@@ -288,6 +293,7 @@ func TestStandbyListsNoGroupsForKafkajs(t *testing.T) {
 
 // aiokafka lists groups at the brokers that one node names, but looks up their addresses in the Metadata of another.
 func TestGatewaysListTheSameVoters(t *testing.T) {
+	t.Parallel()
 	gateway := gatewayOf(startBroker(t, "cluster"))
 	running := startQuorum(t, gateway, gateway, gateway)
 	for range 2 {
