@@ -42,6 +42,7 @@ func (b *Backend) Purge(id storage.ShardID, forget func(key []byte) bool) error 
 	}
 	shown := s.shown()
 	live := shown.live()
+	s.cached = nil
 	s.recs = slices.DeleteFunc(s.recs, func(r storage.Located) bool {
 		return r.Offset < s.durable && (!live[r.Offset] || r.Value == nil && forget(r.Key))
 	})

@@ -47,6 +47,7 @@ type shard struct {
 	recs    []storage.Located
 	durable storage.Offset
 	end     storage.Offset
+	cached  *shown // nil after durable records were deleted
 }
 
 var _ storage.Backend = (*Backend)(nil)
@@ -201,6 +202,7 @@ func (b *Backend) Clean(id storage.ShardID, tombstonesBefore time.Time) {
 	}
 	shown := s.shown()
 	live := shown.live()
+	s.cached = nil
 	s.recs = slices.DeleteFunc(s.recs, func(r storage.Located) bool {
 		if r.Offset >= s.durable {
 			return false

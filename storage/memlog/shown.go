@@ -10,8 +10,9 @@ import (
 // shown contains the latest durable record of each key of a shard, and the durable pending records. The rules are in
 // storage.Txn.
 type shown struct {
-	latest  map[string]latest // by key
-	pending map[pendingKey]storage.Located
+	latest   map[string]latest // by key
+	pending  map[pendingKey]storage.Located
+	replayed int // number of records
 }
 
 // latest is the latest record of a key, without its transaction.
@@ -27,9 +28,15 @@ type pendingKey struct {
 	key      string
 }
 
-func (s *shard) shown() shown {
-	v := shown{map[string]latest{}, map[pendingKey]storage.Located{}}
-	for _, r := range s.durableRecs() {
+// shown replays the records that have become durable since the last call. The result is valid while the caller holds
+// the backend's lock.
+func (s *shard) shown() *shown {
+	if s.cached == nil {
+		s.cached = &shown{latest: map[string]latest{}, pending: map[pendingKey]storage.Located{}}
+	}
+	v := s.cached
+	for _, r := range s.durableRecs()[v.replayed:] {
+		v.replayed++
 		switch {
 		case r.Txn.Kind.Control():
 			v.resolve(r)
