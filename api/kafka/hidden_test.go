@@ -205,7 +205,10 @@ func TestRefusedJoinClaimsNothing(t *testing.T) {
 				}
 				return resp, nil, true
 			})
-			s.answer(kmsg.FindCoordinator, func(kmsg.Request) kmsg.Response { return &kmsg.FindCoordinatorResponse{NodeID: 7} })
+			s.answer(kmsg.FindCoordinator, func(kmsg.Request) kmsg.Response {
+				s.fake.KeepControl()
+				return &kmsg.FindCoordinatorResponse{NodeID: 7}
+			})
 			do[kmsg.Response](s.client(), 1, &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{"t"}})
 			if got := owners.ownerOf("g"); got != c.want {
 				t.Errorf("the name belongs to %s", got)
