@@ -20,7 +20,7 @@ func TestPageOfAFollower(t *testing.T) {
 		follower = others[0]
 		return cmp.Or(
 			commit(t, leader, 8, "billing", 0),
-			follower.serves("/", `href="group?id=billing"`), follower.serves("/", " leads in epoch "),
+			follower.serves("/", `href="group?id=billing"`), follower.serves("/", " leads in term "),
 			follower.serves("/group?id=billing", `id="partitions"`),
 			follower.serves("/transactions", "No transaction is open"), follower.serves("/transactions", "--admin</span> "+follower.Admin),
 			follower.serves("/versions?to=3.9", `id="verdict"`))
