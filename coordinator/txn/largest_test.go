@@ -7,12 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestAnswerOnceToTheLargestRequest uses as many topics as a request can contain, all different or all the same. A
-// quadratic algorithm would exceed the time limit of the tests.
+// quadratic algorithm would exceed the time limit of the tests. Without SLOW_TESTS, it uses a tenth of the topics.
 func TestAnswerOnceToTheLargestRequest(t *testing.T) {
-	const most = 1_000_000
+	most := slow.Pick(100_000, 1_000_000)
 	for name, topic := range map[string]func(int) string{
 		"different": func(i int) string { return fmt.Sprint("topic-", i) },
 		"the same":  func(int) string { return "topic" },

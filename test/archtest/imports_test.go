@@ -205,10 +205,16 @@ func TestStateMachinesUseNoClock(t *testing.T) {
 	}
 }
 
+// modulePackages caches the result of list, because go list is slow.
+var modulePackages []pkg
+
 // list returns the module's packages.
 func list(t *testing.T) []pkg {
 	t.Helper()
-	return listPattern(t, module+"...")
+	if modulePackages == nil {
+		modulePackages = listPattern(t, module+"...")
+	}
+	return slices.Clone(modulePackages)
 }
 
 func listPattern(t *testing.T, pattern string) []pkg {
