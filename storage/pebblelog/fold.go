@@ -79,13 +79,14 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 	return s.foldTail(to, storage.Offset(s.durable.Load()), size)
 }
 
-// foldEntity folds the tail up to the last durable record of an entity, which may be in use.
-func (s *shard) foldEntity(entity []byte) error {
+// foldForRead folds the records that a read needs, even while later steps supersede them. The function end returns where
+// these records end in the tail. It runs with shard.mu held.
+func (s *shard) foldForRead(end func() storage.Offset) error {
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	durable := storage.Offset(s.durable.Load()) // first, so that the fold includes each of the entity's steps below it
+	durable := storage.Offset(s.durable.Load()) // first, so that the fold includes each needed step below it
 	s.mu.Lock()
-	to := s.tail.endOfEntity(string(entity))
+	to := end()
 	size := s.tail.sizeBelow(to)
 	s.mu.Unlock()
 	return s.foldTail(to, durable, size)

@@ -39,7 +39,7 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	end, controlInTail := s.tail.endOfEntity(string(entity)), s.tail.control >= 0
 	s.mu.Unlock()
 	if end > 0 {
-		if err := s.foldEntity(entity); err != nil {
+		if err := s.foldForRead(func() storage.Offset { return s.tail.endOfEntity(string(entity)) }); err != nil {
 			return fmt.Errorf("load: %w", err)
 		}
 	}
@@ -109,7 +109,7 @@ func (l *Log) loadOrphans(prefixes [][]byte, from []byte, visit func(storage.Off
 	end := s.tail.endOfOrphans(prefixes)
 	s.mu.Unlock()
 	if end > 0 {
-		if err := s.foldUpTo(end); err != nil {
+		if err := s.foldForRead(func() storage.Offset { return s.tail.endOfOrphans(prefixes) }); err != nil {
 			return fmt.Errorf("load: %w", err)
 		}
 	}

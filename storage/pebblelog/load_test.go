@@ -1,6 +1,7 @@
 package pebblelog
 
 import (
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -11,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// A step can be superseded while Load waits for another fold. Load must then return that step or a later one.
+// A step can be superseded while a read waits for another fold. The read must then return that step or a later one.
 func TestLoadOfAnEntityInUse(t *testing.T) {
 	b := mustOpen(t, "data", smallOptions(vfs.NewMem()))
 	defer b.Close()
@@ -34,11 +35,20 @@ func TestLoadOfAnEntityInUse(t *testing.T) {
 			t.Errorf("Load returns step %d, but step %d was durable (error: %v)", got, want, err)
 		}
 	}
-	for range 20 {
+	scan := func() {
+		got, want := int64(0), acknowledged.Load()
+		err := log.(storage.BodyScanner).ScanBodies([]string{"e"}, func(_ int, _ storage.Offset, r storage.Record) {
+			got, _ = strconv.ParseInt(string(r.Value), 10, 64)
+		})
+		if err != nil || got < want {
+			t.Errorf("ScanBodies returns step %d, but step %d was durable (error: %v)", got, want, err)
+		}
+	}
+	for _, read := range slices.Repeat([]func(){load, scan}, 20) {
 		write()
 		var loading sync.WaitGroup
 		b.shard(0).folding.Lock()
-		loading.Go(load)
+		loading.Go(read)
 		write()
 		write()
 		b.shard(0).folding.Unlock()

@@ -79,14 +79,14 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	}
 	defer done()
 	s := l.shard
-	var end storage.Offset
-	s.mu.Lock()
-	for _, entity := range entities {
-		end = max(end, s.tail.endOfEntity(entity))
-	}
-	end = max(end, s.tail.control+1) // it may commit pending records of any entity
-	s.mu.Unlock()
-	if err := s.foldUpTo(end); err != nil {
+	err = s.foldForRead(func() storage.Offset {
+		end := s.tail.control + 1 // it may commit pending records of any entity
+		for _, entity := range entities {
+			end = max(end, s.tail.endOfEntity(entity))
+		}
+		return end
+	})
+	if err != nil {
 		return fmt.Errorf("scan: %w", err)
 	}
 	bodies := regionKey(nil, s.id, regionBodies)
