@@ -41,7 +41,7 @@ var (
 	descQuarantine = desc("kcoord_quarantined_groups", "Groups that are unavailable because one of their records cannot be read.")
 	descIdle       = desc("kcoord_idle_memory_bytes", "Memory of groups and transactional ids that are loaded but not in use, in bytes.")
 	descIdleLimit  = desc("kcoord_idle_memory_max_bytes", "Limit of kcoord_idle_memory_bytes: the setting idle.memory.max.bytes, or its default.")
-	descMisses     = desc("kcoord_idle_memory_misses_total", "Groups and transactional ids that were looked up on disk, including new names and background work.")
+	descMisses     = desc("kcoord_idle_memory_misses_total", "Groups and transactional ids that were looked up on disk, including new ones and background work.")
 	descEvictions  = desc("kcoord_idle_memory_evictions_total", "Groups and transactional ids that clients had used and that were evicted. If it grows with the requests, raise idle.memory.max.bytes.")
 	descResident   = desc("kcoord_group_resident_entries", "Groups and offsets in memory. Deprecated: use kcoord_idle_memory_bytes.")
 	descWaiting    = desc("kcoord_group_waiting_requests", "Requests that wait for the disk, or for other members and timers.", "for")
