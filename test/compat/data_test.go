@@ -20,6 +20,7 @@ import (
 func TestReleasedData(t *testing.T) {
 	for _, kind := range []string{"alone", "quorum"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			eachRelease(t, kind+".zip",
 				func(t *testing.T, file string) { writeData(t, file, kind == "quorum") },
 				func(t *testing.T, file string) { checkData(t, file, kind == "quorum") })
@@ -64,6 +65,7 @@ func unpack(t *testing.T, file string) string {
 }
 
 func checkData(t *testing.T, file string, isQuorum bool) {
+	t.Parallel()
 	dir := unpack(t, file)
 	var c clients
 	ids, err := os.ReadFile(filepath.Join(dir, "clients.json"))

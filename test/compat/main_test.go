@@ -13,7 +13,11 @@ import (
 
 var record = flag.String("record", "", "record the current build as the release with this name")
 
-func TestMain(m *testing.M) { rig.Main(m) }
+func TestMain(m *testing.M) {
+	// The parallel tests mostly wait for a transaction's timeout, so more of them can run at once than there are cores.
+	_ = flag.Set("test.parallel", "8") // the command line overrides this
+	rig.Main(m)
+}
 
 // eachRelease runs check for each release that has a file with this name. With -record, it runs write instead.
 func eachRelease(t *testing.T, name string, write, check func(t *testing.T, file string)) {
