@@ -94,7 +94,8 @@ func (s *sidecar) followsAfterCrash(nearBroker *lateproxy.Proxy) {
 	member := s.Franz(t, rig.Consumer.Franz(kgo.ConsumerGroup("modern"), kgo.ConsumeTopics(topic))...)
 	rig.Consumer.AwaitGroup(t, member, "modern")
 	member.Close()
-	rig.Expect(t, fmt.Sprint(s.update(downgrade, "metadata.version", level37, false)), `INVALID_UPDATE_VERSION.*1 consumer group would be deleted.*modern`)
+	rig.Check(t, s.update(downgrade, "metadata.version", level37, true)) // without force, the group would stay
+	rig.Expect(t, fmt.Sprint(s.update(downgrade, "group.version", 0, false)), `INVALID_UPDATE_VERSION.*1 consumer group would be deleted.*modern`)
 	s.expectLevels("metadata.version", level39, "4.4-IV2")
 
 	validation, ended := nearBroker.Stall(kmsg.UpdateFeatures.Int16()), make(chan error)

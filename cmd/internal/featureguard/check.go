@@ -17,7 +17,9 @@ import (
 
 // check returns kcoord's own version after a request, or the reasons against the request.
 func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, refusal string, err error) {
-	if to, err = g.supportedTarget(ctx, r); err != nil {
+	now := g.own.Finalized().Target()
+	part, avoided := ownPart(now, r)
+	if to, err = g.supportedTarget(ctx, part); err != nil {
 		return to, "", err
 	}
 	if r.IsUnsafe || !slices.ContainsFunc(r.Updates, func(u features.Update) bool { return u.IsDowngrade }) {
@@ -29,14 +31,19 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	reading.Go(func() { crossed, atBrokers = g.checkBrokers(ctx, r) })
 	own, err := g.checkOwn(ctx, to)
 	reading.Wait()
+	if err != nil || crossed == nil && own+atBrokers == "" {
+		return to, "", err
+	}
+	if avoided != nil { // the refusal offers --unsafe, so it must name all that this would lose
+		if own, err = g.checkOwn(ctx, ownTarget(now, r)); err != nil {
+			return to, "", err
+		}
+	}
 	reasons := strings.TrimSpace(own + " " + atBrokers)
 	if crossed != nil {
 		reasons = fmt.Sprintf("It crosses %s. %s", crossed, cmp.Or(reasons, "Nothing would be lost, in kcoord or at the brokers."))
 	}
-	if err == nil && reasons != "" {
-		refusal = "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe."
-	}
-	return to, refusal, err
+	return to, "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe.", nil
 }
 
 // checkOwn returns why kcoord's records forbid a change, as a sentence, or "".
@@ -58,7 +65,7 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 	}
 	_, err = g.own.Change(ctx, upgrade.Change{To: to, DryRun: true})
 	switch {
-	case isOnlyIncompatible(err): // the versions of the cluster decide: see changeOwn
+	case isOnlyIncompatible(err): // the versions of the cluster decide: see ownPart
 		err = nil
 	case errors.Is(err, mv.ErrLossy), errors.Is(err, upgrade.ErrUnsupported), errors.Is(err, upgrade.ErrRewriting):
 		obstacles, err = append(obstacles, explain(err)), nil

@@ -162,20 +162,19 @@ func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string,
 	return refusal, nil
 }
 
-// changeOwn applies a request to kcoord's records. They may be newer than the cluster, so a downgrade that is compatible
-// for the cluster can be incompatible for them. Without force, they then keep their metadata.version.
+// changeOwn applies a request to kcoord's records.
 func (g *Guard) changeOwn(ctx context.Context, r features.Request) error {
-	by, now := cause(r), g.own.Finalized().Target()
-	wanted := ownTarget(now, r).Version
-	if crossed := mv.IncompatibleBetween(now.Version, wanted); crossed != nil && !r.IsUnsafe {
-		g.log.Info().Str("audit", "versions").Msgf("kcoord's own records stay at %s, because a downgrade to %s crosses %s: kcoord needs no change for an older cluster", now.Version, wanted, crossed)
-		r.Updates = slices.DeleteFunc(slices.Clone(r.Updates), func(u features.Update) bool { return u.Name == mv.FeatureName })
+	now := g.own.Finalized().Target()
+	part, avoided := ownPart(now, r)
+	if avoided != nil {
+		g.log.Info().Str("audit", "versions").
+			Msgf("kcoord's own records stay at %s, because they would cross %s. This is harmless: kcoord works with an older cluster", now.Version, avoided)
 	}
-	to, err := g.supportedTarget(ctx, r)
+	to, err := g.supportedTarget(ctx, part)
 	if err != nil || to == now {
 		return err
 	}
-	_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: by})
+	_, err = g.own.Change(ctx, upgrade.Change{To: to, Force: r.IsUnsafe, By: cause(r)})
 	return err
 }
 

@@ -245,6 +245,12 @@ func TestOwnVersionDiffersFromCluster(t *testing.T) {
 		do(features.Begin, r, "")
 		do(features.Follow, r, "")
 		newer.expect(t, "4.4-IV2/1/1", false)
+
+		// Records that keep their version lose nothing. But they would with the --unsafe that a refusal offers.
+		newer.set(func() { newer.isLossy = true })
+		do(features.Check, request(mdv+"-19"), "")
+		newer.obstacles = []string{"a"}
+		do(features.Check, request(mdv+"-19"), `In kcoord: .*billing.* At the brokers: a`)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,6 +43,18 @@ func ownTarget(now mv.Target, r features.Request) mv.Target {
 		}
 	}
 	return withVersion(now, version, levels)
+}
+
+// ownPart returns the part of a request that kcoord's records follow. They may be newer than the cluster, so a downgrade
+// that is compatible for the cluster can be incompatible for them. Without force, they then keep their metadata.version,
+// and the result avoided has the versions that they do not cross.
+func ownPart(now mv.Target, r features.Request) (part features.Request, avoided mv.Crossed) {
+	avoided = mv.IncompatibleBetween(now.Version, ownTarget(now, r).Version)
+	if avoided == nil || r.IsUnsafe {
+		return r, nil
+	}
+	r.Updates = slices.DeleteFunc(slices.Clone(r.Updates), func(u features.Update) bool { return u.Name == mv.FeatureName })
+	return r, avoided
 }
 
 // withVersion returns the target for a version. An upgrade raises the features that kcoord does not serve to their defaults.
