@@ -166,11 +166,10 @@ func (u *featureUpdate) refuse(feature, format string, args ...any) {
 func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.Change, refused bool) {
 	to := now
 	named := map[string]bool{}
-	c.DryRun = u.req.ValidateOnly
+	c.DryRun, c.Force = u.req.ValidateOnly, featureupdate.IsForced(u.req)
 	for i := range u.req.FeatureUpdates {
 		f := &u.req.FeatureUpdates[i]
 		kind := featureupdate.TypeOf(u.req.Version, f)
-		c.Force = c.Force || kind == featureupdate.UnsafeDowngrade
 		switch {
 		case named[f.Feature]:
 			u.refuse(f.Feature, "The request contains the feature twice.")

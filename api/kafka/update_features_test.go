@@ -24,6 +24,8 @@ func updateOf(kind int8, of ...any) *kmsg.UpdateFeaturesRequest {
 
 func TestUpdateFeatures(t *testing.T) {
 	const mv, tv = "metadata.version", "transaction.version"
+	halfForced := updateOf(featureupdate.SafeDowngrade, mv, 20, tv, 0)
+	halfForced.FeatureUpdates[1].UpgradeType = featureupdate.UnsafeDowngrade
 	for _, tc := range []struct {
 		name string
 		req  *kmsg.UpdateFeaturesRequest
@@ -36,6 +38,7 @@ func TestUpdateFeatures(t *testing.T) {
 		{"safe downgrade", updateOf(featureupdate.SafeDowngrade, mv, 30), false, 0, "", metadataversion.V4_3_IV0, 2},
 		{"validated", updateOf(featureupdate.SafeDowngrade, mv, 30), true, 0, "", 0, 2},
 		{"lossy", updateOf(featureupdate.SafeDowngrade, mv, 20), false, 95, "would lose data", 0, 2},
+		{"only another update is forced", halfForced, false, 95, "would lose data", 0, 2},
 		{"forced", updateOf(featureupdate.UnsafeDowngrade, mv, 20), false, 0, "", metadataversion.V3_8_IV0, 0},
 		{"forced, validated", updateOf(featureupdate.UnsafeDowngrade, mv, 20), true, 0, "", 0, 2},
 		{"not said to be one", updateOf(featureupdate.Upgrade, mv, 20), false, 95, "Can't downgrade the version", 0, 2},

@@ -31,6 +31,15 @@ func TypeOf(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) int8 {
 	return Upgrade
 }
 
+// IsForced reports whether a request has downgrades, and all of them are unsafe.
+func IsForced(req *kmsg.UpdateFeaturesRequest) bool {
+	has := map[int8]bool{}
+	for i := range req.FeatureUpdates {
+		has[TypeOf(req.Version, &req.FeatureUpdates[i])] = true
+	}
+	return has[UnsafeDowngrade] && !has[SafeDowngrade]
+}
+
 // Handler handles the requests of one client.
 type Handler struct {
 	Guard features.Guard
@@ -106,23 +115,20 @@ func validationOf(req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesRequest {
 	return &v
 }
 
-// requestOf makes a request unsafe only if all its downgrades are.
 func (h Handler) requestOf(req *kmsg.UpdateFeaturesRequest) features.Request {
 	r := features.Request{Address: h.By.Address, ClientID: h.By.ClientID, Principal: h.By.Principal}
 	if h.Before != nil && len(h.Before.FinalizedFeatures) > 0 {
 		r.Before = map[string]int16{}
 	}
-	has := map[int8]bool{}
 	for i := range req.FeatureUpdates {
 		f := &req.FeatureUpdates[i]
 		kind := TypeOf(req.Version, f)
-		has[kind] = true
 		r.Updates = append(r.Updates, features.Update{Name: f.Feature, Level: f.MaxVersionLevel, IsDowngrade: kind != Upgrade})
 		if r.Before != nil {
 			r.Before[f.Feature] = features.Level(h.Before, f.Feature)
 		}
 	}
-	r.IsUnsafe = has[UnsafeDowngrade] && !has[SafeDowngrade]
+	r.IsUnsafe = IsForced(req)
 	return r
 }
 
