@@ -32,7 +32,7 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 		}
 		undo = shell.Command("kcoord upgrade --to %s --yes", from.Version) + noteLevels(from.Levels, raised)
 	case metadataversion.IncompatibleBetween(to.Version, from.Version) != nil:
-		undo = shell.Command("kcoord downgrade --to %s --force", from.Version) + " # add --dry-run first, to see what would be lost" +
+		undo = shell.Command("kcoord downgrade --to %s", from.Version) + " # not backward compatible: read its plan, and then add --force" +
 			noteLevels(from.Levels, to.Levels.Lowered(from.Version))
 	default:
 		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version) + noteLevels(from.Levels, to.Levels.Lowered(from.Version))

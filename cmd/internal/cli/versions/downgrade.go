@@ -1,6 +1,7 @@
 package versions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,7 +76,7 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 			return err
 		}
 		if refusal := refusalOf(plan); refusal != "" && !d.Force {
-			return cli.Refuse(fmt.Errorf("%s: nothing was changed. To take a checkpoint and downgrade anyway, add --force", refusal))
+			return cli.Refuse(fmt.Errorf("%s. Nothing was changed. To take a checkpoint and downgrade anyway, add --force", refusal))
 		}
 		d.Yes = d.Yes || d.Force && !d.DryRun
 		if unchanged := plan.GetFrom() == plan.GetTo() && len(plan.GetFeatures()) == 0; !unchanged || d.DryRun {
@@ -87,16 +88,15 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 	})
 }
 
-// refusalOf returns why kcoord refuses a plan without force, or "".
+// refusalOf returns why a plan needs force, or "". Older releases list only the losses and the incompatible versions.
 func refusalOf(plan *adminpb.DowngradePlan) string {
-	refusal := plan.GetRefusal()
-	if len(plan.GetLosses()) == 0 {
-		return refusal
+	switch {
+	case len(plan.GetLosses()) > 0:
+		return cmp.Or(plan.GetRefusal(), "the downgrade to "+plan.GetTo()+" would lose data") + ", as listed in the plan"
+	case len(plan.GetBetween()) > 0:
+		return cmp.Or(plan.GetRefusal(), "the downgrade to "+plan.GetTo()+" is not backward compatible (-o wide lists the versions)")
 	}
-	if refusal == "" { // older releases only list the losses
-		refusal = fmt.Sprintf("the downgrade to %s would lose data", plan.GetTo())
-	}
-	return refusal + ", as listed in the plan"
+	return plan.GetRefusal()
 }
 
 func (d *downgradeToCommand) plan(ctx context.Context, api cli.API) (*adminpb.DowngradePlan, error) {
