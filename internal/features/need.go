@@ -7,5 +7,5 @@ type Need struct {
 	Affected int
 	Names    []string // the first of the affected groups or transactional ids
 	Text     string   // says in whole sentences what is affected, and what to do
-	Command  string   // raises the feature
+	Command  string   // raises the feature; empty if the brokers lack it
 }

@@ -105,8 +105,8 @@ func (m *Monitor) compare(ctx context.Context) ([]features.Need, error) {
 		}
 	}
 	return []features.Need{
-		needOf(mv.GroupVersion, groups, "group", "group.protocol=consumer", "restart the consumers with group.protocol=classic, and delete the unused groups"),
-		needOf(mv.TransactionVersion, ids, "transactional id", "transaction version 2", "restart the producers, and commit one transaction with each id"),
+		needOf(cluster, mv.GroupVersion, groups, "group", "group.protocol=consumer", "restart the consumers with group.protocol=classic, and start one such consumer for a moment in each empty group"),
+		needOf(cluster, mv.TransactionVersion, ids, "transactional id", "transaction version 2", "restart the producers, and commit one transaction with each id"),
 	}, nil
 }
 
@@ -129,21 +129,28 @@ func (m *Monitor) affectedGroups(ctx context.Context, cluster *kmsg.ApiVersionsR
 	}
 	had := isOn || len(groups) > 0
 	if had != own.ClusterHadGroupVersion && !IsKafka4ForGood(cluster) {
-		err = m.own.NoteClusterGroupVersion(had)
+		_ = m.own.NoteClusterGroupVersion(had) // a full disk must not hide the result; the next comparison tries again
 	}
-	return groups, err
+	return groups, nil
 }
 
-func needOf(f mv.Feature, names []string, noun, protocol, remedy string) features.Need {
+func needOf(cluster *kmsg.ApiVersionsResponse, f mv.Feature, names []string, noun, protocol, remedy string) features.Need {
 	need := features.Need{Feature: f.String(), Affected: len(names)}
 	if len(names) == 0 {
 		return need
 	}
 	slices.Sort(names)
 	need.Names = slices.Clone(names[:min(len(names), maxNames)])
-	need.Text = fmt.Sprintf("The cluster is at %s=0, but kcoord has %s with %s (%s). kcoord still serves these clients, but the brokers could not take them over. "+
-		"Raise the feature. If the cluster must stay at level 0, %s.",
-		f, table.Count(int64(len(names)), noun), protocol, table.List(names, len(names), maxNames, printName), remedy)
+	need.Text = fmt.Sprintf("The cluster is at %s=0, but kcoord has %s with %s (%s). kcoord still serves these clients, but the brokers could not take them over. ",
+		f, table.Count(int64(len(names)), noun), protocol, table.List(names, len(names), maxNames, printName))
+	isSupported := slices.ContainsFunc(cluster.SupportedFeatures, func(s kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return s.Name == need.Feature && s.MaxVersion >= f.Highest()
+	})
+	if !isSupported {
+		need.Text += "The brokers' release lacks the feature, so " + remedy + "."
+		return need
+	}
+	need.Text += "Raise the feature. If the cluster must stay at level 0, " + remedy + "."
 	need.Command = fmt.Sprintf("kafka-features.sh --bootstrap-server BROKER upgrade --feature %s=%d", f, f.Highest())
 	return need
 }

@@ -105,9 +105,19 @@ func TestMonitorBeforeKafka4(t *testing.T) {
 	})
 }
 
+func TestCommandNeedsBrokersWithTheFeature(t *testing.T) {
+	for supported, want := range map[string]string{mdv: "", tv: "kafka-features.sh --bootstrap-server BROKER upgrade --feature transaction.version=2"} {
+		cluster := &kmsg.ApiVersionsResponse{SupportedFeatures: []kmsg.ApiVersionsResponseSupportedFeature{{Name: supported, MaxVersion: 2}}}
+		need := needOf(cluster, mv.TransactionVersion, []string{"payments"}, "id", "a protocol", "a remedy")
+		if need.Command != want || strings.Contains(need.Text, "Raise") != (want != "") {
+			t.Errorf("with %s: %+v", supported, need)
+		}
+	}
+}
+
 func TestNeedStaysShortAndPlain(t *testing.T) {
 	names := slices.Repeat([]string{"\x1b[2J\n" + strings.Repeat("x", 30_000)}, 1000)
-	need := needOf(mv.GroupVersion, names, "group", "a protocol", "a remedy")
+	need := needOf(&kmsg.ApiVersionsResponse{}, mv.GroupVersion, names, "group", "a protocol", "a remedy")
 	if need.Affected != 1000 || len(need.Text) > 4000 || strings.ContainsAny(need.Text, "\x1b\n") || !strings.Contains(need.Text, "and 990 more") {
 		t.Errorf("%d are affected: %q", need.Affected, need.Text)
 	}

@@ -50,7 +50,10 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 
 func printClusterFeatures(c *adminpb.ClusterFeatures) {
 	for _, low := range c.GetTooLow() {
-		fmt.Printf("%s\n  %s\n", cli.WrapText(table.Plain(low.GetText()), 80), table.Plain(low.GetCommand()))
+		fmt.Println(cli.WrapText(table.Plain(low.GetText()), 80))
+		if low.GetCommand() != "" {
+			fmt.Println("  " + table.Plain(low.GetCommand()))
+		}
 	}
 }
 
