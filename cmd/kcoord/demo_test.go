@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/cmd/internal/demo"
+
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 var demoParts = []string{"records", "fence", "downgrade", "old-clients", "quorum", "undo"}
@@ -100,14 +102,11 @@ func (r *demoRun) expectSuccess(parts ...string) {
 
 // TestDemoOnASlowMachine runs the whole demo, and replaces its executable with a script that delays one restart.
 func TestDemoOnASlowMachine(t *testing.T) {
-	seconds := 4
-	if os.Getenv("SLOW_TESTS") != "" {
-		seconds = 15
-	}
+	seconds := slow.Pick(4, 15)
 	dir := t.TempDir()
-	kcoord, slow, once := filepath.Join(dir, "kcoord"), filepath.Join(dir, "slow"), filepath.Join(dir, "once")
+	kcoord, delayed, once := filepath.Join(dir, "kcoord"), filepath.Join(dir, "slow"), filepath.Join(dir, "once")
 	script := fmt.Sprintf("#!/bin/sh\n[ \"$1\" = dev ] && mkdir '%s' 2>/dev/null && sleep %d\nexec kcoord \"$@\"\n", once, seconds)
-	if err := os.WriteFile(slow, []byte(script), 0o755); err != nil {
+	if err := os.WriteFile(delayed, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Parallel()
@@ -117,7 +116,7 @@ func TestDemoOnASlowMachine(t *testing.T) {
 	}
 	r := startDemo(t, kcoord)
 	r.await("accepted connections")
-	if err := os.Rename(slow, kcoord); err != nil {
+	if err := os.Rename(delayed, kcoord); err != nil {
 		t.Error(err)
 	}
 	r.expectSuccess(demoParts...)
@@ -128,7 +127,7 @@ func TestDemoOnASlowMachine(t *testing.T) {
 
 // TestDemo runs each part alone. With SLOW_TESTS, it then runs the whole demo 50 times on busy cores.
 func TestDemo(t *testing.T) {
-	isSlow := os.Getenv("SLOW_TESTS") != ""
+	isSlow := slow.Enabled()
 	if !isSlow {
 		t.Parallel()
 	}

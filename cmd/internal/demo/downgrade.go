@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	losslessVersion  = "4.1-IV1" // reads all stored records, but is below incompatible versions
 	olderVersion     = "3.3-IV3" // cannot read records with tagged fields
 	downgradedOffset = 42
 
@@ -34,7 +35,8 @@ func downgradeSteps(d *demo) []step {
 	p := &downgradePart{dev: newDev(d)}
 	return []step{
 		{"Start kcoord, and commit an offset in a transaction", p.prepare},
-		{"Ask the gRPC admin API for " + olderVersion + ", as kcoord downgrade --to 3.3 does", p.ask},
+		{"Ask the gRPC admin API for " + losslessVersion + ", as kcoord downgrade --to 4.1 does", p.askLossless},
+		{"Ask for " + olderVersion + ", which cannot read tagged fields", p.askLossy},
 		{"Ask again with force, as --force does", p.force},
 		{"Stop kcoord, run kcoord downgrade restore CHECKPOINT, and start kcoord", p.restore},
 	}
@@ -61,13 +63,20 @@ func (p *downgradePart) prepare(ctx context.Context) (err error) {
 	return p.showState(ctx, p.newest, newestOffsetRecord)
 }
 
-func (p *downgradePart) ask(ctx context.Context) error {
-	_, err := p.downgrade(ctx, false)
+func (p *downgradePart) askLossless(ctx context.Context) error {
+	return p.ask(ctx, losslessVersion, false)
+}
+
+func (p *downgradePart) askLossy(ctx context.Context) error { return p.ask(ctx, olderVersion, true) }
+
+func (p *downgradePart) ask(ctx context.Context, version string, isLossy bool) error {
+	_, err := p.downgrade(ctx, version, false)
 	if err == nil {
 		return errors.New("the downgrade was not refused")
 	}
 	refusal := refusalOf(err)
-	if len(refusal.GetBetween()) == 0 || len(refusal.GetLosses()) == 0 {
+	hasLosses := len(refusal.GetLosses()) > 0
+	if len(refusal.GetBetween()) == 0 || hasLosses != isLossy {
 		return fmt.Errorf("expected a refusal with its reasons: %w", err)
 	}
 	if err := p.expectState(ctx, p.newest, newestOffsetRecord); err != nil {
@@ -80,6 +89,9 @@ func (p *downgradePart) ask(ctx context.Context) error {
 	p.detail("Refused (FAILED_PRECONDITION). These versions are not backward compatible:")
 	for line := range slices.Chunk(versions, 8) {
 		p.detail("  %s", strings.Join(line, " "))
+	}
+	if !hasLosses {
+		p.detail("That is reason enough, although nothing that is stored would be lost.")
 	}
 	for _, loss := range refusal.GetLosses() {
 		p.detail("The downgrade would lose the %s of %s.", loss.GetWhat(), loss.GetType())
@@ -101,7 +113,7 @@ func refusalOf(err error) *adminpb.DowngradeRefused {
 }
 
 func (p *downgradePart) force(ctx context.Context) error {
-	rewrite, err := p.downgrade(ctx, true)
+	rewrite, err := p.downgrade(ctx, olderVersion, true)
 	if err != nil {
 		return err
 	}
@@ -125,8 +137,8 @@ func (p *downgradePart) restore(ctx context.Context) error {
 }
 
 // downgrade calls Downgrade, and returns the last progress of the rewrite.
-func (p *downgradePart) downgrade(ctx context.Context, force bool) (*adminpb.Rewrite, error) {
-	stream, err := adminpb.NewVersionsClient(p.server.api).Downgrade(ctx, &adminpb.DowngradeRequest{To: olderVersion, Force: force})
+func (p *downgradePart) downgrade(ctx context.Context, version string, force bool) (*adminpb.Rewrite, error) {
+	stream, err := adminpb.NewVersionsClient(p.server.api).Downgrade(ctx, &adminpb.DowngradeRequest{To: version, Force: force})
 	if err != nil {
 		return nil, err
 	}
