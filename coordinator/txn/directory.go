@@ -106,6 +106,13 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 	}
 }
 
+// hasProducerOfVersion2 reports whether the id's producer is known to use transaction version 2. The record of an abort
+// proves nothing, because a timeout or a fence writes version 2 for any producer, and the next Init keeps that.
+func (e *entry) hasProducerOfVersion2() bool {
+	isFromProducer := e.status == state.Ongoing || e.status == state.PrepareCommit || e.status == state.CompleteCommit
+	return e.usesVersion2 || isFromProducer && e.version >= 2
+}
+
 // resetSoftState clears the state of an id's producers after the id was deleted.
 func (m *Machine) resetSoftState(e *entry) {
 	e.initialised, e.predecessor, e.exhausted, e.abortedItself, e.epochOver = false, state.NoProducer, state.NoProducer, false, false

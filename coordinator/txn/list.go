@@ -50,7 +50,7 @@ func (m *Machine) list(r List) Response {
 		case !e.Stored,
 			len(r.States) > 0 && (e.quarantined || !states[e.status]),
 			len(r.ProducerIDs) > 0 && !producers[int64(e.producer.ID)],
-			r.OnlyVersion2 && e.version < 2 && !e.usesVersion2,
+			r.OnlyVersion2 && !e.hasProducerOfVersion2(),
 			r.LongerThan >= 0 && !e.began(m, r),
 			r.Pattern != nil && !r.Pattern.MatchString(e.id):
 			continue

@@ -185,7 +185,7 @@ type List struct {
 	// LongerThan selects transactions that began longer ago than this. A negative value selects all.
 	LongerThan time.Duration
 	Pattern    *regexp.Regexp // must match the whole id: see the function Pattern
-	// OnlyVersion2 selects the ids whose latest transaction had transaction version 2.
+	// OnlyVersion2 selects the ids whose producer is known to use transaction version 2.
 	OnlyVersion2 bool
 }
 

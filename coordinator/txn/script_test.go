@@ -241,7 +241,7 @@ func (s *script) abort() {
 }
 
 func (s *script) listTxns() {
-	r := List{States: s.List("states"), LongerThan: s.Duration("longer", -1)}
+	r := List{States: s.List("states"), LongerThan: s.Duration("longer", -1), OnlyVersion2: s.Has("version2")}
 	for _, p := range s.List("producers") {
 		n, _ := strconv.ParseInt(p, 10, 64)
 		r.ProducerIDs = append(r.ProducerIDs, n)

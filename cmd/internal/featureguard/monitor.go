@@ -29,7 +29,7 @@ type Coordinator interface {
 	NoteClusterGroupVersion(had bool) error
 	// ConsumerGroups returns the groups with group.protocol=consumer.
 	ConsumerGroups(ctx context.Context) ([]string, error)
-	// IDsOfVersion2 returns the transactional ids whose latest transaction had transaction version 2.
+	// IDsOfVersion2 returns the transactional ids whose producer is known to use transaction version 2.
 	IDsOfVersion2(ctx context.Context) ([]string, error)
 }
 
