@@ -58,7 +58,7 @@ func (s *sidecar) noticesDowngradeAtBroker(tool features) {
 			`group.version=0, but kcoord has 1 group with .*\(shipping\)`, `transaction.version=0, but kcoord has 1 transactional id with .*\(invoices\)`)
 	}
 
-	// Both kinds of advice work.
+	// A warning ends when its feature is raised, or when no client needs the feature.
 	tool.succeeds(regexp.MustCompile(`BROKER (upgrade --feature group\S+)`).FindStringSubmatch(check)[1], "was upgraded")
 	transact(s.Franz(t, kgo.TransactionalID("invoices")), "c")
 	s.awaitTooLow(0, 0)

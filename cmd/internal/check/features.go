@@ -36,6 +36,6 @@ func (c *checker) clusterFeatures(ctx context.Context) {
 	hasData := c.isRunning || c.config.Data != "" && datafolder.IsUsed(c.config.Data)
 	if answer == nil && hasData && featureguard.IsKafka4ForGood(c.conn.Versions) {
 		c.add(Warn, "The cluster is at %s. kcoord's groups and transactional ids may need a higher level, but this check got no answer about them from kcoord's admin API. "+
-			"To find out, run kcoord downgrade status while kcoord runs.", strings.Join(off, " and "))
+			"Start kcoord if it is stopped, and set KCOORD_TOKEN if it needs a token. Or run kcoord downgrade status.", strings.Join(off, " and "))
 	}
 }

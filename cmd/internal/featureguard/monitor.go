@@ -150,7 +150,11 @@ func needOf(cluster *kmsg.ApiVersionsResponse, f mv.Feature, names []string, nou
 		need.Text += "The brokers' release lacks the feature, so " + remedy + "."
 		return need
 	}
-	need.Text += "Raise the feature. If the cluster must stay at level 0, " + remedy + "."
+	need.Text += "Raise the feature. "
+	if f == mv.TransactionVersion { // after a failed write, a broker blocks the id until it loads it again
+		need.Text += "Then restart the brokers one at a time, because their own transactions may hang and block consumers. "
+	}
+	need.Text += "To lower the feature safely afterwards, send the downgrade through kcoord, which names the steps."
 	need.Command = fmt.Sprintf("kafka-features.sh --bootstrap-server BROKER upgrade --feature %s=%d", f, f.Highest())
 	return need
 }

@@ -68,7 +68,7 @@ func (n *nodes) featureNeeds() []features.Need {
 type featureMetrics func() []features.Need
 
 var descFeatureTooLow = desc("kcoord_cluster_feature_too_low",
-	"Groups or transactional ids of kcoord that need a feature which is at level 0 in the cluster. Absent on followers, and while kcoord cannot tell.", "feature")
+	"Groups or transactional ids of kcoord that need a feature which is at level 0 in the cluster. It is 0 for a cluster below 4.0 that never had the feature. Absent on followers, and while kcoord cannot tell.", "feature")
 
 // Describe implements prometheus.Collector.
 func (featureMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- descFeatureTooLow }

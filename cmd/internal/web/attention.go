@@ -57,7 +57,7 @@ func (n *nowView) nodeFindings() (all []finding) {
 		add("bad", n.Command("kcoord txns quarantined"), "kcoord cannot read the records of %s", count(ids, "transactional id"))
 	}
 	for _, low := range n.Versions.GetClusterFeatures().GetTooLow() {
-		add("warn", low.GetCommand(), "%s", low.GetText())
+		add("warn", text(low.GetCommand()), "%s", low.GetText())
 	}
 	if r := n.Versions.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
 		add("warn", n.Command("kcoord downgrade status"), "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem())
