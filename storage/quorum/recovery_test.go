@@ -108,7 +108,7 @@ func TestUsedFolder(t *testing.T) {
 		joining := n.options
 		joining.Log = get(raftlog.Open("data", logtest.Index, raftlog.Options{Log: logOptions(n.backup())}))
 		defer joining.Log.Close()
-		if err := bootstrap(&joining, 1); err == nil || !strings.Contains(err.Error(), "--standalone") {
+		if err := bootstrap(&joining, 1); err == nil || !strings.Contains(err.Error(), "kcoord quorum recover") {
 			t.Errorf("joining a quorum with a used folder: %v", err)
 		}
 

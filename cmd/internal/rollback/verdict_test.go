@@ -31,7 +31,7 @@ func TestVerdicts(t *testing.T) {
 		"unknown feature":  {"4.3", levels{metadata: 31, "new.version": 1}, false, Unknown, `^Cannot tell .* new.version.*$`},
 		"ZooKeeper":        {"3.9.1", nil, false, Unknown, `^Cannot tell .*$`},
 		"lower the version": {"4.0", levels{metadata: 27, transaction: 2, "eligible.leader.replicas.version": 1}, false, Safe,
-			`safe after the steps below\.\nRun kafka-features.sh --bootstrap-server BROKER downgrade --feature metadata.version=25\.\nWait .*$`},
+			`safe after the steps below\.\nRun kafka-features.sh --bootstrap-server BROKER downgrade --feature metadata.version=25\. Through kcoord, .* crosses 4.1-IV0, .* add --unsafe\.\nWait .*$`},
 		"level 2": {"3.9.1", levels{metadata: 21, transaction: 2}, false, Safe, `\n.*transaction.version=1\.\nRestart .*\nRun this check again.*$`},
 		"level 1": {"3.9.1", levels{metadata: 21, transaction: 1}, false, Safe, `\n.*transaction.version=0\.\nWait .*$`},
 		"level 1 with used ids": {"3.9.1", levels{metadata: 22, transaction: 1}, true, Lossy,

@@ -38,7 +38,7 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 		return usererror.Mark(err)
 	}
 	if _, err := os.Stat(filepath.Join(data, datafolder.ShardsFile)); errors.Is(err, os.ErrNotExist) {
-		return usererror.Errorf("%s is not a data folder of kcoord: set the data folder with --data", data)
+		return usererror.Errorf("%s is not a data folder of kcoord: name the checkpoint as DATA/downgrades/NAME/checkpoint, or set the data folder with --data", data)
 	}
 	log := filepath.Join(data, datafolder.LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); err != nil {
