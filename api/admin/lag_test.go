@@ -25,6 +25,7 @@ func withoutFindings(response string) string {
 }
 
 func TestListGroupsWithLag(t *testing.T) {
+	t.Parallel()
 	w := newHarness(t)
 	w.commit("late", 0, 4)
 	w.commit("late", 1, 5)
@@ -95,6 +96,7 @@ func TestListGroupsInPages(t *testing.T) {
 // TestRangesWhileOneBrokerHangs checks that the other broker's partition keeps its range, whichever broker is asked for
 // the metadata.
 func TestRangesWhileOneBrokerHangs(t *testing.T) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(2, "orders"))
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 var brokerIsDown = regexp.MustCompile(`"ends_unknown":"the (broker does not answer|request to the broker failed)`)
 
 func TestListPartitionsWithoutGroup(t *testing.T) {
+	t.Parallel()
 	w := newHarness(t)
 	const request = `{"without_group":true,"partitions":[{"topic":"orders","partitions":[0,1]},{"topic":"missing"}]}`
 	const first = `{"offsets":[{"topic":"orders","offset":"-1","leader_epoch":-1,"start_offset":"2","end_offset":"10"},`
@@ -39,6 +40,7 @@ func TestListPartitionsWithoutGroup(t *testing.T) {
 
 // An offset beyond the end of the log must not look like a lag of 0.
 func TestListOffsets(t *testing.T) {
+	t.Parallel()
 	w := newHarness(t)
 	w.commit("g", 0, 4)
 	w.commit("g", 1, 12)
@@ -242,6 +244,7 @@ func TestApplyToMissingPartitions(t *testing.T) {
 // TestApplyWithoutBroker applies plans while the broker is down. Offsets can be deleted. They cannot be set, because
 // kcoord cannot check whether their partitions exist.
 func TestApplyWithoutBroker(t *testing.T) {
+	t.Parallel()
 	w := newHarness(t)
 	w.commit("g", 0, 4)
 	w.commitTo("g", "gone", 0, 5)

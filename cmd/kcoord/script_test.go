@@ -28,11 +28,15 @@ import (
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 var update = flag.Bool("update", false, "update the expected output in the scripts and in the pages that they run")
 
-func TestMain(m *testing.M) { testscript.Main(m, map[string]func(){"kcoord": main}) }
+func TestMain(m *testing.M) {
+	slow.Overlap(5)
+	testscript.Main(m, map[string]func(){"kcoord": main})
+}
 
 // TestScripts runs the command line as users do. In addition to the commands of testscript, scripts can use the
 // commands in the other files script_*_test.go, and these:

@@ -161,6 +161,7 @@ func TestFailedDowngradeKeepsConsumers(t *testing.T) {
 // TestDowngradeDeletesConsumerGroups forces a downgrade while members run, and crashes at each step. The large group
 // takes several steps to delete.
 func TestDowngradeDeletesConsumerGroups(t *testing.T) {
+	t.Parallel()
 	for _, to := range []metadataversion.Target{withoutConsumerGroups(), metadataversion.TargetOf(metadataversion.V3_3_IV3)} {
 		t.Run(to.String(), func(t *testing.T) { deleteConsumerGroups(t, to) })
 	}

@@ -20,6 +20,7 @@ import (
 // TestRewriteWaitsForTransactions rewrites an offset while a newer one of the same partition is pending. The rewrite
 // must wait, so that the newer offset wins when its transaction commits. The status must count only written records.
 func TestRewriteWaitsForTransactions(t *testing.T) {
+	t.Parallel()
 	n, b, to := newDowngradeTest(t)
 	do[*kmsg.OffsetCommitResponse](t, n, commit("g", "t", 5))
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
@@ -153,6 +154,7 @@ func TestCommitBetweenPlanAndDowngrade(t *testing.T) {
 // TestStuckReport blocks the report of a rewrite. The status must name the problem until the report can be written, and
 // the rewrite must then finish.
 func TestStuckReport(t *testing.T) {
+	t.Parallel()
 	b := openPebble(t, vfs.NewMem())
 	var folder string
 	n := openNode(t, b, func(to string) (int64, error) {

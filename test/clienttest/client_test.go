@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // Intervals and timeouts of the clients. Their defaults are made for real networks, and would make the tests slow.
@@ -87,6 +88,9 @@ func libraries() []library {
 func franzLibraries() []library {
 	return []library{franz("kgo", ""), franz("kgo-3.0", "3.0"), franz("kgo-2.4", "2.4"), franz("kgo-1.0", "1.0"), franzWith(rig.Consumer)}
 }
+
+// repeatedLibraries returns the older versions of the protocol only with SLOW_TESTS.
+func repeatedLibraries() []library { return slow.Pick(newestLibraries(), libraries()) }
 
 // newestLibraries returns each library with its newest version of each protocol.
 func newestLibraries() []library {

@@ -13,7 +13,7 @@ import (
 // members must continue.
 func TestGroupSurvivesKill(t *testing.T) {
 	t.Parallel()
-	forEachLibrary(t, libraries(), func(t *testing.T, l library) {
+	forEachLibrary(t, repeatedLibraries(), func(t *testing.T, l library) {
 		g := newGroup(t, l, start(t))
 		for _, c := range []string{"anna", "ben", "carla"} {
 			g.join(c, "")

@@ -77,9 +77,9 @@ func testExactlyOnce(t *testing.T, l library) {
 		k.kill()
 		k.Start()
 		switch i % 4 { // so that the next kill happens during a rebalance
-		case 1:
+		case 0:
 			workers["dora"] = work("dora")
-		case 3:
+		case 2:
 			workers["dora"]()
 		}
 	}

@@ -42,9 +42,9 @@ func testKillLoop(t *testing.T, l library) {
 		g.kcoord.kill()
 		g.kcoord.Start()
 		switch i % 4 { // so that the next kill happens during a rebalance
-		case 1:
+		case 0:
 			g.join("dora", "")
-		case 3:
+		case 2:
 			g.leave("dora")
 		}
 	}

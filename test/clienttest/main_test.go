@@ -2,8 +2,6 @@ package clienttest
 
 import (
 	"context"
-	"flag"
-	"runtime"
 	"testing"
 	"time"
 
@@ -12,23 +10,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// The tests mostly wait for the clients' timers, so more of them can run at once than there are cores.
-	if runtime.GOMAXPROCS(0) < 4 {
-		_ = flag.Set("test.parallel", "4") // the command line overrides this
-	}
+	slow.Overlap(12)
 	rig.Main(m)
 }
 
 // killsOf returns how often a test kills kcoord. With SLOW_TESTS this is the given number, and otherwise a lower one.
 func killsOf(all int) int {
-	switch {
-	case slow.Enabled():
-		return all
-	case testing.Short():
-		return 2
-	default:
-		return 4 // enough for a member to join and to leave
-	}
+	return slow.Pick(2, all)
 }
 
 // waitLimit is the time limit for conditions. Only failures reach it.

@@ -117,7 +117,7 @@ func TestJoinAndLeave(t *testing.T) {
 // group must not rebalance.
 func TestRestartStaticMember(t *testing.T) {
 	t.Parallel()
-	static := slices.DeleteFunc(libraries(), func(l library) bool { return !l.static })
+	static := slices.DeleteFunc(repeatedLibraries(), func(l library) bool { return !l.static })
 	forEachLibrary(t, static, func(t *testing.T, l library) {
 		g := newGroup(t, l, start(t))
 		for _, c := range []string{"anna", "ben", "carla"} {

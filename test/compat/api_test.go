@@ -38,6 +38,7 @@ func goapi(t *testing.T, verb, file string) string {
 }
 
 func TestReleasedGoNames(t *testing.T) {
+	t.Parallel()
 	const unreleased = "testdata/unreleased.txt"
 	if *record != "" {
 		eachRelease(t, "go-api.gz", func(t *testing.T, file string) { goapi(t, "record", file) }, nil)
@@ -60,6 +61,7 @@ func TestReleasedGoNames(t *testing.T) {
 }
 
 func TestReleasedProtos(t *testing.T) {
+	t.Parallel()
 	var lines []string
 	protoregistry.GlobalFiles.RangeFiles(func(d protoreflect.FileDescriptor) bool {
 		file := protodesc.ToFileDescriptorProto(d)

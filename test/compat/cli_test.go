@@ -18,6 +18,7 @@ var (
 )
 
 func TestReleasedFlags(t *testing.T) {
+	t.Parallel()
 	var lines []string
 	for _, match := range helpCommand.FindAllStringSubmatch(output(t, "--help"), -1) {
 		command := match[1]
@@ -37,6 +38,7 @@ func TestReleasedFlags(t *testing.T) {
 }
 
 func TestReleasedSettings(t *testing.T) {
+	t.Parallel()
 	var lines []string
 	for line := range strings.Lines(output(t, "config", "explain", "-o", "json")) {
 		var s struct {

@@ -18,6 +18,7 @@ import (
 
 // TestReleasedData opens the folders that killed releases left behind.
 func TestReleasedData(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"alone", "quorum"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 // TestOlderDataKeepsOwnFeatures checks the default of features.scope. In front of this broker, only kcoord's own
 // features include the level that kcoord's records have.
 func TestOlderDataKeepsOwnFeatures(t *testing.T) {
+	t.Parallel()
 	const level43, warning = 30, "and not the cluster"
 	expect := func(s *site, isOwn bool) {
 		t.Helper()

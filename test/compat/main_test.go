@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 var record = flag.String("record", "", "record the current build as the release with this name")
 
 func TestMain(m *testing.M) {
-	// The parallel tests mostly wait for a transaction's timeout, so more of them can run at once than there are cores.
-	_ = flag.Set("test.parallel", "8") // the command line overrides this
+	slow.Overlap(16)
 	rig.Main(m)
 }
 

@@ -34,6 +34,7 @@ type past struct {
 
 // TestReleasedMovesAndHistory opens kcoord's private records, in a data folder and in a backup of it.
 func TestReleasedMovesAndHistory(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, "moves.zip", writeMoves, func(t *testing.T, file string) {
 		t.Run("folder", func(t *testing.T) {
 			s, p := openPast(t, unpack(t, file))

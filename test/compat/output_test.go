@@ -52,6 +52,7 @@ var commands = []string{
 const recordLine = `{"type":"OffsetCommitKey","hex":"000100016700017400000000"}` + "\n"
 
 func TestReleasedOutput(t *testing.T) {
+	t.Parallel()
 	s := newSite(t, t.TempDir(), true)
 	s.fill()
 	producer := s.broker.Franz(t)

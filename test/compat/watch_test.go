@@ -31,6 +31,7 @@ type watched struct {
 
 // TestReleasedWatch opens the folder of a kcoord watch. It has the history, the groups and the position in the broker's log.
 func TestReleasedWatch(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, "watch.zip", writeWatch, func(t *testing.T, file string) {
 		dir := unpack(t, file)
 		var before watched

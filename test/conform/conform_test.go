@@ -54,7 +54,7 @@ func start(t *testing.T, n *rig.Node) scenario.Target {
 func TestDev(t *testing.T) {
 	t.Parallel()
 	s := devSuite(t, func(t *testing.T) scenario.Target { return start(t, rig.NewDev(t, nil)) })
-	s.atOnce = 8
+	s.atOnce = 12
 	s.run(t)
 }
 

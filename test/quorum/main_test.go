@@ -4,11 +4,15 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 const group = "g"
 
-func TestMain(m *testing.M) { rig.Main(m) }
+func TestMain(m *testing.M) {
+	slow.Overlap(5)
+	rig.Main(m)
+}
 
 func expectOffset(t *testing.T, c *rig.Cluster, topic string, want int64) {
 	t.Helper()

@@ -1,3 +1,5 @@
+//go:build full
+
 package main
 
 import (
@@ -23,9 +25,6 @@ func TestMain(m *testing.M) {
 
 // TestSoak runs soak for a short time, with every fault at least once. It checks errors and leaks, but no times.
 func TestSoak(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
 	err := soak(t, plan{
 		seed: 1, duration: 6 * time.Second, rounds: 2, connections: 100, groups: 10, offsets: 1000,
 		heartbeatEvery: time.Second, commitEvery: time.Second, fetchEvery: time.Second,

@@ -105,6 +105,7 @@ func startIn(t *testing.T, dir string) *Broker {
 // TestRecovery checks that transactions continue after a kill and after a normal shutdown: open transactions are still
 // open, those with a marker have ended, and a batch that is sent again is not written twice.
 func TestRecovery(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]func(t *testing.T, b *Broker, dir string) string{
 		"killed": func(t *testing.T, _ *Broker, dir string) string { // copies the folder of the running broker
 			to := t.TempDir()
@@ -206,6 +207,7 @@ func addPartialBatch(t *testing.T, file string) {
 
 // TestEmptiedLogKeepsItsEnd deletes all records before restarts. If the log began at 0 again, consumers would skip records.
 func TestEmptiedLogKeepsItsEnd(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for want := range int64(3) {
 		b := startIn(t, dir)

@@ -65,6 +65,7 @@ func expect(t *testing.T, all []Finding, level Level, text string) {
 }
 
 func TestNoBroker(t *testing.T) {
+	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -180,6 +180,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 
 // TestSidecarForEachBroker checks clusters that must not be taken for ones with coordinator brokers.
 func TestSidecarForEachBroker(t *testing.T) {
+	t.Parallel()
 	for name, lc := range map[string]layoutCase{
 		"finished": {func(f *fakeCluster) { f.brokers[1].client, f.brokers[2].client = inQuorum, inQuorum },
 			[]string{"OK All other brokers have sidecars of one quorum", "OK .*verification.enable is false"}, "FAIL|two layouts"},

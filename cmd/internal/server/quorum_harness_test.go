@@ -22,10 +22,12 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/slow"
 )
 
 // TestMain turns the test binary into a node if it gets settings, so that tests can kill nodes.
 func TestMain(m *testing.M) {
+	slow.Overlap(5)
 	settings := strings.Fields(os.Getenv("TEST_NODE_SETTINGS"))
 	if len(settings) == 0 {
 		os.Exit(m.Run())
