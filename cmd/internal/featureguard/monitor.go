@@ -26,6 +26,7 @@ const (
 // Coordinator is the part of kcoord whose needs a Monitor compares with the cluster.
 type Coordinator interface {
 	Finalized() upgrade.Finalized
+	Pending() *features.Request
 	NoteClusterGroupVersion(had bool) error
 	// ConsumerGroups returns the groups with group.protocol=consumer.
 	ConsumerGroups(ctx context.Context) ([]string, error)
@@ -36,14 +37,17 @@ type Coordinator interface {
 // Monitor notices when the cluster has turned off a feature that kcoord's groups or transactional ids need. The Guard
 // cannot prevent that, because a request can go directly to a controller, or to a broker without a sidecar.
 //
-// It compares levels and does not wait for changes. So it also finds a downgrade from before a start or a failover.
+// It also compares if it has seen no change. So it finds a downgrade from before a start or a failover.
 type Monitor struct {
 	own     Coordinator
 	cluster func() *kmsg.ApiVersionsResponse
 	log     zerolog.Logger
 
-	needs  atomic.Pointer[[]features.Need]
-	warned map[string]bool // by feature; only Run uses it
+	needs atomic.Pointer[[]features.Need]
+
+	// Only Run uses these fields.
+	warned map[string]bool // by feature
+	levels mv.Levels       // of the cluster
 }
 
 // NewMonitor returns a monitor. The function cluster returns a broker's latest response, or nil while no broker responds.
@@ -59,20 +63,55 @@ func (m *Monitor) Needs() []features.Need {
 	return nil
 }
 
-// Run compares until ctx ends.
+// Run compares regularly until ctx ends, and at once when the cluster lowers a level.
 func (m *Monitor) Run(ctx context.Context) {
+	var comparedAt time.Time
 	for {
-		needs, err := m.compare(ctx)
-		if err != nil {
-			m.log.Debug().Err(err).Msg("cannot compare kcoord's needs with the cluster's features; trying again")
+		cluster := m.cluster()
+		if cluster != nil && len(cluster.FinalizedFeatures) == 0 { // a broker that starts, or one with ZooKeeper
+			cluster = nil
 		}
-		m.needs.Store(&needs)
-		for _, need := range needs {
-			m.logChange(need)
+		if cluster == nil {
+			m.needs.Store(nil)
+		} else if m.noteLevels(cluster) || time.Since(comparedAt) >= monitorInterval {
+			m.update(ctx, cluster)
+			comparedAt = time.Now()
 		}
-		if wait.Sleep(ctx, monitorInterval) != nil {
+		if wait.Sleep(ctx, pollInterval) != nil {
 			return
 		}
+	}
+}
+
+// noteLevels reports whether the cluster has lowered a level below kcoord's own since the last call. It logs that even if
+// nothing of kcoord is affected, because the brokers' own clients may be.
+func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool) {
+	for _, f := range []mv.Feature{mv.GroupVersion, mv.TransactionVersion} {
+		before, level := m.levels[f], features.Level(cluster, f.String())
+		m.levels[f] = level
+		if level >= before {
+			continue
+		}
+		// A request through kcoord is pending until kcoord's own level has followed, so read them in this order.
+		pending := m.own.Pending()
+		if pending != nil && pending.IsShownBy(cluster) || m.own.Finalized().Levels[f] <= level {
+			continue
+		}
+		hasDropped = true
+		m.log.Warn().Str("audit", "versions").Msgf("the cluster's %s has dropped from %d to %d, and kcoord's own level has not followed: "+
+			"see https://github.com/kcoord/kcoord/blob/main/docs/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord", f, before, level)
+	}
+	return hasDropped
+}
+
+func (m *Monitor) update(ctx context.Context, cluster *kmsg.ApiVersionsResponse) {
+	needs, err := m.compare(ctx, cluster)
+	if err != nil {
+		m.log.Debug().Err(err).Msg("cannot compare kcoord's needs with the cluster's features; trying again")
+	}
+	m.needs.Store(&needs)
+	for _, need := range needs {
+		m.logChange(need)
 	}
 }
 
@@ -88,11 +127,7 @@ func (m *Monitor) logChange(need features.Need) {
 	m.warned[need.Feature] = isTooLow
 }
 
-func (m *Monitor) compare(ctx context.Context) ([]features.Need, error) {
-	cluster := m.cluster()
-	if cluster == nil || len(cluster.FinalizedFeatures) == 0 { // a broker that starts, or one with ZooKeeper
-		return nil, nil
-	}
+func (m *Monitor) compare(ctx context.Context, cluster *kmsg.ApiVersionsResponse) ([]features.Need, error) {
 	groups, err := m.affectedGroups(ctx, cluster)
 	if err != nil {
 		return nil, err

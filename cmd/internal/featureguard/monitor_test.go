@@ -79,7 +79,7 @@ func TestMonitorNoticesDroppedFeatures(t *testing.T) {
 		w.after(t, func() { w.failure, w.levels = nil, nil }, "unknown")
 		w.after(t, func() { w.levels = map[string]int16{} }, "unknown")
 		w.after(t, func() { w.levels[mdv] = 33 }, "[billing shipping] [payments]")
-		if log := w.log.String(); strings.Count(log, `"level":"warn"`) != 2 || strings.Contains(log, "no longer") {
+		if log := w.log.String(); strings.Count(log, "but kcoord has") != 2 || strings.Contains(log, "no longer") {
 			t.Errorf("want one warning for each feature, and no end of either:\n%s", log)
 		}
 
@@ -87,6 +87,20 @@ func TestMonitorNoticesDroppedFeatures(t *testing.T) {
 		w.after(t, func() { w.ids = nil }, "[billing shipping] []")
 		w.after(t, func() { w.levels[gv] = 1 }, "[] []")
 		w.after(t, func() { w.levels[gv], w.own.Levels[mv.GroupVersion] = 0, 0 }, "[] []")
+	})
+}
+
+func TestMonitorLogsOnlyDropsThatBypassKcoord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &monitored{world: newWorld()}
+		w.restart(t)
+		w.after(t, func() {}, "[] []")
+		w.after(t, func() { w.levels[tv], w.own.Levels[mv.TransactionVersion] = 1, 1 }, "[] []")
+		w.after(t, func() { w.levels[gv], w.pending = 0, new(request(gv+"-0")) }, "[] []")
+		w.after(t, func() { w.levels[tv], w.pending = 0, nil }, "[] []")
+		if log := w.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "transaction.version has dropped from 1 to 0") {
+			t.Errorf("want one line about the last change:\n%s", log)
+		}
 	})
 }
 
