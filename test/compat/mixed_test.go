@@ -42,7 +42,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 	stopLoad := commitInBackground(t, c, topic)
 	defer stopLoad()
 
-	producers := []*rig.Producer{c.NewProducer("v1", rig.V1), c.NewProducer("v2", rig.V2)}
+	producers := []*rig.Producer{c.NewProducer(topic+"-v1", rig.V1), c.NewProducer(topic+"-v2", rig.V2)}
 	var written []string
 	next := func() string {
 		written = append(written, strconv.Itoa(len(written)))
@@ -54,7 +54,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 		offset := int64(1000 - len(written))
 		for i, p := range producers {
 			p.Write(topic, next())
-			p.SendOffset("txn-"+strconv.Itoa(i), topic, offset)
+			p.SendOffset(topic+"-txn-"+strconv.Itoa(i), topic, offset)
 		}
 		change()
 		for _, follower := range c.Others(c.Leader()) { // only version 2 can write without a request to the leader
@@ -63,7 +63,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 		}
 		for i, p := range producers {
 			p.Commit()
-			if got := c.Offset("txn-"+strconv.Itoa(i), topic); got != offset {
+			if got := c.Offset(topic+"-txn-"+strconv.Itoa(i), topic); got != offset {
 				t.Fatalf("a transaction committed offset %d, but the group has %d", offset, got)
 			}
 		}
@@ -84,7 +84,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 				})
 			})
 			if hasHistory {
-				expectRewinds(c, upgraded, rewinds)
+				expectRewinds(c, upgraded, topic, rewinds)
 			} else if n.Executable == release {
 				expectOldLeader(c, upgraded)
 			}
@@ -93,13 +93,13 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {
 		t.Errorf("committed records: %v, want %v", got, written)
 	}
-	expectRewinds(c, c.Leader(), 2*len(c.Nodes))
+	expectRewinds(c, c.Leader(), topic, 2*len(c.Nodes))
 }
 
 // expectRewinds asks a node for the history of the first producer's group. It must have at least this many rewinds.
-func expectRewinds(c *rig.Cluster, n *rig.Node, want int) {
+func expectRewinds(c *rig.Cluster, n *rig.Node, topic string, want int) {
 	c.Do("the rewinds in the history", func(*rig.Node) error {
-		out, err := n.Admin("offsets", "history", "txn-0")
+		out, err := n.Admin("offsets", "history", topic+"-txn-0")
 		if err == nil && strings.Count(out, "rewind") < want {
 			return fmt.Errorf("the history has fewer than %d rewinds:\n%s", want, out)
 		}
@@ -123,7 +123,7 @@ func expectOldLeader(c *rig.Cluster, follower *rig.Node) {
 func commitInBackground(t *testing.T, c *rig.Cluster, topic string) (stop func()) {
 	done := make(chan struct{})
 	var running sync.WaitGroup
-	for _, group := range []string{"a", "b", "c", "d"} {
+	for _, group := range []string{topic + "-a", topic + "-b", topic + "-c", topic + "-d"} {
 		c.Commit(group, topic, 0)
 		running.Go(func() {
 			var acknowledged int64
