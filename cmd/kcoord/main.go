@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"syscall"
 	"time"
@@ -83,11 +84,16 @@ func run(args []string) int {
 	return cli.PrintError(err)
 }
 
+var versionArgument = regexp.MustCompile(`^\d[\w.-]*$`)
+
 // parse parses a command line. Its error points to the help of the command.
 func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	call, err := parser.Parse(args)
 	if err == nil {
 		return call, nil
+	}
+	if len(args) > 1 && (args[0] == "downgrade" || args[0] == "upgrade") && versionArgument.MatchString(args[1]) {
+		return nil, usererror.Errorf("%w: write kcoord %s --to %s", err, args[0], args[1])
 	}
 	command := "kcoord"
 	if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {

@@ -20,11 +20,14 @@ type recordCommand struct {
 }
 
 type recordDecodeCommand struct {
-	File string `arg:"" placeholder:"FILE" help:"File with lines like {\"type\":\"OffsetCommitValue\",\"key\":HEX,\"hex\":HEX}, or - for stdin."`
+	File string `arg:"" optional:"" placeholder:"FILE" help:"File with lines like {\"type\":\"OffsetCommitValue\",\"key\":HEX,\"hex\":HEX}, or - for stdin."`
 }
 
 // Run writes a line for each input line, with an error if the record cannot be decoded.
 func (d *recordDecodeCommand) Run() error {
+	if d.File == "" {
+		return usererror.Errorf("name a file, or read from stdin with: kcoord record decode -")
+	}
 	in := io.Reader(os.Stdin)
 	if d.File != "-" {
 		f, err := os.Open(d.File)
