@@ -24,6 +24,15 @@ func (p *printer) line(format string, args ...any) {
 	p.WriteString(cli.WrapIndented(fmt.Sprintf(format, args...), p.width) + "\n")
 }
 
+// step does not wrap a step with a command, so that the user can copy it.
+func (p *printer) step(number int, text string) {
+	if strings.Contains(text, "--bootstrap-server") {
+		fmt.Fprintf(p, "  %d. %s\n", number, text)
+		return
+	}
+	p.line("  %d. %s", number, text)
+}
+
 // names lists the first of count groups or transactional ids.
 func (p *printer) names(log string, names []rollback.Text, count int) string {
 	return table.Count(int64(count), entityNouns[log]) + ": " + rollback.ListNames(names, count, p.maxNames)
@@ -42,7 +51,7 @@ func format(r *rollback.Report, release mv.Release, isWide bool) string {
 		p.line("  %s", table.Plain(fmt.Sprintf("%s: byte %d: %s", r.Damaged[i].File, r.Damaged[i].Position, r.Damaged[i].Problem)))
 	})
 	p.section("Not checked:", len(r.Unchecked), func(i int) { p.line("  %s. %s", r.Unchecked[i].Reason, r.Unchecked[i].Advice) })
-	p.section("Before the rollback:", len(r.Steps), func(i int) { p.line("  %d. %s", i+1, r.Steps[i]) })
+	p.section("Before the rollback:", len(r.Steps), func(i int) { p.step(i+1, string(r.Steps[i])) })
 	switch {
 	case r.Verdict == rollback.Unknown:
 		p.WriteString("\nThe records that were checked would lose nothing.\n")
