@@ -79,7 +79,8 @@ func take(unanswered map[int32]*Part, partition int32) *Part {
 	return cmp.Or(unanswered[partition], new(Part))
 }
 
-var errOldLeader = errors.New("its leader epoch is lower than before: check that upstream names the right brokers, and that they have their latest data")
+var errOldLeader = errors.New("its leader epoch is lower than before: check that upstream names the right brokers, and that they have their latest data; " +
+	"if you have replaced the cluster, keep this data folder, and watch the new cluster with another one")
 
 // verify asks how much the leader has of the earlier leaders' logs (KIP-320).
 func (t Topic) verify(ctx context.Context, leader kmsg.Requestor, unanswered map[int32]*Part, parts []*Part) error {
