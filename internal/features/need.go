@@ -6,6 +6,6 @@ type Need struct {
 	// Affected is 0 if the feature is on, or if nothing needs it. The other fields are then empty.
 	Affected int
 	Names    []string // the first of the affected groups or transactional ids
-	Text     string   // says in whole sentences what is affected, and what to do
+	Text     string   // the problem and its remedy, in whole sentences
 	Command  string   // raises the feature; empty if the brokers lack it
 }

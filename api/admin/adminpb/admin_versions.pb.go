@@ -200,7 +200,7 @@ type LowFeature struct {
 	Affected int64 `protobuf:"varint,2,opt,name=affected,proto3" json:"affected,omitempty"`
 	// The first of them.
 	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
-	// Says in whole sentences what is affected, and what to do.
+	// The problem and its remedy, in whole sentences.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	// The command that raises the feature.
 	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`

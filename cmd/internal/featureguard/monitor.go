@@ -68,14 +68,14 @@ func (m *Monitor) Run(ctx context.Context) {
 	var comparedAt time.Time
 	for {
 		cluster := m.cluster()
-		if cluster != nil && len(cluster.FinalizedFeatures) == 0 { // a broker that starts, or one with ZooKeeper
-			cluster = nil
-		}
-		if cluster == nil {
+		if cluster == nil || len(cluster.FinalizedFeatures) == 0 { // a broker that starts has none, like one with ZooKeeper
 			m.needs.Store(nil)
-		} else if m.noteLevels(cluster) || time.Since(comparedAt) >= monitorInterval {
-			m.update(ctx, cluster)
-			comparedAt = time.Now()
+		} else {
+			hasDropped := m.noteLevels(cluster)
+			if hasDropped || time.Since(comparedAt) >= monitorInterval {
+				m.update(ctx, cluster)
+				comparedAt = time.Now()
+			}
 		}
 		if wait.Sleep(ctx, pollInterval) != nil {
 			return
