@@ -8,8 +8,13 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-var errDiverged = errors.New("this node's log contradicts the quorum's, probably because its data folder is from a backup: " +
-	"keep the folder under another name, because it may have commits that the quorum lacks; then join again with kcoord storage format --no-initial-controllers")
+var errDiverged = errors.New("this node's log contradicts the leader's, so one of them may run on an old copy of its data folder: keep all folders; " +
+	"if the leader runs on the copy, stop it, and start this node again; otherwise rename this node's folder, and follow " +
+	"https://github.com/kcoord/kcoord/blob/main/docs/quorum.md#replace-a-disk")
+
+// ErrLedOnOldCopy is passed to Options.Fatal if this node has committed entries on an incomplete log. The caller must not open
+// the log again, because the quorum would overwrite these entries.
+var ErrLedOnOldCopy = errors.New("this node has led although it lacked some of the quorum's data, probably on an old copy of its folder")
 
 // recovery is the state of a node that has lost entries which it had acknowledged. See doc.go.
 type recovery struct {
@@ -32,7 +37,7 @@ type grantedVote struct {
 // beginRecovery fails if the node has already built on its incomplete log.
 func (r *Replica) beginRecovery() error {
 	if r.recovery.hasLed {
-		return errDiverged
+		return ErrLedOnOldCopy
 	}
 	if r.recovery.isActive {
 		return nil

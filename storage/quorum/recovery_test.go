@@ -92,7 +92,7 @@ func TestBackupOfSoleVoterStops(t *testing.T) {
 		c.until("the node leads", func() bool { return l.Status().CaughtUp })
 		c.heal()
 		c.until("the node stops", func() bool { return l.fatal.Load() != nil })
-		c.expectError(*l.fatal.Swap(nil), errDiverged)
+		c.expectError(*l.fatal.Swap(nil), ErrLedOnOldCopy)
 		c.kill(l)
 		c.expect("a")
 	})

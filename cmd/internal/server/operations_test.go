@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/storage/quorum"
 )
 
 func (n *testNode) logs(text string) error {
@@ -52,6 +53,14 @@ func TestCallsNeedClusterID(t *testing.T) {
 		c.Close()
 	}
 	eventually(t, func() error { return n.logs("has not shown its cluster id") })
+}
+
+func TestLeaderOnOldCopyStaysStopped(t *testing.T) {
+	q := &quorumNode{s: &server{config: config.Config{Data: t.TempDir()}}, membership: &datafolder.Membership{DirectoryID: [16]byte{7}}}
+	q.fail(quorum.ErrLedOnOldCopy)
+	if err := datafolder.CheckSecondQuorum(q.s.config.Data, q.membership); err == nil || !strings.Contains(err.Error(), "old copy") {
+		t.Errorf("a restart returns %v", err)
+	}
 }
 
 func TestSecondQuorumStaysStopped(t *testing.T) {

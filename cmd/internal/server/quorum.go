@@ -116,6 +116,8 @@ func (q *quorumNode) join() error {
 func (q *quorumNode) fail(err error) {
 	if second, ok := errors.AsType[*quorum.SecondQuorumError](err); ok {
 		err = datafolder.MarkSecondQuorum(q.s.config.Data, q.membership, second)
+	} else if errors.Is(err, quorum.ErrLedOnOldCopy) {
+		err = datafolder.MarkSecondQuorum(q.s.config.Data, q.membership, quorum.ErrLedOnOldCopy)
 	}
 	q.s.fail(err)
 }
