@@ -11,7 +11,8 @@ import (
 )
 
 // TestAnswerOnceToTheLargestRequest uses as many topics as a request can contain, all different or all the same. A
-// quadratic algorithm would exceed the time limit of the tests. Without SLOW_TESTS, it uses a tenth of the topics.
+// quadratic algorithm would exceed the time limit of the tests. Without SLOW_TESTS, it uses a tenth of the topics, which
+// checks only the answers.
 func TestAnswerOnceToTheLargestRequest(t *testing.T) {
 	most := slow.Pick(100_000, 1_000_000)
 	for name, topic := range map[string]func(int) string{

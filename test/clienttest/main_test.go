@@ -16,7 +16,7 @@ func TestMain(m *testing.M) {
 
 // killsOf returns how often a test kills kcoord. With SLOW_TESTS this is the given number, and otherwise a lower one.
 func killsOf(all int) int {
-	return slow.Pick(2, all)
+	return slow.Pick(3, all)
 }
 
 // waitLimit is the time limit for conditions. Only failures reach it.
