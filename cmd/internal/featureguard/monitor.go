@@ -189,7 +189,7 @@ func needOf(cluster *kmsg.ApiVersionsResponse, f mv.Feature, names []string, nou
 	if f == mv.TransactionVersion { // after a failed write, a broker blocks the id until it loads it again
 		need.Text += "Then restart the brokers one at a time, because their own transactions may hang and block consumers. "
 	}
-	need.Text += "To lower the feature safely afterwards, send the downgrade through kcoord, which names the steps."
+	need.Text += "To lower the feature safely afterwards, send the downgrade through kcoord, which names the steps. The command raises the feature."
 	need.Command = fmt.Sprintf("kafka-features.sh --bootstrap-server BROKER upgrade --feature %s=%d", f, f.Highest())
 	return need
 }

@@ -50,7 +50,7 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 
 func printClusterFeatures(c *adminpb.ClusterFeatures) {
 	if len(c.GetTooLow()) > 0 {
-		fmt.Println("These are the levels of kcoord's own records.")
+		fmt.Print("The levels above are those of kcoord's own records.\n\n")
 	}
 	for _, low := range c.GetTooLow() {
 		fmt.Println(cli.WrapText(table.Plain(low.GetText()), 80))
