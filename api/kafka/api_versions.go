@@ -196,6 +196,10 @@ func apiVersionsResponse(k *call.Call, resp group.Response, _ error) kmsg.Respon
 func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
 	out := apiVersionsResponse(k, resp, err).(*kmsg.ApiVersionsResponse)
 	upstream.SetInstance(out, c.srv.o.Instance)
+	if q := c.srv.o.Quorum; q != nil {
+		role := q.Role()
+		upstream.SetHasLeader(out, role.Node != nil || role.Leader != nil)
+	}
 	features.AttachBroker(out, resp.(*announcement).brokerResponse, c.srv.meansCluster())
 	return out
 }

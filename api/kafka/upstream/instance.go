@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,15 +30,39 @@ func SetInstance(resp *kmsg.ApiVersionsResponse, instance string) {
 // Addresses cannot identify a kcoord, because it can have many addresses: several names, networks, mapped ports and
 // gateway ports. Close the connection afterwards: a broker accepts only one ApiVersions request before a SASL login.
 func Instance(ctx context.Context, nc net.Conn) (instance string, err error) {
+	r, err := Identify(ctx, nc)
+	return r.Instance, err
+}
+
+// leaderTag is the tagged field that tells whether a node of a quorum has a leader.
+const leaderTag = 0x6b636c // "kcl"
+
+// SetHasLeader tells whether this node leads its quorum or reaches the leader. Call it after SetInstance.
+func SetHasLeader(resp *kmsg.ApiVersionsResponse, hasLeader bool) {
+	resp.UnknownTags.Set(leaderTag, strconv.AppendBool(nil, hasLeader))
+}
+
+// Responder describes the other end of a connection.
+type Responder struct {
+	Instance string // empty unless it is a kcoord
+	// Both fields are false outside a quorum, and for releases up to 0.4.0.
+	HasLeader, LacksLeader bool
+}
+
+// Identify is like Instance, but also tells whether the kcoord has a leader.
+func Identify(ctx context.Context, nc net.Conn) (r Responder, err error) {
 	l := &link{nc: nc, timeout: 3 * time.Second, onVersions: func(resp *kmsg.ApiVersionsResponse) {
 		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == instanceTag {
-				instance = string(value)
+			switch tag {
+			case instanceTag:
+				r.Instance = string(value)
+			case leaderTag:
+				r.HasLeader, r.LacksLeader = string(value) == "true", string(value) == "false"
 			}
 		})
 	}}
 	if err := l.requestVersions(ctx); err != nil {
-		return "", err
+		return Responder{}, err
 	}
-	return instance, nc.SetDeadline(time.Time{})
+	return r, nc.SetDeadline(time.Time{})
 }

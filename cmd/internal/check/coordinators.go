@@ -63,7 +63,7 @@ func (c *checker) markersThroughSidecars(ctx context.Context) {
 	}
 }
 
-// sidecarsRun reports whether the sidecars of all brokers that may be coordinator brokers respond.
+// sidecarsRun reports whether the sidecars of all brokers that may be coordinator brokers can serve.
 func (c *checker) sidecarsRun(s *survey) bool {
 	if !s.own.answer.isKcoord() {
 		c.add(Warn, "This sidecar does not respond at the addresses that broker %d advertises, so clients and brokers cannot reach that broker. Start it with kcoord serve.", s.own.id)
@@ -73,7 +73,10 @@ func (c *checker) sidecarsRun(s *survey) bool {
 		c.add(Warn, "Nothing responds at the addresses of these brokers, so kcoord cannot tell whether they are coordinator brokers: %s. "+
 			"Start their sidecars, or let this machine reach them.", silent)
 	}
-	return s.own.answer.isKcoord() && silent.except(hasUserPartitions) == nil
+	if others := s.brokers.where(lacksLeader).except(isOwn); others != nil {
+		c.add(Warn, "The sidecars of these brokers reach no leader of their quorum: %s. %s", others, toFindLeader)
+	}
+	return s.own.answer.isKcoord() && !s.brokers.any(lacksLeader) && silent.except(hasUserPartitions) == nil
 }
 
 func (c *checker) oneQuorum(own *broker, coordinators brokers) {

@@ -27,6 +27,8 @@ const (
 
 const inQuorum = upstream.QuorumPrefix + "a"
 
+const withoutLeader = " without a leader" // a suffix of an instance
+
 // fakeBroker has the listeners PLAINTEXT, for clients, and BROKERS.
 type fakeBroker struct {
 	client, between string            // what responds on these listeners
@@ -126,7 +128,8 @@ func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, insta
 		case *kmsg.ApiVersionsResponse:
 			resp.ApiKeys = conn.Versions.ApiKeys
 			resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "metadata.version", MaxVersionLevel: f.version.Level()}}
-			upstream.SetInstance(resp, instance)
+			upstream.SetInstance(resp, strings.TrimSuffix(instance, withoutLeader))
+			upstream.SetHasLeader(resp, !strings.HasSuffix(instance, withoutLeader))
 			return resp, nil, true
 		case *kmsg.MetadataResponse:
 			return resp, nil, f.metadata(r.(*kmsg.MetadataRequest), resp, listener)

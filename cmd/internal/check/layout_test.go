@@ -132,6 +132,10 @@ func TestCoordinatorBrokers(t *testing.T) {
 		"another sidecar does not run": {func(f *fakeCluster) {
 			f.brokers[4].client, f.brokers[4].between = nothing, nothing
 		}, []string{"FAIL __consumer_offsets has replicas on brokers that are down or do not respond: 4"}, anyCommand},
+		"another sidecar is cut off": {func(f *fakeCluster) {
+			onDataBrokers(f)
+			f.brokers[4].client += withoutLeader
+		}, []string{"WARN The sidecars of these brokers reach no leader of their quorum: 4"}, anyCommand},
 		"a hidden topic": {func(f *fakeCluster) { f.hidden = sidecars.TransactionsTopic }, []string{"FAIL kcoord cannot tell whether all replicas of __transaction_state.* needs Describe"}, anyCommand},
 		"hidden settings": {func(f *fakeCluster) {
 			for _, b := range f.brokers {
@@ -271,4 +275,10 @@ func TestMixedBrokersFail(t *testing.T) {
 	layoutCase{change: mix(""), want: []string{"FAIL" + finding}}.run(t, undecided, anyCommand)
 	layoutCase{change: mix("", "broker.groups=.*", "broker.transactional.ids=.*"), want: []string{"WARN" + finding}}.run(t, undecided, anyCommand)
 	layoutCase{change: mix("*"), want: []string{"kafka-reassign-partitions.sh"}}.run(t, "FAIL __consumer_offsets", undecided)
+}
+
+func TestSidecarWithoutLeaderFails(t *testing.T) {
+	f := finishedCluster()
+	f.brokers[3].client += withoutLeader
+	expect(t, f.check(t), Fail, "This sidecar reaches no leader")
 }

@@ -3,13 +3,11 @@ package check
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,16 +18,25 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 )
 
+const toFindLeader = "Start a majority of the voters. If they run, check the network between the quorum ports, quorum.ssl.* and quorum.node.principals."
+
 // port checks that kcoord can listen, and that clients can connect to the advertised address.
 func (c *checker) port(ctx context.Context, l config.Listener) {
 	socket, err := net.Listen("tcp", l.Listen)
+	var running answer
+	if err != nil {
+		running = probe(ctx, l.Listen, account.ThroughSidecar(l.Upstream, l))
+	}
 	switch {
 	case err == nil:
 		socket.Close()
 		c.add(OK, "kcoord can listen on %s.", l.Listen)
-	case instanceAt(ctx, l.Listen, account.ThroughSidecar(l.Upstream, l)) != "":
+	case running.isKcoord():
 		c.isRunning = true
 		c.add(OK, "kcoord is already running on %s.", l.Listen)
+		if running.lacksLeader && l.GatewayListen.Empty() {
+			c.add(Fail, "This sidecar reaches no leader of its quorum, so it cannot serve groups and transactions. %s", toFindLeader)
+		}
 	default:
 		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err
@@ -64,32 +71,16 @@ func instanceAt(ctx context.Context, address string, u config.Upstream) string {
 
 // answer tells who responds on an address.
 type answer struct {
-	instance string // empty unless it is a kcoord
-	err      error  // nil if a broker or a kcoord responds
+	instance    string // empty unless it is a kcoord
+	lacksLeader bool
+	err         error // nil if a broker or a kcoord responds
 }
 
 func (a answer) isKcoord() bool { return a.instance != "" }
 
-func probe(ctx context.Context, address string, u config.Upstream) (a answer) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return answer{err: err}
-	}
-	defer nc.Close()
-	if u.Protocol.HasTLS() {
-		stores, err := ssl.Open(u.SSL)
-		if err != nil {
-			return answer{err: err}
-		}
-		// The certificate need not name the address on which kcoord listens. No secret is sent.
-		unverified := stores.ClientConfig(address)
-		unverified.InsecureSkipVerify, unverified.VerifyConnection = true, nil
-		nc = tls.Client(nc, unverified)
-	}
-	a.instance, a.err = upstream.Instance(ctx, nc)
-	return a
+func probe(ctx context.Context, address string, u config.Upstream) answer {
+	r, err := account.Probe(ctx, address, u)
+	return answer{instance: r.Instance, lacksLeader: r.LacksLeader, err: err}
 }
 
 // listener checks the brokers' listener behind one of kcoord's.

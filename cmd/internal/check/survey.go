@@ -77,6 +77,8 @@ func isDataBroker(b *broker) bool { return !hasSidecar(b) && !isDown(b) && b.ans
 func isSilent(b *broker) bool     { return !hasSidecar(b) && b.answer.err != nil }
 func isDown(b *broker) bool       { return b.host == "" }
 
+func isOwn(b *broker) bool              { return b.isOwn }
+func lacksLeader(b *broker) bool        { return b.answer.lacksLeader }
 func hasSettings(b *broker) bool        { return b.settings != nil }
 func hasInternalReplica(b *broker) bool { return b.hasInternalReplica }
 func hasUserPartitions(b *broker) bool  { return b.userTopics != nil }

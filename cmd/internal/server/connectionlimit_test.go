@@ -44,7 +44,7 @@ func TestHalfSentRequests(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const limit = 5
 				listener := make(pipes)
-				server := newHTTP(monitoringRoutes(metricsHandler{gatherer: prometheus.NewRegistry()}, func() {}, func() error { return nil }, func() string { return "" }))
+				server := newHTTP(monitoringRoutes(metricsHandler{gatherer: prometheus.NewRegistry()}, func() error { return nil }, func() error { return nil }, func() string { return "" }))
 				go server.Serve(limitConnections(listener, limit))
 				start := time.Now()
 				livez := func() {

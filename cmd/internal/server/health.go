@@ -43,6 +43,9 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 	if !s.listening.Load() {
 		return errors.New("kcoord does not accept clients")
 	}
+	if err := s.isolation.check(); err != nil {
+		return err
+	}
 	if err := s.checkDisk(); err != nil {
 		return err
 	}
@@ -144,6 +147,13 @@ func (s *server) reachWarning() string {
 		}
 	}
 	return ""
+}
+
+// checkAlive returns why a sidecar's broker must stop, or nil. It does not return while a shard hangs.
+func (s *server) checkAlive() error {
+	s.awaitShards()
+	<-s.isolation.judged
+	return s.isolation.check()
 }
 
 // awaitShards takes the lock of every shard, so it does not return while a shard hangs.

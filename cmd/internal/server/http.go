@@ -31,7 +31,7 @@ import (
 func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) error {
 	socket, mux := l.page, http.NewServeMux()
 	if l.http != nil {
-		socket, mux = l.http, monitoringRoutes(s.metricsHandler(broker), s.awaitShards, s.checkReady, s.warning)
+		socket, mux = l.http, monitoringRoutes(s.metricsHandler(broker), s.checkAlive, s.checkReady, s.warning)
 	}
 	if socket == nil {
 		return nil
@@ -104,14 +104,16 @@ func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {
 	return metrics
 }
 
-// monitoringRoutes returns the routes for metrics, health checks and profiles. The function awaitShards does not return while
-// a shard hangs. The function checkReady returns why clients cannot be served yet, or nil. The function warning
-// returns a less serious problem, or "".
-func monitoringRoutes(metrics http.Handler, awaitShards func(), checkReady func() error, warning func() string) *http.ServeMux {
+// monitoringRoutes returns the routes for metrics, health checks and profiles. The checks return why /livez and /readyz
+// fail, or nil. The function warning returns a less serious problem, or "".
+func monitoringRoutes(metrics http.Handler, checkAlive, checkReady func() error, warning func() string) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
-		awaitShards()
+		if err := checkAlive(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
 		fmt.Fprintln(w, "ok")
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {

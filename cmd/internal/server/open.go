@@ -62,6 +62,7 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 		s.awaitBrokerSettings()
 	}
 	s.watchLayout()
+	s.watchIsolation()
 	if err := s.serveClients(l, advertised); err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ type server struct {
 	metrics     registry
 	nodes       nodes
 	layout      layout
+	isolation   isolation
 	lags        lag.Cache
 	space       *diskspace.Disk
 	backend     *pebblelog.Backend // nil in a quorum
@@ -134,7 +135,7 @@ func Run(ctx context.Context, o Options) (err error) {
 // wait reloads changed files, and the settings on SIGHUP or when those of the brokers change. It returns when ctx is
 // canceled or a listener fails.
 func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
-	s.systemd.ready()
+	judged := s.isolation.judged
 	ended := make(chan struct{})
 	defer close(ended)
 	go s.systemd.runWatchdog(ended, s.awaitShards)
@@ -143,6 +144,11 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	defer tick.Stop()
 	for {
 		select {
+		case <-judged:
+			judged = nil
+			if s.isolation.check() == nil || !s.systemd.hasWatchdog() { // otherwise the process is about to exit
+				s.systemd.ready()
+			}
 		case <-tick.C:
 			s.reloadFiles()
 		case <-hangup:

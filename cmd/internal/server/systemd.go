@@ -58,10 +58,12 @@ func (n *systemdNotifier) reloading() {
 	n.send(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 }
 
+func (n *systemdNotifier) hasWatchdog() bool { return n.socket != nil && n.watchdog > 0 }
+
 // runWatchdog regularly reports to systemd that the process is alive, as long as awaitShards returns. It returns when
 // stop is closed.
 func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, awaitShards func()) {
-	if n.socket == nil || n.watchdog <= 0 {
+	if !n.hasWatchdog() {
 		return
 	}
 	tick := time.NewTicker(n.watchdog / 3)

@@ -42,6 +42,26 @@ func leadsTo(advertised, sidecar string) bool {
 	return advertised == sidecar || strings.HasPrefix(advertised, ":") && strings.HasSuffix(sidecar, advertised)
 }
 
+// OthersOnListener finds the listener on which a broker advertises a sidecar. It returns the other brokers' addresses on
+// that listener, by id.
+func OthersOnListener(settings map[int32]map[string]string, sidecar string) map[int32]string {
+	var listener string
+	for _, values := range settings {
+		for name, address := range ListenersOf(values).Advertised {
+			if address == sidecar {
+				listener = name
+			}
+		}
+	}
+	others := map[int32]string{}
+	for broker, values := range settings {
+		if address, ok := ListenersOf(values).Advertised[listener]; ok && address != sidecar {
+			others[broker] = address
+		}
+	}
+	return others
+}
+
 // verifies reports whether the other brokers reach a broker's sidecar.
 func (f Facts) verifies(broker int32) bool {
 	l := ListenersOf(f.Settings[broker])

@@ -115,3 +115,13 @@ func TestDetector(t *testing.T) {
 		}
 	}
 }
+
+func TestOthersOnListener(t *testing.T) {
+	settings := map[int32]map[string]string{1: {advertisedKey: "A://one:1,B://one:2"}, 2: {advertisedKey: "A://two:1,B://two:2"}, 3: {advertisedKey: "A://three:1"}}
+	if got := OthersOnListener(settings, "one:2"); len(got) != 1 || got[2] != "two:2" {
+		t.Errorf("got %v, want only two:2", got)
+	}
+	if got := OthersOnListener(settings, "one:3"); len(got) != 0 {
+		t.Errorf("got %v for a sidecar that no broker advertises", got)
+	}
+}

@@ -6,7 +6,7 @@
 # *.coordinator.kafka.svc.cluster.local. When the pods are ready, go on with step 4 of docs/coordinator-brokers.md.
 #
 # A broker stops if its sidecar is down for about 8 s. The kubelet restarts both, but after repeated failures it waits up
-# to five minutes for each. Delete the pod to end that wait.
+# to five minutes for each. Delete the pod to end that wait. A sidecar that is cut off from a working quorum counts as down.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: kcoord, namespace: kafka}

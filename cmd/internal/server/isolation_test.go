@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// In the looks, c is connected, L is left out, and - is no evidence. In the verdicts, ? is none yet, and X is isolated.
+func TestVerdictsOnIsolation(t *testing.T) {
+	for name, c := range map[string]struct{ looks, verdicts string }{
+		"no majority":            {"c--------------", "..............."},
+		"a first start":          {"------------LLc", "..............."},
+		"a restart":              {"LLc", "??."},
+		"cut off, and back":      {"cLLLLLLLLLLLLcL", "...........XX.."},
+		"a restart when cut off": {"LLLLLLLLLLLL", "??????????XX"},
+		"lost answers":           {"cLLLL-LLLLLL-L", "...........XXX"},
+		"the quorum fails too":   {"cLLLLLLLLLLL-----L", "...........XXXXX.."},
+		"old evidence":           {"cLLLLLLLLL-----L", "................"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			i, looks := &isolation{judged: make(chan struct{})}, make(chan standing)
+			defer close(looks)
+			go i.run(t.Context(), isolationDelay, func(context.Context) standing { return <-looks }, func(bool) {})
+			got := ""
+			for _, look := range c.looks {
+				looks <- map[rune]standing{'c': connected, 'L': leftOut, '-': noEvidence}[look]
+				synctest.Wait()
+				select {
+				case <-i.judged:
+					got += map[error]string{nil: ".", errIsolated: "X"}[i.check()]
+				default:
+					got += "?"
+				}
+			}
+			if got != c.verdicts {
+				t.Errorf("%s: got %s, want %s", name, got, c.verdicts)
+			}
+		})
+	}
+}
+
+func TestVoterThatReplicatesNeedsAMajorityOfWitnesses(t *testing.T) {
+	s := quorum.Status{Role: quorum.Follower, HasLeader: true, Voters: make([]quorum.Member, 5)}
+	if got := neededWitnesses(s); got != 3 {
+		t.Errorf("got %d, want 3", got)
+	}
+}
+
+// TestIsolatedSidecar restarts an observer with TLS on its quorum port, which the leader lacks.
+func TestIsolatedSidecar(t *testing.T) {
+	t.Parallel()
+	broker := must(kfake.NewCluster(kfake.NumBrokers(1)))
+	t.Cleanup(broker.Close)
+	upstream := "upstream=" + broker.ListenAddrs()[0]
+	leader := startQuorum(t, upstream)[0]
+	ca := ssltest.NewCA(t, "ca")
+	cutOff := func(id int32) (settings string) {
+		dir := t.TempDir()
+		if err := datafolder.Format(dir, datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: id, DirectoryID: [16]byte{1, byte(id)}}); err != nil {
+			t.Fatal(err)
+		}
+		settings = upstream + " data=" + dir + " quorum.bootstrap.servers=" + leader.quorumAddress()
+		n := startNode(t, settings)
+		eventually(t, func() error { return errors.Join(n.serves("/readyz", "ok\n"), n.serves("/livez", "ok\n")) })
+		n.Kill()
+		return settings + " quorum.ssl.keystore.location=" + ca.Issue(t, "node").Keystore + " quorum.ssl.truststore.location=" + ca.Truststore
+	}
+	socket := filepath.Join(t.TempDir(), "s")
+	systemd := must(net.ListenPacket("unixgram", socket))
+	defer systemd.Close()
+	probed := startNode(t, cutOff(1))
+	supervised := startCommand(t, nodeAfter("export WATCHDOG_USEC=600000000 NOTIFY_SOCKET="+socket), cutOff(2))
+
+	const reason = "cut off from its quorum"
+	if err := errors.Join(probed.serves("/livez", reason), probed.serves("/readyz", reason), leader.serves("/livez", "ok\n")); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() error {
+		return expect("an exit with the reason", strings.Contains(supervised.logged(), "\n"+errIsolated.Error()), true)
+	})
+	message := make([]byte, 100)
+	systemd.SetDeadline(time.Now().Add(time.Minute))
+	if n, _, err := systemd.ReadFrom(message); !strings.HasPrefix(string(message), "STOPPING=1") {
+		t.Errorf("systemd first got %q (%v), so it may have started the broker", message[:n], err)
+	}
+	leader.Kill()
+	eventually(t, func() error { return probed.serves("/livez", "ok\n") })
+}
