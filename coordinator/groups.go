@@ -33,6 +33,7 @@ func (n *Node) newGroupShard(i int) *shards.Group {
 			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
+			m.ShareRestored(func() bool { return n.wasRestored })
 			m.ShareTopicIDs(n.topics.StoredID)
 			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)

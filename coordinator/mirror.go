@@ -113,6 +113,7 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	g := mirror.Group{
 		Offsets: make([]mirror.Offset, 0, len(c.Offsets)), TopicIDs: map[string][16]byte{},
 		Committed: c.Committed, Note: c.Record, Exists: c.Exists, IsNew: c.IsNew, IsHeld: c.IsMoving, IsConsumer: c.IsConsumer,
+		Epoch: c.Epoch, Members: c.Members,
 	}
 	isReplaced := false
 	for i, o := range c.Offsets {

@@ -30,6 +30,10 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 // must not block. It returns nil while the topics are not known.
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
+// ShareRestored sets the function that reports whether the log has ever been restored or recovered. Consumer groups then
+// skip the epochs that the log may lack. Classic groups need not, because their members get new random ids.
+func (m *Machine) ShareRestored(was func() bool) { m.consumers.WasRestored = was }
+
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the
 // request's strings, but none of its slices. If Version is 0 and the member has no id, the machine chooses one.
 type ConsumerHeartbeat struct {

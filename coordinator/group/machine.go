@@ -85,6 +85,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.ShareMemberLimit(m.MemberBytes)
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
+	m.ShareRestored(func() bool { return false })
 	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
 	m.ShareShortage(func() bool { return false }, func() bool { return false })
 	m.setConfig(cfg)

@@ -151,6 +151,10 @@ type Copied struct {
 	IsMoving      bool
 	IsConsumer    bool // it is a consumer group of KIP-848
 	IsQuarantined bool
+
+	// These fields are only set for a consumer group.
+	Epoch   int32
+	Members int
 }
 
 // change is a kind of change of a group's committed offsets. Higher values are more urgent.
@@ -187,6 +191,9 @@ func (m *Machine) copy(e *entry, r Copy) Copied {
 	c := Copied{
 		Record: e.own.Record(r.Label), Exists: e.exists(), IsNew: e.own.WasNew(), IsMoving: e.own.Move() != nil, IsQuarantined: e.quarantined,
 		IsConsumer: e.kind == kindConsumer,
+	}
+	if g := e.consumer(); g != nil {
+		c.Epoch, c.Members = g.Epoch(), g.MemberCount()
 	}
 	if g := m.hard.Group(e.id); g != nil {
 		c.Offsets = make([]OffsetChange, 0, g.Offsets())

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,6 +54,8 @@ type broker struct {
 
 	mu     sync.Mutex
 	strain strain
+
+	visits atomic.Int32 // see maxBatchVisits
 }
 
 func (b *broker) isSlow() bool {

@@ -36,6 +36,7 @@ const visitor = "kcoord-mirror"
 // description is the state of the broker's group, apart from its offsets.
 type description struct {
 	form           form
+	epochAtBroker  int32 // of a consumer group
 	describeErr    error // why the form is undescribed
 	hasMembers     bool  // other than the visitor
 	hasVisitor     bool  // an interrupted round has left it there
@@ -102,6 +103,7 @@ func (b *broker) describeConsumers(ctx context.Context, ids []string, byID map[s
 			r.form, r.describeErr = undescribed, failure(req, kerr.ErrorForCode(g.ErrorCode))
 		default:
 			r.form, r.hasVisitor = consumer, slices.ContainsFunc(g.Members, isVisitor)
+			r.epochAtBroker = g.Epoch
 			r.hasMembers = len(g.Members) > 1 || len(g.Members) == 1 && !r.hasVisitor
 		}
 	}

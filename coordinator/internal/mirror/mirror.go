@@ -42,6 +42,10 @@ type Group struct {
 	Committed  time.Time           // of the latest offset
 	IsConsumer bool                // it is a consumer group of KIP-848
 	TopicIDs   map[string][16]byte // of the topics to which the offsets belong, as far as they are known
+
+	// These fields are only set for a consumer group.
+	Epoch   int32
+	Members int
 }
 
 // Commit is a committed transaction that still lacks markers.

@@ -251,6 +251,9 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	if stale := without(r.note.copies, r.Offsets); len(stale) > 0 || !r.Exists && r.form != missing {
 		steps = append(steps, func(ctx context.Context) error { return r.delete(ctx, stale) })
 	}
+	if r.missingEpochs() > 0 {
+		steps = append(steps, r.raiseEpoch)
+	}
 	if len(steps) > 0 {
 		r.note.unanswered = now.UnixMilli()
 		if err := r.save(); err != nil {

@@ -50,6 +50,9 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, dryRun bool, report
 			_ = wait.Sleep(ctx, late.Left)
 			rep, first, err = m.planGiveBack(ctx, id)
 		}
+		if err == nil && !dryRun {
+			err = m.flushEarly(ctx, id)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -107,6 +110,9 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool,
 		}
 		return false, err
 	}
+	if err := m.flushEarly(ctx, id); err != nil {
+		return false, err
+	}
 	last, err := m.Owners.Move(ctx, groupName(strings.Clone(id)), first, nil)
 	if err == nil && last.Serves != ownership.Broker {
 		err = errors.New(last.Problem)
@@ -152,6 +158,19 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 	}
 	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
 	return rep, first, err
+}
+
+// flushEarly lets the mirror raise the broker's epoch of a consumer group before any request waits. That takes two requests
+// for each epoch that the mirror has not copied yet.
+func (m *Groups) flushEarly(ctx context.Context, id string) error {
+	const fewEpochs, timeout = 16, time.Minute
+	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
+	if err != nil || d.Consumer == nil || d.Generation <= fewEpochs {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return retryMirror(ctx, id, m.Mirror.Flush)
 }
 
 // drain is the phase that waits until the group has neither members nor pending offsets. The group's machine makes the

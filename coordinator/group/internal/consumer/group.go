@@ -81,6 +81,9 @@ func (g *Group) Close() {
 // ID returns the group's id.
 func (g *Group) ID() string { return g.id }
 
+// Epoch returns the group epoch.
+func (g *Group) Epoch() int32 { return g.meta.Epoch }
+
 // State returns the name of the group's state.
 func (g *Group) State() string {
 	switch {

@@ -119,6 +119,9 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 
 	cat, resubscribed := g.catalog(), false
 	g.useSettings(r.Settings)
+	if g.Empty() {
+		g.skipUsedEpochs()
+	}
 	if replaces {
 		g.replace(cat, mb, id)
 	}

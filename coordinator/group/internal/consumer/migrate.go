@@ -43,8 +43,8 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 	for _, mb := range members {
 		g.putInfo(mb, &mb.info)
 	}
-	g.turnover = r.Turnover       // these members are not new
-	epoch := max(r.Generation, 1) // a member that got the epoch 0 would join again and again
+	g.turnover = r.Turnover                      // these members are not new
+	epoch := s.unusedEpoch(max(r.Generation, 1)) // a member that got the epoch 0 would join again and again
 	g.putEpoch(epoch, g.topicsHash(cat))
 	for _, mb := range members {
 		g.putTarget(mb, mb.assigned.assignment())

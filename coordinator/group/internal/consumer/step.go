@@ -28,6 +28,8 @@ type Step struct {
 	Catalog func() *Catalog
 	// UsedMemberBytes returns the memory of the members of the whole node, as it was before the step.
 	UsedMemberBytes func() int
+	// WasRestored reports whether the log has ever been restored or recovered.
+	WasRestored func() bool
 
 	// IsDraining is true in the steps of a give-back. The group keeps its kind, so that its members keep their epochs.
 	IsDraining bool

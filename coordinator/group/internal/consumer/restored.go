@@ -1,0 +1,33 @@
+package consumer
+
+// A member keeps its id when it joins again, so only its epoch marks a late commit as stale. A restored log does not show
+// which epochs were used after its end: it may even lack the group, or have been restored before. So the first member of a
+// group then gets an epoch from the clock, which advances by one each millisecond.
+//
+// These epochs wrap after 12 days. That is safe, because a commit with a higher epoch than the member's is refused too.
+const (
+	firstClockEpoch = 1 << 29 // above the epochs of groups that began at 1
+	clockEpochs     = 1 << 30 // leaves 2^29 epochs before an overflow
+	maxAheadOfClock = 1 << 16
+)
+
+// unusedEpoch returns the epoch from which a group continues when its first member joins.
+func (s *Step) unusedEpoch(current int32) int32 {
+	if !s.WasRestored() {
+		return current
+	}
+	epoch := firstClockEpoch + int32(s.Now.UnixMilli()%clockEpochs)
+	if current >= epoch && current-epoch < maxAheadOfClock { // a burst of rebalances can overtake the clock
+		return current
+	}
+	return epoch
+}
+
+// skipUsedEpochs prepares an empty group for its first member.
+func (g *Group) skipUsedEpochs() {
+	epoch := g.s.unusedEpoch(g.meta.Epoch)
+	if epoch != g.meta.Epoch {
+		g.putEpoch(epoch, g.meta.MetadataHash)
+		g.putTargetEpoch(epoch, 0)
+	}
+}

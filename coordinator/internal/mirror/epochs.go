@@ -1,0 +1,38 @@
+package mirror
+
+import "context"
+
+// A member of a consumer group keeps its id when it joins at the broker, after a give-back or the loss of kcoord. If it
+// got one of its earlier epochs there, the broker would accept its stale commits. So the mirror raises the broker's group
+// epoch to kcoord's. No request sets an epoch, but each visit adds one.
+const (
+	// maxEpochGap limits the visits for a group, apart from two for each member. A larger gap stays, because a stale commit
+	// would have to be late by that many rebalances.
+	maxEpochGap = 1000
+	// maxBatchVisits limits the visits of a batch, because they delay the next offsets. It does not apply to a flush.
+	maxBatchVisits = 32
+)
+
+// missingEpochs returns by how much the round should raise the broker's group epoch.
+func (r *round) missingEpochs() int {
+	if r.form == undescribed || r.lacksConsumers || r.purpose != update && r.purpose != flush {
+		return 0
+	}
+	gap := int(r.Epoch) - int(r.epochAtBroker)
+	if gap > maxEpochGap+2*r.Members {
+		return 0
+	}
+	return gap + r.Members // a give-back adds an epoch for each member, and its flush must be quick
+}
+
+func (r *round) raiseEpoch(ctx context.Context) error {
+	for range r.missingEpochs() {
+		if r.purpose != flush && r.broker.visits.Add(1) > maxBatchVisits {
+			return nil // the group's next round continues
+		}
+		if err := r.visitAsConsumer(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
