@@ -25,6 +25,8 @@ type Taken struct {
 	// Observed describes the records. They do not show whether a classic group rebalances.
 	Observed
 	Obstacle string // why nothing was stored; "": none
+	// NeedsMember means that kcoord refuses the group's transactional commits unless they name a member.
+	NeedsMember bool
 }
 
 // Discard deletes Kafka's records of a group that the broker has from now on. The response is a Done.
@@ -44,7 +46,7 @@ func (r Discard) Entity() (string, bool) { return r.Group, true }
 func (m *Machine) take(e *entry, r Take, out *output) Taken {
 	var theirs entry
 	theirs.learnKind(r.Records.OtherType())
-	taken := Taken{Observed: describeError(e.id, none, "")}
+	taken := Taken{Observed: describeError(e.id, none, ""), NeedsMember: m.cfg.legacy(e.id) == LegacyDenied}
 	taken.State, taken.Type = "", kindNames[theirs.kind]
 	switch {
 	case e.Stored || e.members != nil:

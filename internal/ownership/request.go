@@ -27,8 +27,9 @@ type Status struct {
 	Owner Owner // Nobody: held or unknown
 	Move  *Move // nil: none
 	// Askers says when each member last passed through kcoord to the broker. It is soft state.
-	Askers  map[string]time.Time
-	Records map[string][]byte // the private records, by label
+	Askers     map[string]time.Time
+	TxnCommits TxnCommits        // soft state, too
+	Records    map[string][]byte // the private records, by label
 }
 
 // Write writes private records in one step. The response is a bool. It is false, and nothing is written, unless kcoord

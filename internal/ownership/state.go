@@ -54,6 +54,7 @@ type outside struct {
 	askers     map[string]time.Time
 	askerBytes int
 	prunedAt   time.Time
+	commits    *passedCommits // nil until a transaction commits to the group
 }
 
 // Move returns the logged move, or nil. The caller must not change it.
@@ -110,7 +111,7 @@ func (s *State) Size() (size int) {
 		size += mapEntry + len(r.label) + len(r.value)
 	}
 	if s.outside != nil {
-		size += 2*mapEntry + s.outside.askerBytes
+		size += 2*mapEntry + s.outside.askerBytes + s.outside.commits.size()
 	}
 	if s.drained != nil {
 		size += s.drained.bytes
@@ -204,6 +205,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 		if current.Owner == Broker {
 			s.remember(now, current)
 			s.outside.addAsker(now, r.Asker)
+			s.outside.notePassage(now, r.Passage)
 		}
 		current.WasDrained = r.Fenced != nil && s.WasDrained(*r.Fenced)
 		return current
@@ -215,7 +217,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 	case Inspect:
 		status := Status{Owner: current.Owner, Move: s.move, Records: s.recordsByLabel()}
 		if s.outside != nil {
-			status.Askers = maps.Clone(s.outside.askers)
+			status.Askers, status.TxnCommits = maps.Clone(s.outside.askers), s.outside.commits.summary()
 		}
 		return status
 	case Write:

@@ -4,7 +4,8 @@
 // # Rules for moves and the mirror
 //
 //   - A move ends no application. It checks kcoord's rights and the new owner's limits before a client notices it
-//     (group_limits.go). The broker's copy of a group has the type that kcoord's members expect (package mirror).
+//     (group_limits.go, group_txn_commits.go). The broker's copy of a group has the type that kcoord's members expect
+//     (package mirror).
 //   - A member's epochs do not repeat. A take keeps them, and the mirror raises the broker's group epoch before a give-back.
 //   - The mirror is never ahead of the records that would survive the loss of kcoord (package mirror).
 //   - A give-back deletes kcoord's copy only after it has read back an equal one. Its flush writes by topic id, and never

@@ -24,7 +24,7 @@ type notYet struct{ error }
 var errNotAtBroker = errors.New("the broker does not have this group")
 
 // check returns the obstacle to a take, before any request waits. Transactions that began before the offset older count as
-// obstacles. Newer ones probably end in a moment.
+// obstacles. Newer ones probably end in a moment. The report's Detail is a note for the plan's text.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {
 	rep := Report{Name: id}
 	if t.CheckOffsetsReplicas != nil {
@@ -32,7 +32,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 			return rep, err
 		}
 	}
-	askers, err := t.askers(ctx, id)
+	seen, err := t.inspect(ctx, id)
 	if err != nil {
 		return rep, err
 	}
@@ -44,7 +44,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	if err != nil {
 		return rep, err
 	}
-	taken, obstacle := t.checkRecords(records, described, askers)
+	taken, obstacle := t.checkRecords(records, described, seen.Askers)
 	if taken.DescribeGroupsResponseGroup == nil {
 		return rep, obstacle
 	}
@@ -60,7 +60,8 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 			return rep, errPending(txn)
 		}
 	}
-	return rep, obstacle
+	rep.Detail, err = checkTxnCommits(id, t.source, taken, seen.TxnCommits)
+	return rep, cmp.Or(obstacle, err)
 }
 
 // records returns the broker's records of a group. described is the broker's response to DescribeGroups.

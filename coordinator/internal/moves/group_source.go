@@ -2,7 +2,6 @@ package moves
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -22,14 +21,19 @@ type source struct {
 	groups  *state.Groups
 	// writers has an entry for each wanted group. It contains the producer of each partition's latest offset, if that
 	// came in a transaction.
-	writers map[string]map[state.TopicPartition]int64
+	writers map[string]map[state.TopicPartition]txnWrite
+}
+
+type txnWrite struct {
+	producer  int64
+	committed time.Time
 }
 
 func newSource(reader *topiclog.Reader, ids []string) *source {
-	s := &source{reader: reader, groups: state.NewGroups(), writers: map[string]map[state.TopicPartition]int64{}}
+	s := &source{reader: reader, groups: state.NewGroups(), writers: map[string]map[state.TopicPartition]txnWrite{}}
 	s.scanner.Streaming = true
 	for _, id := range ids {
-		s.writers[id] = map[state.TopicPartition]int64{}
+		s.writers[id] = map[state.TopicPartition]txnWrite{}
 	}
 	return s
 }
@@ -56,7 +60,7 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 		switch tp := (state.TopicPartition{Topic: rec.Topic, Partition: rec.Partition}); {
 		case rec.Kind != state.KindOffset:
 		case txn.Kind == storage.Pending:
-			s.writers[rec.Group][tp] = txn.Producer
+			s.writers[rec.Group][tp] = txnWrite{txn.Producer, rec.Offset.Committed}
 		default:
 			delete(s.writers[rec.Group], tp)
 		}
@@ -65,8 +69,22 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 }
 
 // producers returns the producers whose transactions have written a group's latest offsets.
-func (s *source) producers(id string) []int64 {
-	return slices.Compact(slices.Sorted(maps.Values(s.writers[id])))
+func (s *source) producers(id string) (all []int64) {
+	for _, w := range s.writers[id] {
+		all = append(all, w.producer)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// latestTxnCommit returns when a transaction last wrote one of a group's latest offsets, or the zero time.
+func (s *source) latestTxnCommit(id string) (latest time.Time) {
+	for _, w := range s.writers[id] {
+		if w.committed.After(latest) {
+			latest = w.committed
+		}
+	}
+	return latest
 }
 
 // forget frees a group that is no longer wanted.

@@ -46,7 +46,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, dryRun bool, report fun
 	topic, topicErr := topiclog.Open(ctx, m.Owners.Cluster, txn.OffsetsTopic)
 	byPartition := map[int32][]string{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		switch _, err := m.askers(ctx, id); {
+		switch _, err := m.inspect(ctx, id); {
 		case err != nil:
 			r.refuse(Report{Name: id}, err)
 		case topicErr != nil:
@@ -64,24 +64,24 @@ func (m *Groups) Take(ctx context.Context, ids []string, dryRun bool, report fun
 	})
 }
 
-// askers returns the members of a broker's group that have passed through kcoord. It fails if the group cannot be taken.
-func (m *Groups) askers(ctx context.Context, id string) (map[string]time.Time, error) {
+// inspect returns what kcoord has seen of a broker's group. It fails if the group cannot be taken.
+func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, error) {
 	if !m.Owners.Covers(groupName(id)) {
-		return nil, errNotAtBroker
+		return ownership.Status{}, errNotAtBroker
 	}
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	switch {
 	case err != nil:
-		return nil, err
+		return status, err
 	case status.Move != nil:
-		return nil, ownership.ErrMoving
+		return status, ownership.ErrMoving
 	case status.Owner != ownership.Kcoord:
-		return status.Askers, nil
+		return status, nil
 	}
 	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || d.Type != "" || len(status.Records) > 0 {
-		return nil, cmp.Or(err, errUnchanged)
+		return status, cmp.Or(err, errUnchanged)
 	}
-	return nil, nil // the name counts as new for a moment
+	return status, nil // the name counts as new for a moment
 }
 
 // taking is the work of one call of Take in one partition.
@@ -118,7 +118,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 			case obstacle != nil:
 				t.refuse(rep, obstacle)
 			case t.dryRun:
-				t.send(rep, Planned, "no rebalance"+t.optionalRights(ctx, rep))
+				t.send(rep, Planned, "no rebalance"+rep.Detail+t.optionalRights(ctx, rep))
 			default:
 				attempts[id]++
 				if err := t.take(ctx, rep, !isLast && attempts[id] < maxAttempts); errors.Is(err, errRepeat) {
@@ -214,6 +214,9 @@ func (m *Groups) store(ctx context.Context, id string, s *source) error {
 		return err
 	}
 	taken, err := m.checkRecords(records, described, status.Askers)
+	if err == nil {
+		_, err = checkTxnCommits(id, s, taken, status.TxnCommits)
+	}
 	if err == nil && taken.Consumer != nil {
 		err = m.RequireConsumerGroups()
 	}
