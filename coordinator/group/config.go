@@ -13,6 +13,7 @@ type Config struct {
 	InitialRebalanceDelay  time.Duration // group.initial.rebalance.delay.ms
 	MaxSize                int           // group.max.size
 	MaxMemberBytes         int           // group.members.max.bytes, for all shards together; 0: no limit
+	MaxBatchBytes          int           // max.message.bytes of __consumer_offsets; see maxBatch for its bounds
 	MetadataMaxChars       int           // offset.metadata.max.bytes; in UTF-16 units, as in Kafka
 	Retention              time.Duration // offsets.retention.minutes
 	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
@@ -48,5 +49,6 @@ func (m *Machine) setConfig(cfg Config) {
 	m.cfg = cfg
 	m.expiry.Interval = cfg.RetentionCheckInterval
 	m.step.Config = classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, MaxSize: cfg.MaxSize, MaxMemberBytes: cfg.MaxMemberBytes}
+	m.step.Config.MaxBatchBytes, m.consumers.MaxBatchBytes = m.maxBatch(), m.maxBatch()
 	m.consumers.Config, m.consumers.MaxClassicSize, m.consumers.MaxMemberBytes = cfg.Consumer, cfg.MaxSize, cfg.MaxMemberBytes
 }

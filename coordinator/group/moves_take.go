@@ -8,7 +8,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/storage"
 )
 
 // Take stores the members and the committed offsets that a broker has for a group, in one step. The members keep their
@@ -74,6 +76,9 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 	if !g.Empty() && kind.Exceeds(Refusal{Bytes: g.MemberBytes(), Used: m.step.UsedMemberBytes()}, len(taken.Members), m.cfg.MaxMemberBytes) {
 		taken.Obstacle = "its members do not fit in memory: raise group.members.max.bytes"
 	}
+	if taken.Obstacle == "" {
+		taken.Obstacle = m.sizeObstacle(r.Records)
+	}
 	if taken.Obstacle == "" && m.wouldExpire(g, r.Records) {
 		taken.Obstacle = "kcoord would delete its oldest offsets: raise offsets.retention.minutes to the broker's value"
 	}
@@ -98,6 +103,31 @@ func (m *Machine) classicObstacle(written *state.Classic) string {
 		if obstacle := m.checkSession(mb.ID, mb.SessionTimeout); obstacle != "" {
 			return obstacle
 		}
+	}
+	return ""
+}
+
+// sizeObstacle returns why the group's next rebalance would exceed the limit for a batch, or "".
+func (m *Machine) sizeObstacle(records *state.Group) string {
+	largest := 0
+	measure := func(r state.Record) {
+		key, value, _ := new(state.Codec).Append(nil, nil, &r)
+		largest = max(largest, storage.BatchSize([]storage.Record{{Key: key, Value: value}}))
+	}
+	if written := records.Classic(); written != nil {
+		measure(state.Record{Kind: state.KindGroup, Group: records.ID(), Classic: written})
+	}
+	records.Others(func(r state.Record) {
+		if r.Type() == groupmeta.TypeConsumerGroupMemberMetadata { // the other records of a consumer group have no limit
+			measure(r)
+		}
+	})
+	switch {
+	case largest > maxDeletion:
+		return fmt.Sprintf("it has a record of %d bytes, and kcoord stores at most %d: leave it with the broker", largest, maxDeletion)
+	case largest > m.maxBatch():
+		return fmt.Sprintf("it has a record of %d bytes, and kcoord's limit is %d: make sure that max.message.bytes of __consumer_offsets allows the record, "+
+			"and that kcoord's account has DescribeConfigs on that topic; then send SIGHUP to each kcoord", largest, m.maxBatch())
 	}
 	return ""
 }

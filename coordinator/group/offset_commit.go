@@ -36,13 +36,13 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	for i := range r.Topics {
 		n += len(r.Topics[i].Partitions)
 	}
-	out.Grow(min(n, maxOffsets))
+	out.Grow(min(n, m.maxOffsets()))
 	n = len(out.Records)
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if len(out.Records) == maxOffsets {
+			if len(out.Records) == m.maxOffsets() {
 				return resp // the batch is too large, so the shard refuses the request
 			}
 			metadata, ok := m.metadataOf(t.Topic, p.Metadata)

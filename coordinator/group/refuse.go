@@ -14,8 +14,11 @@ import (
 // than the limit for other requests, so that large groups can be deleted. Kafka 4.4.0 cannot delete them.
 const maxDeletion = 64 << 20
 
-// maxOffsets is more than the number of offsets that fit in a batch of MaxBatch bytes.
-const maxOffsets = 32 << 10
+// maxBatch returns the limit for the records of a client's request, in bytes. It is never below Kafka's default.
+func (m *Machine) maxBatch() int { return min(max(m.cfg.MaxBatchBytes, machine.MaxBatch), maxDeletion) }
+
+// maxOffsets returns more than the number of offsets that fit in a batch.
+func (m *Machine) maxOffsets() int { return m.maxBatch() / 32 }
 
 // Limit implements machine.Machine.
 func (m *Machine) Limit(req Request) int {
@@ -30,7 +33,7 @@ func (m *Machine) Limit(req Request) int {
 	case machine.Rewrite, Marker, Check, ownership.Request, history.Put:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}
-	return machine.MaxBatch
+	return m.maxBatch()
 }
 
 // Refuse implements machine.Machine. Clients get UNKNOWN_SERVER_ERROR, as from Kafka.

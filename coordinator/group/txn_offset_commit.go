@@ -89,7 +89,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 		t := &r.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if len(out.Records) == maxOffsets {
+			if len(out.Records) == m.maxOffsets() {
 				return resp // the batch is too large, so the shard refuses the request
 			}
 			metadata, ok := m.metadataOf(t.Topic, p.Metadata)

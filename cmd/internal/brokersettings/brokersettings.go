@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -43,10 +45,11 @@ type Watcher struct {
 	updates chan config.Brokers
 
 	// Only Run uses these fields.
-	known      config.Brokers
-	listed     map[int32]time.Time // when Metadata last contained each broker
-	hasWarned  bool                // of brokers that have not answered
-	wasRefused bool
+	known          config.Brokers
+	listed         map[int32]time.Time // when Metadata last contained each broker
+	hasWarned      bool                // of brokers that have not answered
+	wasRefused     bool
+	topicRefusedAt time.Time
 }
 
 // New returns a Watcher that has not asked yet.
@@ -91,7 +94,7 @@ func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 		select {
 		case <-time.After(pause):
 		case <-w.wake:
-			retry = firstRetry
+			retry, w.topicRefusedAt = firstRetry, time.Time{}
 		case <-ctx.Done():
 			return
 		}
@@ -150,8 +153,32 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 			delete(w.listed, node)
 		}
 	}
-	w.known = config.Brokers{Values: all, IsPending: w.known.IsPending && !isComplete, IsRefused: refusal != nil}
+	w.known.Values, w.known.IsPending, w.known.IsRefused = all, w.known.IsPending && !isComplete, refusal != nil
+	answered := slices.IndexFunc(errs, func(err error) bool { return err == nil || IsRefusal(err) })
+	if answered >= 0 {
+		err = cmp.Or(err, w.askOffsetsTopic(ctx, s, nodes[answered]))
+	}
 	return refusal, err
+}
+
+// askOffsetsTopic reads the limit of __consumer_offsets. After a failure or a refusal, the earlier value stays.
+func (w *Watcher) askOffsetsTopic(ctx context.Context, s cluster.Sender, node int32) error {
+	const key = "max.message.bytes"
+	if time.Since(w.topicRefusedAt) < refusalPause {
+		return nil
+	}
+	values, err := describe(ctx, s, node, kmsg.DescribeConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: entity.Topic(entity.Group), ConfigNames: []string{key},
+	})
+	switch {
+	case err == nil:
+		w.known.OffsetsBatchBytes, _ = strconv.Atoi(values[key]) // 0 if it is missing
+	case IsRefusal(err):
+		w.topicRefusedAt = time.Now()
+	case !errors.Is(err, kerr.UnknownTopicOrPartition):
+		return fmt.Errorf("broker %d: %w", node, err)
+	}
+	return nil
 }
 
 // IsRefusal reports whether the broker would give the same error again.
@@ -180,9 +207,14 @@ func Ask(ctx context.Context, s cluster.Sender, nodes []int32) ([]map[string]str
 }
 
 func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, error) {
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: append(config.SharedKeys(), sidecars.Keys...)},
-	}}
+	return describe(ctx, s, node, kmsg.DescribeConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)),
+		ConfigNames: slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey}),
+	})
+}
+
+func describe(ctx context.Context, s cluster.Sender, node int32, resource kmsg.DescribeConfigsRequestResource) (map[string]string, error) {
+	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{resource}}
 	resp, err := req.RequestWith(ctx, cluster.Broker(s, node).WithTimeout(timeout))
 	if err != nil {
 		return nil, err

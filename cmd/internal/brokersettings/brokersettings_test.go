@@ -19,10 +19,11 @@ import (
 
 // fakeCluster has brokers 0, 1, … Each has a value for the key k, or is "absent" from Metadata, "hangs" or "denies".
 type fakeCluster struct {
-	mu      sync.Mutex
-	brokers []string
-	denials int
-	log     strings.Builder
+	mu         sync.Mutex
+	brokers    []string
+	topicLimit string // of __consumer_offsets, or "denies"
+	denials    int
+	log        strings.Builder
 }
 
 func (c *fakeCluster) Write(line []byte) (int, error) {
@@ -33,7 +34,7 @@ func (c *fakeCluster) Write(line []byte) (int, error) {
 
 func (c *fakeCluster) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	c.mu.Lock()
-	brokers := c.brokers
+	brokers, topicLimit := c.brokers, c.topicLimit
 	c.mu.Unlock()
 	if len(brokers) == 0 {
 		return nil, errors.New("connection refused")
@@ -47,7 +48,11 @@ func (c *fakeCluster) Send(ctx context.Context, node int32, req kmsg.Request) (k
 		return resp, nil
 	}
 	var r kmsg.DescribeConfigsResponseResource
-	switch brokers[node] {
+	key, value := "k", brokers[node]
+	if req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceName == "__consumer_offsets" {
+		key, value = "max.message.bytes", topicLimit
+	}
+	switch value {
 	case "hangs":
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -57,7 +62,7 @@ func (c *fakeCluster) Send(ctx context.Context, node int32, req kmsg.Request) (k
 		c.denials++
 		r.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:
-		r.Configs = []kmsg.DescribeConfigsResponseResourceConfig{{Name: "k", Value: &brokers[node]}, {Name: "hidden"}}
+		r.Configs = []kmsg.DescribeConfigsResponseResourceConfig{{Name: key, Value: &value}, {Name: "hidden"}}
 	}
 	return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{r}}, nil
 }
@@ -125,4 +130,28 @@ func TestAccountWithoutTheRight(t *testing.T) {
 	if log := c.log.String(); c.denials != 3 || strings.Count(log, "cannot tell") != 2 {
 		t.Errorf("%d denials; log: %s", c.denials, log)
 	}
+}
+
+func TestLimitOfTheOffsetsTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, w := &fakeCluster{brokers: []string{"1"}, topicLimit: "denies"}, New(zerolog.Nop())
+		go w.Run(t.Context(), c)
+		time.Sleep(time.Minute + time.Second)
+		b := <-w.Updates()
+		c.mu.Lock()
+		if b.IsRefused || b.IsPending || c.denials != 1 {
+			t.Errorf("got %+v after %d denials", b, c.denials)
+		}
+		c.topicLimit = "5000000"
+		c.mu.Unlock()
+		w.Wake()
+		synctest.Wait()
+		select {
+		case b = <-w.Updates():
+		default:
+		}
+		if b.OffsetsBatchBytes != 5_000_000 {
+			t.Errorf("got %+v after the grant", b)
+		}
+	})
 }

@@ -88,6 +88,22 @@ type Brokers struct {
 	Values    map[int32]map[string]string // by node id and key
 	IsPending bool                        // not all brokers have answered since the start
 	IsRefused bool                        // a broker does not show its settings to kcoord's account
+
+	OffsetsBatchBytes int // max.message.bytes of __consumer_offsets; 0: unknown
+}
+
+// BatchBytesKey is the setting of a broker that gives its topics their default for max.message.bytes.
+const BatchBytesKey = "message.max.bytes"
+
+// groupBatchBytes returns the brokers' limit for the records of a group, or 0 if they do not show it.
+func (b Brokers) groupBatchBytes() (most int) {
+	if b.IsPending && len(b.Values) == 0 {
+		most = math.MaxInt32
+	}
+	for _, values := range b.Values {
+		most = max(most, int(numberOrZero(values[BatchBytesKey])))
+	}
+	return cmp.Or(b.OffsetsBatchBytes, most)
 }
 
 // SharedKeys returns the keys that mean the same to kcoord and to a broker.
@@ -104,6 +120,7 @@ func SharedKeys() (names []string) {
 // Follow returns c with the brokers' values for those limits that are not set, if these values are more generous. It
 // replaces the values of an earlier call.
 func (c Config) Follow(b Brokers) Config {
+	c.Group.MaxBatchBytes = b.groupBatchBytes()
 	for i := range table {
 		if k := &table[i]; k.limit.direction != "" {
 			_ = k.parse(&c, k.canonical(c.following(k, b).Value)) // all values were checked

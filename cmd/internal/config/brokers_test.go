@@ -88,6 +88,20 @@ func TestFollow(t *testing.T) {
 	}
 }
 
+func TestFollowBatchLimit(t *testing.T) {
+	values := map[int32]map[string]string{1: {BatchBytesKey: "3000000"}, 2: {BatchBytesKey: "2000000"}}
+	for want, b := range map[int]Brokers{
+		0:         {IsRefused: true},
+		maxInt32:  {IsPending: true},
+		3_000_000: {Values: values},
+		2_500_000: {Values: values, OffsetsBatchBytes: 2_500_000},
+	} {
+		if got := (Config{}).Follow(b).Group.MaxBatchBytes; got != want {
+			t.Errorf("%+v: got %d, want %d", b, got, want)
+		}
+	}
+}
+
 func TestTableOfLimits(t *testing.T) {
 	for name, l := range limits {
 		switch k := byName[name]; {

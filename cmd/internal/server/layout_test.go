@@ -103,7 +103,9 @@ func (c *settingsCounter) Send(_ context.Context, _ int32, req kmsg.Request) (km
 	if req.Key() == kmsg.Metadata.Int16() {
 		return &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}, nil
 	}
-	c.Add(1)
+	if req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker {
+		c.Add(1)
+	}
 	return &kmsg.DescribeConfigsResponse{Resources: make([]kmsg.DescribeConfigsResponseResource, 1)}, nil
 }
 

@@ -67,7 +67,7 @@ func (g *Group) joinNew(s *Step, tok machine.Token, r Join) {
 	switch {
 	case !g.supports(r.ProtocolType, ps):
 		s.Out.Reply(tok, JoinError(inconsistentGroupProtocol, ""))
-	case !writable(r):
+	case !writable(s, r):
 		s.Out.Reply(tok, JoinError(unknownServerError, ""))
 	case !g.mayJoin(s, ps, r):
 		s.Out.Reply(tok, JoinError(coordinatorNotAvailable, ""))
@@ -92,7 +92,7 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 		return
 	}
 	if g.pending[r.MemberID] != nil {
-		if r.InstanceID != nil || !writable(r) { // as in Kafka: static members are never pending
+		if r.InstanceID != nil || !writable(s, r) { // as in Kafka: static members are never pending
 			s.Out.Reply(tok, JoinError(unknownServerError, ""))
 			return
 		}
@@ -109,7 +109,7 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 	switch {
 	case code != none:
 		s.Out.Reply(tok, JoinError(code, r.MemberID))
-	case !writable(r):
+	case !writable(s, r):
 		s.Out.Reply(tok, JoinError(unknownServerError, ""))
 	case g.state == completingRebalance && sameProtocols(mb.protocols, ps):
 		s.Out.Reply(tok, g.joined(mb)) // the member did not get the first reply
@@ -251,12 +251,12 @@ func newMemberID(s *Step, prefix string) string {
 	return prefix + "-" + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 }
 
-// maxMetadata limits the total size of the metadata for all protocols of a member. The record contains the metadata of
-// only one protocol, which must fit in a batch.
-const maxMetadata = 4 * machine.MaxBatch
+// maxMetadataBatches limits the total size of the metadata for all protocols of a member. The record contains the metadata
+// of only one protocol, which must fit in one batch.
+const maxMetadataBatches = 4
 
 // writable reports whether a group's record can hold the member.
-func writable(r Join) bool {
+func writable(s *Step, r Join) bool {
 	const uuid = 1 + 36 // length of "-" and the uuid, which follow the client's or the instance's id in a member id
 	if state.TooLong(r.ProtocolType) || len(r.Client.ID)+uuid > state.MaxString || state.TooLong(r.Client.Host) {
 		return false
@@ -272,7 +272,7 @@ func writable(r Join) bool {
 		metadata += len(p.Metadata)
 		p.UnknownTags.Each(func(_ uint32, value []byte) { metadata += len(value) })
 	}
-	return metadata <= maxMetadata
+	return metadata <= maxMetadataBatches*s.Config.maxBatch()
 }
 
 func millis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"cmp"
 	"io"
 	"time"
 
@@ -13,7 +14,10 @@ type Config struct {
 	InitialRebalanceDelay time.Duration // group.initial.rebalance.delay.ms
 	MaxSize               int           // group.max.size
 	MaxMemberBytes        int           // group.members.max.bytes; 0: no limit
+	MaxBatchBytes         int           // max.message.bytes of __consumer_offsets; 0: Kafka's default
 }
+
+func (c *Config) maxBatch() int { return cmp.Or(c.MaxBatchBytes, machine.MaxBatch) }
 
 // Output takes the records and replies of a step.
 type Output interface {

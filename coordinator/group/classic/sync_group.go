@@ -71,7 +71,7 @@ func (g *Group) assign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignme
 			g.setAssignment(mb, a.MemberAssignment)
 		}
 	}
-	if g.exceedsBatch() {
+	if g.exceedsBatch(s) {
 		code = unknownServerError
 	}
 	if code != none {
@@ -96,12 +96,12 @@ func (g *Group) assign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignme
 
 // exceedsBatch reports whether the metadata and assignments alone are larger than a batch may be. Then the group's
 // record is not even created, which saves memory.
-func (g *Group) exceedsBatch() bool {
+func (g *Group) exceedsBatch(s *Step) bool {
 	size := 0
 	for _, mb := range g.sorted {
 		size += len(mb.metadata(g.protocol)) + len(mb.assignment)
 	}
-	return size > machine.MaxBatch
+	return size > s.Config.maxBatch()
 }
 
 // LoseAssignments starts another rebalance, because the assignments are too large to be written or kept.

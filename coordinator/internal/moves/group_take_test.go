@@ -182,3 +182,36 @@ func TestTakeChecksReplicas(t *testing.T) {
 		}
 	})
 }
+
+func TestTakeOfALargeGroup(t *testing.T) {
+	const size = 5 << 20
+	for name, rebalance := range map[string]func(n *coordinator.Node, id string) (_ string, code int16){
+		"classic": func(n *coordinator.Node, id string) (string, int16) {
+			req := member{group: "g", id: id}.joinRequest()
+			req.Protocols[0].Metadata = make([]byte, size)
+			joined := do[*kmsg.JoinGroupResponse](n, req)
+			sync := &kmsg.SyncGroupRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}
+			return joined.MemberID, do[*kmsg.SyncGroupResponse](n, group.Sync{SyncGroupRequest: sync}).ErrorCode
+		},
+		"consumer": func(n *coordinator.Node, id string) (string, int16) {
+			req := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
+			for i := range 200 {
+				req.SubscribedTopicNames = append(req.SubscribedTopicNames, fmt.Sprint(id, i, strings.Repeat("t", size/200)))
+			}
+			return "m", do[*group.ConsumerReply](n, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req}).ErrorCode
+		},
+	} {
+		inWorld(t, name, func(w *world) {
+			w.config.MaxBatchBytes = 2 * size
+			w.broker.Configure(w.config)
+			id, code := rebalance(w.broker, "")
+			w.must(kerr.ErrorForCode(code))
+			w.owner("g", id)
+			w.expect(take, "kcoord's limit is 1048588: make sure that max.message.bytes")
+			w.kcoord.Configure(w.config)
+			w.expect(take, "moved")
+			_, code = rebalance(w.kcoord, id)
+			w.must(kerr.ErrorForCode(code))
+		})
+	}
+}

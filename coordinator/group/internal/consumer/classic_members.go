@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
-	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
@@ -80,7 +79,7 @@ func (g *Group) mayJoin(cat *Catalog, r *kmsg.JoinGroupRequest, id string) int16
 		return groupMaxSizeReached
 	case r.ProtocolType != kind.ConsumerProtocol || !slices.ContainsFunc(r.Protocols, isCommon):
 		return inconsistentGroupProtocol
-	case size > machine.MaxBatch:
+	case size > g.s.MaxBatchBytes:
 		return unknownServerError
 	case cat == nil:
 		return coordinatorLoadInProgress // the member names its partitions by topic

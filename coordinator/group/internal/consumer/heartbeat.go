@@ -96,7 +96,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	if failure != nil {
 		return nil, failure
 	}
-	next := r.applyTo(mb.info)
+	next := r.applyTo(mb.info, g.s.MaxBatchBytes)
 	if failure := g.checkSpeed(next.SubscribedTopicRegex.String); failure != nil {
 		return nil, failure
 	}
@@ -195,7 +195,7 @@ func (g *Group) joiner(id string, instance *string) *member {
 }
 
 // applyTo returns a member's info with the fields that the request contains.
-func (r Heartbeat) applyTo(in info) info {
+func (r Heartbeat) applyTo(in info, maxBytes int) info {
 	set := func(field *groupmeta.NullString, value *string) {
 		if value != nil {
 			*field = groupmeta.Some(*value)
@@ -209,7 +209,7 @@ func (r Heartbeat) applyTo(in info) info {
 		in.RebalanceTimeoutMs = r.RebalanceTimeoutMillis
 	}
 	if r.SubscribedTopicNames != nil && !sameNames(r.SubscribedTopicNames, in.SubscribedTopicNames) {
-		in.SubscribedTopicNames = subscription(r.SubscribedTopicNames)
+		in.SubscribedTopicNames = subscription(r.SubscribedTopicNames, maxBytes)
 	}
 	in.ClientID, in.ClientHost, in.ClassicMemberMetadata = r.Client.ID, r.Client.Host, nil
 	return in

@@ -12,7 +12,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/assignor"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/timerheap"
 )
@@ -108,7 +107,7 @@ func (g *Group) checkRoom(id string, instance *string) *Failure {
 // memory. The member may be new.
 func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 	value, err := next.AppendTo(nil, 0)
-	if err != nil || len(value) > machine.MaxBatch || state.TooLong(id) || hasLongString(next) {
+	if err != nil || len(value) > g.s.MaxBatchBytes || state.TooLong(id) || hasLongString(next) {
 		return &Failure{Code: unknownServerError}
 	}
 	growth := infoBytes(id, next)
@@ -165,13 +164,13 @@ func sortedSet(names []string) []string {
 
 // subscription is like sortedSet, but it stops once the names exceed a record, which checkInfo then refuses. Sorting a
 // million names would block the shard for seconds.
-func subscription(names []string) []string {
+func subscription(names []string, maxBytes int) []string {
 	set, size := map[string]bool{}, 0
 	for _, name := range names {
 		if !set[name] {
 			set[name], size = true, size+1+len(name)
 		}
-		if size > machine.MaxBatch {
+		if size > maxBytes {
 			return slices.Collect(maps.Keys(set))
 		}
 	}

@@ -10,14 +10,14 @@ import (
 
 func TestLongSubscriptions(t *testing.T) {
 	subscribe := func(names []string) info {
-		return Heartbeat{ConsumerGroupHeartbeatRequest: &kmsg.ConsumerGroupHeartbeatRequest{SubscribedTopicNames: names}}.applyTo(info{})
+		return Heartbeat{ConsumerGroupHeartbeatRequest: &kmsg.ConsumerGroupHeartbeatRequest{SubscribedTopicNames: names}}.applyTo(info{}, 1<<20)
 	}
 	names := make([]string, 20_000)
 	for i := range names {
 		names[i] = fmt.Sprintf("%0200d", i)
 	}
 	in := subscribe(names)
-	failure := newGroup(&Step{}, "g").checkInfo(newMember("a"), "a", &in)
+	failure := newGroup(&Step{MaxBatchBytes: 1 << 20}, "g").checkInfo(newMember("a"), "a", &in)
 	if n := len(in.SubscribedTopicNames); n == len(names) || failure == nil || failure.Code != unknownServerError {
 		t.Errorf("%d distinct names were read, with the result %+v", n, failure)
 	}

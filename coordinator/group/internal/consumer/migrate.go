@@ -8,7 +8,6 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
@@ -145,7 +144,7 @@ func (g *Group) fitsClassicRecord() bool {
 	for _, mb := range g.members {
 		size += len(mb.id) + len(mb.info.ClientID) + len(mb.info.ClientHost) + len(protocolsOf(&mb.info)[0].Metadata)
 	}
-	return size <= machine.MaxBatch
+	return size <= g.s.MaxBatchBytes
 }
 
 // downgrade passes the members on to a classic group. Each one keeps the partitions that it may own now, even if the

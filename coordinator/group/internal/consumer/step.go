@@ -21,6 +21,7 @@ type Step struct {
 	Config         Config
 	MaxClassicSize int // group.max.size
 	MaxMemberBytes int // group.members.max.bytes; 0: no limit
+	MaxBatchBytes  int // limits each record of a member
 	Timers         timerheap.Heap[Event]
 	Rand           io.Reader // source of randomness for member ids
 	Out            Output
