@@ -85,6 +85,46 @@ func (s *sequence) repeatedStaticJoin(n int) bool {
 	return strings.HasSuffix(*kafka.ErrorMessage, " owned by "+s.got[0][n].req.(*kmsg.ConsumerGroupHeartbeatRequest).MemberID+" member.")
 }
 
+// restartedWithOtherTopics reports whether op n has replaced a static member that had other topics.
+func (s *sequence) restartedWithOtherTopics(n int) bool {
+	req, resp := s.acceptedJoin(n)
+	if req == nil || req.MemberID != "" || req.InstanceID == nil || req.ProtocolType != "consumer" {
+		return false
+	}
+	var oldID string
+	differs := false
+	for i := range n {
+		earlier, joined := s.acceptedJoin(i)
+		if earlier == nil || earlier.Group != req.Group {
+			continue
+		}
+		if joined.MemberID == oldID || earlier.InstanceID != nil && *earlier.InstanceID == *req.InstanceID {
+			oldID = joined.MemberID
+			differs = !slices.Equal(topicsIn(earlier, *resp.Protocol), topicsIn(req, *resp.Protocol))
+		}
+	}
+	return differs
+}
+
+// acceptedJoin returns op n if it is a JoinGroup that Kafka has accepted. Otherwise it returns nil.
+func (s *sequence) acceptedJoin(n int) (*kmsg.JoinGroupRequest, *kmsg.JoinGroupResponse) {
+	resp, is := s.got[0][n].resp.(*kmsg.JoinGroupResponse)
+	if !is || resp.ErrorCode != 0 || resp.Protocol == nil {
+		return nil, nil
+	}
+	return s.got[0][n].req.(*kmsg.JoinGroupRequest), resp
+}
+
+func topicsIn(r *kmsg.JoinGroupRequest, protocol string) []string {
+	for _, p := range r.Protocols {
+		var m kmsg.ConsumerMemberMetadata
+		if p.Name == protocol && m.ReadFrom(p.Metadata) == nil {
+			return slices.Compact(slices.Sorted(slices.Values(m.Topics)))
+		}
+	}
+	return nil
+}
+
 // completedUpgrade reports whether kcoord alone has raised the epoch in the upgrade of a classic group, because the
 // group's assignment did not fit the topics.
 func (s *sequence) completedUpgrade(before kmsg.DescribeGroupsResponseGroup, after [2]*kmsg.ConsumerGroupDescribeResponse) bool {

@@ -103,6 +103,12 @@ func (s *sequence) difference(from, i int, ops []op) (diff string) {
 	if !ops[i].sendsNothing() {
 		diff = s.awaitResponses(from, i, ops)
 	}
+	for n := from; n <= i && diff != ""; n++ {
+		if s.restartedWithOtherTopics(n) {
+			s.endedAsIntended = true
+			return inconclusive
+		}
+	}
 	if diff == "" && s.consumers.enabled {
 		diff = s.consumerDifference(i)
 	}

@@ -163,6 +163,8 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 	switch {
 	case g.state == completingRebalance: // the leader may already have sent an assignment for the old id
 		g.rebalance(s, StaticMemberReturned, mb, r.Reason)
+	case g.state == stable && g.topicsDiffer(old, mb): // Kafka keeps the old assignment (KAFKA-12759)
+		g.rebalance(s, MetadataChanged, mb, r.Reason)
 	case g.state == stable && g.protocol != nil && g.vote() == *g.protocol:
 		g.learnTopics()
 		s.CheckExpiry = true

@@ -1,6 +1,8 @@
 package classic
 
 import (
+	"maps"
+
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
@@ -22,6 +24,17 @@ func (g *Group) learnTopics() {
 		}
 	}
 	g.topics, g.topicsKnown = topics, true
+}
+
+// topicsDiffer reports whether two members are known to subscribe to different topics. It ignores the rest of their
+// metadata, because user data and owned partitions change with each restart.
+func (g *Group) topicsDiffer(a, b *member) bool {
+	if g.protocolType != kind.ConsumerProtocol {
+		return false
+	}
+	ofA, ofB := map[string]struct{}{}, map[string]struct{}{}
+	areReadable := addSubscription(ofA, a.metadata(g.protocol)) && addSubscription(ofB, b.metadata(g.protocol))
+	return areReadable && !maps.Equal(ofA, ofB)
 }
 
 // addSubscription adds the topics of a consumer's subscription, and reports whether it can be read. All versions of
