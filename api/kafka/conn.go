@@ -55,6 +55,7 @@ type conn struct {
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
+	isLibrdkafka   bool              // used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
 	witness        *liveness.Witness // of the connection to the broker; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
@@ -77,6 +78,8 @@ type conn struct {
 	hasVersions   bool        // the client has sent ApiVersions; used by the reader
 	hasRedirect   atomic.Bool // a response has NOT_COORDINATOR, and countRedirect has not counted it yet
 	redirects     int         // see maxRedirects; used by the reader
+	hasRefusal    atomic.Bool // a response has an error that a node without a leader sends, and isStranded has not seen it yet
+	refusedSince  time.Time   // see maxLeaderlessTime; used by the reader
 
 	// reading is held by the reader while it handles a request or ends the connection. Another goroutine that holds it may
 	// ask the broker in the reader's place.
@@ -98,6 +101,7 @@ type conn struct {
 	broker    *proxy.BrokerConn // nil until a request is forwarded
 	greeting  upstream.Greeting // of that connection; zero if the broker runs inside kcoord
 	client    clients.Connected // only the reader changes it
+	wakeTimer *time.Timer       // set from librdkafka's AddOffsetsToTxn to the end of its transaction
 }
 
 func newConn(s *Server, nc net.Conn, p *port) *conn {
@@ -151,7 +155,7 @@ func (c *conn) serve() error {
 			return c.readError(err, n)
 		}
 		c.countRedirect()
-		if c.redirects >= maxRedirects {
+		if c.redirects >= maxRedirects || c.isStranded() {
 			return errMisdirected
 		}
 	}
@@ -299,6 +303,9 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	k, err := c.begin(a, h, weight, false)
 	if err != nil {
 		return err
+	}
+	if c.isLibrdkafka {
+		return c.handleAndWatch(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
 	}
 	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
 }

@@ -88,7 +88,7 @@ func (c *conn) latestCoordinator() any {
 func (c *conn) Owns(name entity.Name) bool {
 	switch source := c.latestCoordinator().(type) {
 	case localOwner:
-		return source.Has(name)
+		return source.Has(name) && !c.belongsElsewhere(name)
 	case ownerSource:
 		return false
 	}
@@ -105,6 +105,11 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	if !c.isRelayed || c.origin != nil { // otherwise the follower has asked on the client's connection
 		c.lookUpHidden(source, entity.Group, questions, answers)
 		c.lookUpHidden(source, entity.Txn, questions, answers)
+	}
+	for i, q := range questions {
+		if answers[i].Owner == ownership.Kcoord && c.belongsElsewhere(q.Name) {
+			answers[i].Owner = ownership.Nobody // the client gets NOT_COORDINATOR
+		}
 	}
 	return answers
 }

@@ -235,6 +235,32 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 	}
 }
 
+// partitionLeaders is a relay.Layout that knows the leaders of the internal topics.
+type partitionLeaders interface {
+	// NamesOtherSidecar reports whether the brokers send a name's clients to the sidecar of another broker than this one.
+	NamesOtherSidecar(name entity.Name, broker int32) bool
+}
+
+// belongsElsewhere reports whether the current request has reached another coordinator broker than the one that leads its name's
+// partition. kcoord could serve it. But clients must leave a broker that has given up its partitions, because it may stop next.
+func (c *conn) belongsElsewhere(name entity.Name) bool {
+	if c.role == nil || c.handling == nil || !c.srv.hasDataBrokers() {
+		return false
+	}
+	a := c.handling.API
+	leaders, ok := c.srv.o.Layout.(partitionLeaders)
+	isForAnyBroker := c.handling.Version == 0 && (a.Key == kmsg.OffsetCommit || a.Key == kmsg.OffsetFetch)
+	if !ok || !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
+		return false
+	}
+	cluster, _ := c.srv.o.Upstream.Cluster()
+	broker := cluster.NodeID
+	if c.origin != nil {
+		broker = c.origin.latest.Load().Broker
+	}
+	return broker >= 0 && leaders.NamesOtherSidecar(name, broker)
+}
+
 // ownAddress returns the address of kcoord's own port, under the id of a broker.
 func (c *conn) ownAddress(id int32) (nodeAddress, bool) {
 	host, port, err := net.SplitHostPort(cmp.Or(c.port.listener.Advertised, c.nc.LocalAddr().String()))

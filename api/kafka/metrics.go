@@ -150,4 +150,8 @@ func (c *conn) CountError(key kmsg.Key, code int16) {
 	if code == kerr.NotCoordinator.Code {
 		c.hasRedirect.Store(true)
 	}
+	switch code {
+	case kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotEnoughReplicas.Code:
+		c.hasRefusal.Store(true)
+	}
 }

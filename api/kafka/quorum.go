@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator"
@@ -79,6 +80,8 @@ func (c *conn) nextFrame() (int, error) {
 	if !keepsRole && c.role != q.Role() {
 		c.role, c.predatesTerm, c.redirects = q.Role(), true, 0
 		c.hasRedirect.Store(false)
+		c.hasRefusal.Store(false)
+		c.refusedSince = time.Time{}
 	}
 	return n, err
 }
@@ -100,6 +103,24 @@ func (c *conn) countRedirect() {
 	if hasRedirect {
 		c.redirects++
 	}
+}
+
+// maxLeaderlessTime is how long a gateway without a leader refuses a connection's requests before it closes the connection. It
+// may be cut off from a working quorum, and the client's next connection may reach another gateway.
+const maxLeaderlessTime = 3 * time.Second
+
+// isStranded reports whether the connection has reached maxLeaderlessTime.
+func (c *conn) isStranded() bool {
+	if c.role == nil || c.role.Node != nil || c.role.Leader != nil || c.port.listener.Gateway == nil {
+		return false
+	}
+	if !c.hasRefusal.Swap(false) {
+		return false
+	}
+	if c.refusedSince.IsZero() {
+		c.refusedSince = time.Now()
+	}
+	return time.Since(c.refusedSince) >= maxLeaderlessTime
 }
 
 // IsFollower reports whether the current request has reached a node of a quorum that does not lead.
@@ -188,54 +209,4 @@ func (f follower) Marker(partition int32, m group.Marker, reply func(group.Respo
 		return
 	}
 	f.leader.Marker(partition, m, reply)
-}
-
-// firstGatewayID is the node id under which clients see node 0 of a quorum of gateways.
-const firstGatewayID = 1_000_000_000
-
-// asBroker returns a gateway as a broker without partitions. The ids stay below half of the highest int32, because
-// Java's consumer numbers its connections to coordinators downwards from there.
-func (p Peer) asBroker() proxy.ExtraBroker {
-	return proxy.ExtraBroker{ID: firstGatewayID + p.Node%50_000_000, Address: p.Address}
-}
-
-// leaderAddress returns where clients find the leader.
-func (c *conn) leaderAddress() (nodeAddress, bool) {
-	leader, ok := c.leader()
-	id := leader.Broker
-	if c.port.listener.Gateway != nil {
-		id = leader.asBroker().ID
-	}
-	return nodeAddress{id, leader.Address.Host, int32(leader.Address.Port)}, ok && id >= 0
-}
-
-// extraBrokers returns the gateways that a Metadata response lists in addition to the brokers. Many clients look up the
-// coordinator's address there, and the brokers' entries name the ports of this node.
-func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
-	q := c.srv.o.Quorum
-	if q == nil || c.port.listener.Gateway == nil {
-		return nil
-	}
-	leader, hasLeader := c.leader()
-	if hasLeader {
-		extra = append(extra, leader.asBroker())
-	}
-	if c.needsStandbys.Load() {
-		for _, p := range q.Standbys() {
-			if p, ok := p.on(c.port.listener); ok && (!hasLeader || p.Node != leader.Node) {
-				extra = append(extra, p.asBroker())
-			}
-		}
-	}
-	return extra
-}
-
-// needsStandbys reports whether a client must learn about other gateways from Metadata. It uses the software name in
-// the ApiVersions request. Java before 4.0 and aiokafka never return to their bootstrap servers; aiokafka and old Java
-// send no name.
-//
-// Other clients do return, and standbys would harm them. Each gateway names its own ports, and these clients close
-// their connection to a broker whenever its address changes.
-func needsStandbys(software string) bool {
-	return software == "" || software == "apache-kafka-java" || software == "kafka-python"
 }

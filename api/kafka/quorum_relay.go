@@ -72,7 +72,8 @@ func (c *conn) leavesListToLeader() bool {
 	if c.port.listener.Gateway != nil {
 		// kafkajs sends ApiVersions only on its first connection, and has learned of this standby there.
 		isKafkaJS := !c.hasVersions && c.handling != nil && c.handling.API.Key == kmsg.ListGroups && c.handling.Version == 2
-		return ok && (c.port.node >= 0 || c.needsStandbys.Load() || isKafkaJS)
+		knowsStandbys := c.needsStandbys.Load() || c.hasVersions && c.srv.agreesOnAddresses()
+		return ok && (c.port.node >= 0 || knowsStandbys || isKafkaJS)
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -165,6 +167,33 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 	}
 }
 
+func TestGatewayWithoutLeaderSendsClientsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		srv, gateway := &Server{m: newMetrics(nil, served())}, &Listener{Gateway: &proxy.Gateway{}}
+		for name, tc := range map[string]struct {
+			listener *Listener
+			role     Role
+			err      *kerr.Error
+			want     bool
+		}{
+			"a transaction's record": {gateway, Role{}, kerr.NotEnoughReplicas, true},
+			"a look-up":              {gateway, Role{}, kerr.CoordinatorNotAvailable, true},
+			"another error":          {gateway, Role{}, kerr.TopicAuthorizationFailed, false},
+			"a follower":             {gateway, Role{Leader: &fakeLeader{}}, kerr.NotEnoughReplicas, false},
+			"a sidecar":              {&Listener{}, Role{}, kerr.NotEnoughReplicas, false},
+		} {
+			c := &conn{srv: srv, role: &tc.role, port: &port{listener: tc.listener}}
+			for i, want := range []bool{false, false, tc.want} {
+				c.CountError(kmsg.Produce, tc.err.Code)
+				if got := c.isStranded(); got != want {
+					t.Errorf("%s, request %d: the connection closes: %t", name, i, got)
+				}
+				time.Sleep(maxLeaderlessTime / 2)
+			}
+		}
+	})
+}
+
 // TestFollowerClosesMisdirectedConnection has a client that takes a follower for the leader, as after a stale DNS answer.
 func TestFollowerClosesMisdirectedConnection(t *testing.T) {
 	redirect := func(c *client, times int) {
@@ -178,14 +207,11 @@ func TestFollowerClosesMisdirectedConnection(t *testing.T) {
 	}
 	sidecar, q := newQuorumServer(t)
 	gateway := newClusterWith(t, q, nil, 1)
-	c := gateway.client(-1)
-	redirect(c, 2*maxRedirects) // without a leader, another connection would not help
-
 	q.follow()
 	redirect(sidecar.client(), 2*maxRedirects)
 	redirect(gateway.client(1), 2*maxRedirects)
 
-	c = gateway.client(-1)
+	c := gateway.client(-1)
 	redirect(c, maxRedirects-1)
 	for range maxRedirects {
 		do[*kmsg.FindCoordinatorResponse](c, 3, kmsg.NewPtrFindCoordinatorRequest())

@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/api/leader"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // splitQuorum is a quorum in a cluster with data brokers.
@@ -128,6 +129,45 @@ func TestRelayedResponsesAreTheLeaders(t *testing.T) {
 	undecided := f.clientWith(accesstest.Failing(-1))
 	undecided.send(3, heartbeatOf("g"))
 	undecided.closed()
+}
+
+// drainedLayout sends the clients of one name to another sidecar.
+type drainedLayout struct {
+	splitQuorum
+	name atomic.Pointer[entity.Name]
+}
+
+func (l *drainedLayout) NamesOtherSidecar(name entity.Name, _ int32) bool {
+	return name == *l.name.Load()
+}
+
+func TestDrainedSidecarSendsClientsOn(t *testing.T) {
+	l := &drainedLayout{}
+	s := newNodeServer(t, func(o *Options, _ *coordinator.Options) { o.Quorum, o.Layout = l, l })
+	l.role.Store(&Role{Node: s.srv.o.Coordinator.(Node)})
+	commit := commitOf(topicOf("t", s.topic("t"), 0))
+	commit.Group = "n"
+	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
+	for _, c := range []*client{s.client(), greeted(followerOf(t, s).client())} {
+		for kind, want := range map[entity.Kind][]string{
+			entity.Group: {"Heartbeat", "OffsetCommit", "TxnOffsetCommit"},
+			entity.Txn:   {"AddOffsetsToTxn", "EndTxn", "InitProducerId"},
+		} {
+			l.name.Store(&entity.Name{Kind: kind, ID: "n"})
+			for api, code := range map[string]int16{
+				"Heartbeat":       do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("n")).ErrorCode,
+				"OffsetCommit":    do[*kmsg.OffsetCommitResponse](c, 8, commit).Topics[0].Partitions[0].ErrorCode,
+				"TxnOffsetCommit": do[*kmsg.TxnOffsetCommitResponse](c, 3, &kmsg.TxnOffsetCommitRequest{TransactionalID: "n", Group: "n", ProducerID: -5, Topics: topics}).Topics[0].Partitions[0].ErrorCode,
+				"AddOffsetsToTxn": do[*kmsg.AddOffsetsToTxnResponse](c, 3, &kmsg.AddOffsetsToTxnRequest{TransactionalID: "n", Group: "n", ProducerID: -5}).ErrorCode,
+				"EndTxn":          do[*kmsg.EndTxnResponse](c, 3, &kmsg.EndTxnRequest{TransactionalID: "n", ProducerID: -5}).ErrorCode,
+				"InitProducerId":  do[*kmsg.InitProducerIDResponse](c, 1, &kmsg.InitProducerIDRequest{TransactionalID: new("n"), TransactionTimeoutMillis: 60_000}).ErrorCode,
+			} {
+				if isSentOn := code == kerr.NotCoordinator.Code; isSentOn != slices.Contains(want, api) {
+					t.Errorf("the %v belongs elsewhere, and %s has error %d", kind, api, code)
+				}
+			}
+		}
+	}
 }
 
 func TestFollowerRelaysOnlyBesideDataBrokers(t *testing.T) {

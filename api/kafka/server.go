@@ -75,6 +75,7 @@ type Server struct {
 	produce   *proxy.ProduceChecker
 	limits    atomic.Pointer[Limits]
 	sweeps    *time.Ticker // Limit sets its interval
+	wakeups   wakeups
 
 	followerWitnesses func() (*cluster.Client, error) // calls openWitnesses once
 	closeWitnesses    func()                          // nil until then
@@ -271,14 +272,17 @@ func (s *Server) removeConn(c *conn, err error) {
 	}
 }
 
-// sweep closes idle connections.
+// sweep closes idle connections, and notes changes of the cluster.
 func (s *Server) sweep() {
 	defer s.running.Done()
 	defer s.sweeps.Stop()
+	looks := time.Tick(clusterInterval)
 	for {
 		select {
 		case <-s.stop:
 			return
+		case now := <-looks:
+			s.noteCluster(now)
 		case now := <-s.sweeps.C:
 			limits := s.limits.Load()
 			for _, c := range s.connections() {

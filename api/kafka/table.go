@@ -72,6 +72,7 @@ func served() []call.API {
 	for _, a := range slices.Concat(groups.APIs, offsets.APIs, txns.APIs, brokergroups.APIs) {
 		isForEachBroker := a.Key == kmsg.ListGroups || a.Key == kmsg.ListTransactions || a.Key == kmsg.WriteTxnMarkers
 		a.IsForCoordinator = a.Handle != nil && !isForEachBroker
+		a.IsForTxn = slices.ContainsFunc(txns.APIs, func(t call.API) bool { return t.Key == a.Key })
 		apis = append(apis, a)
 	}
 	slices.SortFunc(apis, func(a, b call.API) int { return cmp.Compare(a.Key, b.Key) })

@@ -4,14 +4,11 @@ package quorumsoak
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/lateproxy"
@@ -58,7 +55,7 @@ func atBroker(f func(*operations, *rig.Broker)) func(*operations, string) func()
 	return func(o *operations, _ string) func() {
 		return func() {
 			f(o, o.fallible[o.random.IntN(len(o.fallible))])
-			o.awaitPreferredLeaders()
+			o.brokers.AwaitPreferredLeaders()
 		}
 	}
 }
@@ -78,24 +75,6 @@ func (o *operations) pauseBroker(b *rig.Broker) {
 	rig.Check(o.t, b.Signal(syscall.SIGSTOP))
 	o.sleepBetween(2*time.Second, 7*time.Second)
 	rig.Check(o.t, b.Signal(syscall.SIGCONT))
-}
-
-// awaitPreferredLeaders waits until all replicas are in sync, and all brokers lead their partitions again.
-func (o *operations) awaitPreferredLeaders() {
-	admin := kadm.NewClient(o.direct)
-	rig.Retry(o.t, "the brokers to recover", func() error {
-		resp, err := rig.Ask[*kmsg.MetadataResponse](o.brokers[0].Direct, &kmsg.MetadataRequest{Version: 4})
-		for _, topic := range resp.Topics {
-			for _, p := range topic.Partitions {
-				if len(p.ISR) < len(p.Replicas) || p.Leader != p.Replicas[0] {
-					time.Sleep(200 * time.Millisecond)
-					_, err = admin.ElectLeaders(o.t.Context(), kadm.ElectPreferredReplica, nil)
-					return errors.Join(err, fmt.Errorf("%s-%d has the leader %d, and %v in sync", *topic.Topic, p.Partition, p.Leader, p.ISR))
-				}
-			}
-		}
-		return err
-	})
 }
 
 // changingKeys are the APIs that change a group or a transaction at the broker.

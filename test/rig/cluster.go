@@ -209,6 +209,20 @@ func (c *Cluster) Do(goal string, request func(leader *Node) error) {
 	retryLikeClient(c.t, goal, func() error { return request(c.Leader()) })
 }
 
+// coordinatorOf returns the node that serves a group. That is the leader, except beside coordinator brokers.
+func (c *Cluster) coordinatorOf(leader *Node, group string) *Node {
+	if !leader.mayRelay {
+		return leader
+	}
+	resp, _ := Ask[*kmsg.FindCoordinatorResponse](leader.Address, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: group})
+	for _, n := range c.Nodes {
+		if string(n.Address) == net.JoinHostPort(resp.Host, fmt.Sprint(resp.Port)) {
+			return n
+		}
+	}
+	return leader
+}
+
 // Admin repeats an admin command until it succeeds.
 func (c *Cluster) Admin(args ...string) {
 	c.t.Helper()
@@ -221,14 +235,14 @@ func (c *Cluster) Admin(args ...string) {
 // Commit commits an offset for a group without members.
 func (c *Cluster) Commit(group, topic string, offset int64) {
 	c.t.Helper()
-	c.Do("OffsetCommit", func(leader *Node) error { return leader.Commit(group, topic, offset) })
+	c.Do("OffsetCommit", func(leader *Node) error { return c.coordinatorOf(leader, group).Commit(group, topic, offset) })
 }
 
 // Offset returns a committed offset, or -1. It waits while a transaction has a pending offset.
 func (c *Cluster) Offset(group, topic string) (offset int64) {
 	c.t.Helper()
 	c.Do("OffsetFetch", func(leader *Node) (err error) {
-		offset, err = leader.Offset(group, topic)
+		offset, err = c.coordinatorOf(leader, group).Offset(group, topic)
 		return err
 	})
 	return offset
@@ -240,7 +254,7 @@ func (c *Cluster) AwaitOffsets(group, topic string, partitions int, want int64) 
 	c.t.Helper()
 	fetch := func() (offsets []int64) {
 		c.Do("OffsetFetch", func(leader *Node) error {
-			resp, err := Ask[*kmsg.OffsetFetchResponse](leader.Address, rawclient.FetchRequest(group, topic, 0, partitions))
+			resp, err := Ask[*kmsg.OffsetFetchResponse](c.coordinatorOf(leader, group).Address, rawclient.FetchRequest(group, topic, 0, partitions))
 			if err == nil {
 				offsets, err = rawclient.FetchedOffsets(resp)
 			}
@@ -270,7 +284,7 @@ func (c *Cluster) Join(prefix string) (m Member) {
 	c.Do("a member to join", func(leader *Node) error {
 		attempts++ // a failed attempt can leave a member behind, so each one uses a new group
 		m = Member{Group: fmt.Sprint(prefix, "-", attempts)}
-		return m.join(leader.Address)
+		return m.join(c.coordinatorOf(leader, m.Group).Address)
 	})
 	return m
 }

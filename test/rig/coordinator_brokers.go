@@ -135,7 +135,7 @@ func (s *Split) AwaitLayout() {
 	for _, n := range s.Kcoord.Nodes {
 		Await(n.t, n.String()+" to recognize the layout", func() bool {
 			metrics, _ := n.Metrics()
-			_, err := n.Offset("nobody", "nothing")
+			_, err := s.Kcoord.coordinatorOf(n, "nobody").Offset("nobody", "nothing")
 			return strings.Contains(metrics, "\nkcoord_replicas_without_sidecar 0\n") && n.HasDataBrokers() && err == nil
 		})
 	}

@@ -3,6 +3,8 @@ package rig
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -87,6 +89,24 @@ func (brokers Brokers) Start() {
 	for _, b := range brokers {
 		b.awaitReady()
 	}
+}
+
+// AwaitPreferredLeaders waits until all replicas are in sync, and elects the first one of each partition.
+func (brokers Brokers) AwaitPreferredLeaders() {
+	b := brokers[0]
+	b.t.Helper()
+	Retry(b.t, "the preferred leaders", func() error {
+		resp, err := Ask[*kmsg.MetadataResponse](b.Direct, &kmsg.MetadataRequest{Version: 4})
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if len(p.ISR) < len(p.Replicas) || p.Leader != p.Replicas[0] {
+					_, err = Ask[*kmsg.ElectLeadersResponse](b.Direct, &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000})
+					return errors.Join(err, fmt.Errorf("%s-%d has the leader %d, and %v in sync", *topic.Topic, p.Partition, p.Leader, p.ISR))
+				}
+			}
+		}
+		return err
+	})
 }
 
 // Listen adds a listener on a free port. The caller may change it before the broker starts.

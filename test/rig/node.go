@@ -243,9 +243,13 @@ func (n *Node) AwaitReady() {
 // Leads reports whether the node answers as the coordinator. While the broker is down, a leader cannot answer for an
 // unknown group either, so the metrics decide.
 func (n *Node) Leads() bool {
+	if n.mayRelay || strings.HasPrefix(n.Settings["listeners"], "SASL_") { // the answer to a request would not tell
+		metrics, err := n.Metrics()
+		return err == nil && !strings.Contains(metrics, "\nkcoord_quorum_leader 0\n")
+	}
 	_, err := n.Offset("nobody", "nothing")
 	isUndecided := errors.Is(err, kerr.NotCoordinator) && strings.Contains(n.Log(), "the broker does not say whether")
-	if !isUndecided && (err != nil || !n.mayRelay) {
+	if !isUndecided {
 		return err == nil
 	}
 	metrics, err := n.Metrics()

@@ -1,11 +1,13 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
@@ -43,6 +45,7 @@ type Gateway struct {
 	listen, advertise Ports
 	log               zerolog.Logger
 	ports             sync.Map // int32 → *Port; a nil *Port: the broker has none
+	routes            atomic.Pointer[map[int32]Address]
 
 	mu    sync.Mutex // held while a port is opened
 	serve func(*Port)
@@ -174,11 +177,28 @@ func (g *Gateway) Address(id int32, host string) (Address, bool) {
 	if p == nil {
 		return Address{}, false
 	}
-	if p.advertised.Host == "" {
-		return Address{host, p.advertised.Port}, true
+	if routes := g.routes.Load(); routes != nil {
+		if a, ok := (*routes)[id]; ok {
+			return a, true
+		}
 	}
-	return p.advertised, true
+	return p.address(host), true
 }
+
+func (p *Port) address(host string) Address {
+	return Address{cmp.Or(p.advertised.Host, host), p.advertised.Port}
+}
+
+// Advertised returns the addresses of this gateway's own ports, by broker. Ports that listen on all interfaces get the host.
+func (g *Gateway) Advertised(host string) map[int32]Address {
+	all := map[int32]Address{}
+	g.each(func(p *Port) { all[p.Node] = p.address(host) })
+	return all
+}
+
+// Route makes Address return these addresses, which may belong to other gateways. The remaining brokers keep this gateway's
+// ports.
+func (g *Gateway) Route(byBroker map[int32]Address) { g.routes.Store(&byBroker) }
 
 // Serve passes all ports to the function serve: the open ports now, and each new port when it is opened.
 func (g *Gateway) Serve(serve func(*Port)) {

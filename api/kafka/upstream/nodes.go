@@ -47,7 +47,12 @@ func (b *Broker) gateway() bool { return len(b.o.Seeds) > 0 }
 func (b *Broker) Node(id int32) *Node { return b.nodes.Load().all[id] }
 
 // Live returns the sorted ids of the brokers in the latest refresh. Do not change the slice.
-func (b *Broker) Live() []int32 { return b.nodes.Load().live }
+func (b *Broker) Live() []int32 {
+	if known := b.nodes.Load(); known != nil {
+		return known.live
+	}
+	return nil
+}
 
 // setNodes stores the brokers of the cluster.
 func (b *Broker) setNodes(ctx context.Context, brokers []kmsg.MetadataResponseBroker) {

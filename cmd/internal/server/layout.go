@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -25,6 +26,7 @@ type layout struct {
 	quorum         *quorumNode                    // nil if kcoord runs alone
 	facts          atomic.Pointer[sidecars.Facts] // nil until the broker has answered
 	hasDataBrokers atomic.Bool
+	readAt         atomic.Pointer[time.Time] // when the broker last answered
 
 	looking  sync.Mutex
 	look     func()    // nil until watchLayout
@@ -35,6 +37,10 @@ type layout struct {
 
 const (
 	layoutInterval = time.Second
+	// leaderInterval replaces it on the leader. Clients must leave a stopping broker before it leaves Metadata.
+	leaderInterval = 250 * time.Millisecond
+	// maxLeadersAge is how long the leaders of the internal topics count as known.
+	maxLeadersAge = 2 * time.Second
 	// layoutFreshness is how long a look is good for a take, which checks each of its names.
 	layoutFreshness = 50 * time.Millisecond
 	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
@@ -60,10 +66,17 @@ func (s *server) watchLayout() {
 	s.layout.looking.Unlock()
 	go func() {
 		defer close(ended)
-		for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = layoutInterval {
+		for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = s.layout.interval() {
 			s.layout.current()
 		}
 	}()
+}
+
+func (l *layout) interval() time.Duration {
+	if l.quorum != nil && l.quorum.Role().Node != nil {
+		return leaderInterval
+	}
+	return layoutInterval
 }
 
 // newLook returns a function that asks the broker, and updates the layout.
@@ -77,6 +90,7 @@ func (s *server) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 			askedAt = time.Now()
 			if p, err := sidecars.ReadPlacement(ctx, broker); err == nil {
 				placement = p
+				s.layout.readAt.Store(new(askedAt))
 			} else {
 				placement.Err, placement.IsStale = err, true // followers keep relaying, but the metrics must not look current
 			}
@@ -168,6 +182,35 @@ func (l *layout) HasDataBrokers() bool {
 func (l *layout) HasSidecar(broker int32) bool {
 	f := l.facts.Load()
 	return f != nil && f.HasSidecar(broker)
+}
+
+// NamesOtherSidecar tells package kafka whether to send a client on. It first looks again, because the client may know of an
+// election that this node has not seen yet.
+func (l *layout) NamesOtherSidecar(name entity.Name, broker int32) bool {
+	if !l.isLedElsewhere(name, broker) {
+		return false
+	}
+	looked := make(chan struct{})
+	go func() {
+		defer close(looked)
+		l.current()
+	}()
+	select {
+	case <-looked:
+		return l.isLedElsewhere(name, broker)
+	case <-time.After(leaderInterval):
+		return false
+	}
+}
+
+// isLedElsewhere returns false if this node's view may be outdated. Serving the client is always safe.
+func (l *layout) isLedElsewhere(name entity.Name, broker int32) bool {
+	f := l.facts.Load()
+	if f == nil || f.IsStale {
+		return false
+	}
+	leader := f.Leader(name)
+	return leader != broker && f.HasSidecar(leader) && time.Since(*l.readAt.Load()) < maxLeadersAge
 }
 
 var (

@@ -16,7 +16,42 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
+
+func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, leader := &layout{}, int32(2)
+		l.look = func() {
+			l.readAt.Store(new(time.Now()))
+			l.facts.Store(&sidecars.Facts{
+				Placement: sidecars.Placement{Leaders: map[string]map[int32]int32{sidecars.OffsetsTopic: {0: leader}}},
+				Sidecars:  map[int32][]string{2: nil, 3: nil},
+			})
+		}
+		for _, tc := range []struct {
+			name        string
+			seen, is    int32
+			age         time.Duration
+			wantsSentOn bool
+		}{
+			{"its broker leads", 2, 2, leaderInterval, false},
+			{"another sidecar's broker leads", 3, 3, leaderInterval, true},
+			{"its broker has just been elected", 3, 2, leaderInterval, false},
+			{"a broker without a sidecar leads", 1, 1, leaderInterval, false},
+			{"no broker leads", -1, -1, leaderInterval, false},
+			{"the view is old", 3, 3, maxLeadersAge, false},
+		} {
+			leader = tc.seen
+			l.look()
+			time.Sleep(tc.age)
+			leader = tc.is
+			if got := l.NamesOtherSidecar(entity.Name{Kind: entity.Group, ID: "g"}, 2); got != tc.wantsSentOn {
+				t.Errorf("%s: sent on: %t", tc.name, got)
+			}
+		}
+	})
+}
 
 func TestTakeLooksAtTheBrokersItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

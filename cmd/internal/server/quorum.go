@@ -41,6 +41,8 @@ type quorumNode struct {
 	finalized  atomic.Pointer[upgrade.Finalized] // read from this node's log
 	leaderInfo atomic.Pointer[parsedInfo]
 	standbys   atomic.Pointer[[]kafka.Peer]
+
+	agreesOnAddresses, isLeaving atomic.Bool // only for gateways
 }
 
 // openQuorumStorage opens the quorum port and the replicated log.
@@ -149,15 +151,19 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 // gatewayLinger is how long a gateway keeps serving after it has handed over.
 const gatewayLinger = time.Second
 
-// handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, because all
-// addresses in their metadata may belong to this node.
+// handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, as a broker
+// does in a controlled shutdown.
 func (q *quorumNode) handOver(ctx context.Context) {
+	hasGatewayClients := q.s.isGateway() && len(q.s.kafka.Clients()) > 0
+	if hasGatewayClients {
+		q.announceLeaving(ctx)
+	}
 	led := q.Role().Node != nil
 	if err := q.replica.Retire(ctx); err != nil {
 		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
 		return
 	}
-	if led && q.replica.Status().Role != quorum.Leader && q.s.isGateway() && len(q.s.kafka.Clients()) > 0 {
+	if led && q.replica.Status().Role != quorum.Leader && hasGatewayClients {
 		_ = wait.Sleep(ctx, min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2))
 	}
 }

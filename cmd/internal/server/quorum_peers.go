@@ -37,6 +37,10 @@ type info struct {
 	Silent []int32 `json:"silent"`
 	// HasDataBrokers asks the followers to relay requests for the coordinator, if this node leads.
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
+	// Ports has a gateway's addresses by listener and broker. It is nil in older releases.
+	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
+	// IsLeaving means that a gateway shuts down.
+	IsLeaving bool `json:"isLeaving,omitempty"`
 }
 
 // parsedInfo saves parsing the leader's info for each request.
@@ -92,6 +96,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
 	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
 	i.HasDataBrokers = q.s.layout.hasDataBrokers.Load()
+	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
@@ -166,6 +171,8 @@ const (
 	maxWithoutBroker = 2 * time.Second
 	// maxVoterSilence is how long a silent voter counts as running.
 	maxVoterSilence = 2 * time.Second
+	// maxFirstAnswer replaces maxVoterSilence until a voter has answered a new leader.
+	maxFirstAnswer = 300 * time.Millisecond
 )
 
 // watch refreshes the information that this node shares with the others, until ctx ends.
@@ -185,6 +192,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 			published = own
 			q.replica.SetInfo(own.encode())
 		}
+		q.updateRoutes()
 		if err := q.readFinalized(); err != nil {
 			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
 		}
@@ -218,10 +226,11 @@ func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
 		q.standbys.Store(nil)
 		return nil, nil
 	}
+	isNewTerm := time.Since(q.roles.current().since) < maxFirstAnswer
 	for _, v := range d.Voters {
 		switch {
 		case v.Node == d.Leader:
-		case time.Since(v.LastFetch) < maxVoterSilence:
+		case time.Since(v.LastFetch) < maxVoterSilence, isNewTerm:
 			live = append(live, v.Member)
 		default:
 			silent = append(silent, v.Node)

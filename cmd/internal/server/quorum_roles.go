@@ -26,6 +26,7 @@ type role struct {
 	kafka kafka.Role
 	admin admin.Route
 	node  *coordinator.Node // nil on a follower
+	since time.Time
 }
 
 // roles has the current role. The old role may end after the new one has begun, so the leader's role and the follower's
@@ -50,6 +51,7 @@ func (r *roles) current() *role { return cmp.Or(r.leading.Load(), r.following.Lo
 func (r *roles) hasLeader() bool { return r.current() != &r.none }
 
 func (r *roles) begin(kind *atomic.Pointer[role], next *role) {
+	next.since = time.Now()
 	kind.Store(next)
 	r.hasBegun.Store(true)
 	close(*r.began.Swap(new(make(chan struct{}))))

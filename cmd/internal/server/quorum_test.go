@@ -25,7 +25,6 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/storage/quorum"
-	"github.com/kcoord/kcoord/test/rawclient"
 )
 
 func startBroker(t *testing.T, cluster string) *kfake.Cluster {
@@ -69,7 +68,7 @@ func namesLeader(t *testing.T, leader, follower *testNode) error {
 	found := ask[*kmsg.FindCoordinatorResponse](t, follower, 3, kmsg.NewPtrFindCoordinatorRequest())
 	for version := range int16(14) {
 		brokers := ask[*kmsg.MetadataResponse](t, follower, version, kmsg.NewPtrMetadataRequest()).Brokers
-		if len(brokers) != 2 || brokers[1].NodeID != found.NodeID || brokers[1].Port != found.Port {
+		if len(brokers) != 4 || brokers[1].NodeID != found.NodeID || brokers[1].Port != found.Port {
 			return fmt.Errorf("version %d of Metadata has the brokers %+v, and the coordinator is %+v", version, brokers, found)
 		}
 	}
@@ -292,19 +291,16 @@ func TestStandbyListsNoGroupsForKafkajs(t *testing.T) {
 }
 
 // aiokafka lists groups at the brokers that one node names, but looks up their addresses in the Metadata of another.
-func TestGatewaysListTheSameVoters(t *testing.T) {
+func TestGatewaysListTheSameBrokers(t *testing.T) {
 	t.Parallel()
 	gateway := gatewayOf(startBroker(t, "cluster"))
 	running := startQuorum(t, gateway, gateway, gateway)
 	for range 2 {
 		for _, n := range running {
 			eventually(t, func() error {
-				c := must(rawclient.Dial(n.Kafka))
-				defer c.Close()
-				metadata := &kmsg.MetadataResponse{}
-				_, versionsErr := rawclient.Do(c, &kmsg.ApiVersionsRequest{}, &kmsg.ApiVersionsResponse{}) // version 0 has no name
-				_, err := rawclient.Do(c, &kmsg.MetadataRequest{}, metadata)
-				return errors.Join(versionsErr, err, expect("the number of brokers at "+n.Kafka, len(metadata.Brokers), 1+len(running)))
+				first := ask[*kmsg.MetadataResponse](t, running[0], 0, &kmsg.MetadataRequest{}).Brokers
+				own := ask[*kmsg.MetadataResponse](t, n, 0, &kmsg.MetadataRequest{}).Brokers
+				return errors.Join(expect("the number of brokers at "+n.Kafka, len(own), 1+len(running)), expect("the brokers", fmt.Sprint(own), fmt.Sprint(first)))
 			})
 		}
 		leader, others := findLeader(t, running)

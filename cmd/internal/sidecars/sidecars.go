@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // The topics whose leaders are the coordinators.
@@ -28,6 +30,8 @@ type Placement struct {
 	Live []int32
 	// Replicas has the brokers with any replica, also those that are down. It lacks a topic that does not exist.
 	Replicas map[string][]int32
+	// Leaders has the leader of each partition, or -1.
+	Leaders map[string]map[int32]int32
 	// Err tells why Replicas is incomplete, or is nil.
 	Err error
 	// IsStale means that the latest read has failed, so Live and Replicas are those of an earlier one.
@@ -45,7 +49,7 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 	if len(resp.Brokers) == 0 || len(resp.Topics) != len(req.Topics) {
 		return Placement{}, errors.New("the broker's metadata is incomplete")
 	}
-	p := Placement{Replicas: map[string][]int32{}}
+	p := Placement{Replicas: map[string][]int32{}, Leaders: map[string]map[int32]int32{}}
 	for _, b := range resp.Brokers {
 		p.Live = append(p.Live, b.NodeID)
 	}
@@ -57,8 +61,10 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 			p.Err = fmt.Errorf("describing the internal topics: %w", cmp.Or(err, error(kerr.LeaderNotAvailable)))
 		default:
 			var ids []int32
+			p.Leaders[*t.Topic] = map[int32]int32{}
 			for _, partition := range t.Partitions {
 				ids = append(ids, partition.Replicas...)
+				p.Leaders[*t.Topic][partition.Partition] = partition.Leader
 			}
 			p.Replicas[*t.Topic] = distinct(ids)
 		}
@@ -69,6 +75,18 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 // Coordinators returns the brokers with a replica of either topic.
 func (p Placement) Coordinators() []int32 {
 	return distinct(slices.Concat(p.Replicas[OffsetsTopic], p.Replicas[TransactionsTopic]))
+}
+
+// Leader returns the broker that the brokers name as a coordinator, or -1.
+func (p Placement) Leader(name entity.Name) int32 {
+	leaders := p.Leaders[OffsetsTopic]
+	if name.Kind == entity.Txn {
+		leaders = p.Leaders[TransactionsTopic]
+	}
+	if len(leaders) == 0 {
+		return -1
+	}
+	return leaders[entity.Partition(name.ID, len(leaders))]
 }
 
 func distinct(ids []int32) []int32 {

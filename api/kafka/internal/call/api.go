@@ -22,6 +22,8 @@ type API struct {
 	SurvivesTake bool
 	// IsForCoordinator: clients send the request to the coordinator of its group or transactional id.
 	IsForCoordinator bool
+	// IsForTxn: that coordinator is the one of the transactional id.
+	IsForTxn bool
 	// Parks: the request may be parked. A shutdown does not wait for it.
 	Parks bool
 	// Polls: the broker may wait for records before it answers. A shutdown does not wait for the answer, because the

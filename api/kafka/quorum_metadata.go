@@ -1,0 +1,59 @@
+package kafka
+
+import "github.com/kcoord/kcoord/api/kafka/proxy"
+
+// firstGatewayID is the node id under which clients see node 0 of a quorum of gateways.
+const firstGatewayID = 1_000_000_000
+
+// asBroker returns a gateway as a broker without partitions. The ids stay below half of the highest int32, because
+// Java's consumer numbers its connections to coordinators downwards from there.
+func (p Peer) asBroker() proxy.ExtraBroker {
+	return proxy.ExtraBroker{ID: firstGatewayID + p.Node%50_000_000, Address: p.Address}
+}
+
+// leaderAddress returns where clients find the leader.
+func (c *conn) leaderAddress() (nodeAddress, bool) {
+	leader, ok := c.leader()
+	id := leader.Broker
+	if c.port.listener.Gateway != nil {
+		id = leader.asBroker().ID
+	}
+	return nodeAddress{id, leader.Address.Host, int32(leader.Address.Port)}, ok && id >= 0
+}
+
+// extraBrokers returns the gateways that a Metadata response lists in addition to the brokers. Many clients look up the
+// coordinator's address there. All running voters are listed, so that no id leaves when the leader changes.
+func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
+	q := c.srv.o.Quorum
+	if q == nil || c.port.listener.Gateway == nil {
+		return nil
+	}
+	leader, hasLeader := c.leader()
+	if hasLeader {
+		extra = append(extra, leader.asBroker())
+	}
+	if c.srv.agreesOnAddresses() || c.needsStandbys.Load() {
+		for _, p := range q.Standbys() {
+			if p, ok := p.on(c.port.listener); ok && (!hasLeader || p.Node != leader.Node) {
+				extra = append(extra, p.asBroker())
+			}
+		}
+	}
+	return extra
+}
+
+// agreesOnAddresses reports whether all gateways of the quorum give clients the same addresses for the brokers.
+func (s *Server) agreesOnAddresses() bool {
+	q, ok := s.o.Quorum.(interface{ AgreesOnAddresses() bool })
+	return ok && q.AgreesOnAddresses()
+}
+
+// needsStandbys reports whether a client must learn about other gateways from Metadata. It uses the software name in
+// the ApiVersions request. Java before 4.0 and aiokafka never return to their bootstrap servers; aiokafka and old Java
+// send no name.
+//
+// Other clients do return. They get no standbys while the gateways disagree on the addresses, because they close their
+// connection to a broker whenever its address changes.
+func needsStandbys(software string) bool {
+	return software == "" || software == "apache-kafka-java" || software == "kafka-python"
+}

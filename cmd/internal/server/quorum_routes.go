@@ -1,0 +1,108 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage/quorum"
+)
+
+// The gateways of a quorum divide the brokers among their running voters, and all give clients the same address for a broker.
+// So a change of the leader moves no broker, and a dead gateway affects only its share of them. If each gateway named its own
+// ports, clients would reconnect whenever they ask another one for Metadata.
+
+// ownPorts returns this gateway's addresses by listener and broker, or nil for a sidecar.
+func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
+	if !q.s.isGateway() {
+		return nil
+	}
+	ports := map[string]map[int32]proxy.Address{}
+	for _, l := range q.s.clientListeners {
+		if l.Gateway != nil {
+			ports[l.Name] = l.Gateway.Advertised(q.addresses[l.Name].Host)
+		}
+	}
+	return ports
+}
+
+// AgreesOnAddresses tells package kafka whether all voters divide the brokers. Older releases do not.
+func (q *quorumNode) AgreesOnAddresses() bool { return q.agreesOnAddresses.Load() }
+
+// updateRoutes keeps the routes during an election. Without a leader for longer, this gateway names its own ports, because it
+// cannot tell which others run.
+func (q *quorumNode) updateRoutes() {
+	if !q.s.isGateway() {
+		return
+	}
+	s := q.replica.Status()
+	if !s.HasLeader && time.Since(*q.roles.ended.Load()) < maxElection+2*q.s.config.Quorum.FetchTimeout {
+		return
+	}
+	voters, agrees := votersToRoute(s)
+	q.agreesOnAddresses.Store(agrees)
+	for _, l := range q.s.clientListeners {
+		if l.Gateway != nil {
+			l.Gateway.Route(routes(voters, l.Name))
+		}
+	}
+}
+
+// votersToRoute returns the voters in the order of their ids. Those that must get no clients have no ports.
+func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
+	silent := infoOf(s.Leader).Silent
+	for _, v := range slices.SortedFunc(slices.Values(s.Voters), func(a, b quorum.Member) int { return cmp.Compare(a.Node, b.Node) }) {
+		i := infoOf(v)
+		if i.Port != 0 && i.Ports == nil {
+			return nil, false
+		}
+		if !s.HasLeader || !i.HasBroker || i.IsLeaving || slices.Contains(silent, v.Node) {
+			i.Ports = nil
+		}
+		voters = append(voters, i)
+	}
+	return voters, true
+}
+
+// routes returns the address of each broker on a listener. If a broker's usual voter has no port for it, the others take turns.
+func routes(voters []info, listener string) map[int32]proxy.Address {
+	candidates := map[int32][]proxy.Address{}
+	for _, v := range voters {
+		for broker, at := range v.Ports[listener] {
+			candidates[broker] = append(candidates[broker], at)
+		}
+	}
+	chosen := map[int32]proxy.Address{}
+	for broker, all := range candidates {
+		round, usual := int(broker)/len(voters), int(broker)%len(voters)
+		at, hasPort := voters[usual].Ports[listener][broker]
+		if !hasPort {
+			at = all[round%len(all)]
+		}
+		chosen[broker] = at
+	}
+	return chosen
+}
+
+// announceLeaving waits briefly until the quorum knows that this gateway stops. Clients that lose their connection then get
+// another gateway's address at once.
+func (q *quorumNode) announceLeaving(ctx context.Context) {
+	q.isLeaving.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, min(time.Second, q.s.currentConfig().ShutdownTimeout/4))
+	defer cancel()
+	isOutdated := func(v quorum.Member) bool { return v.Node == q.membership.NodeID && !infoOf(v).IsLeaving }
+	for {
+		s := q.replica.Status()
+		if !s.HasLeader || len(s.Voters) == 1 {
+			return
+		}
+		isKnown := !slices.ContainsFunc(s.Voters, isOutdated)
+		err := wait.Sleep(ctx, watchInterval) // also if it is known, because the other nodes update their routes at this interval
+		if isKnown || err != nil {
+			return
+		}
+	}
+}
