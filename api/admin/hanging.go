@@ -3,8 +3,8 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,16 +12,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// FindHanging finds transactions that are open at the brokers but unknown to the owner of their id.
+// FindHanging finds transactions that are open in a partition, but neither at kcoord nor at the broker's coordinator.
 //
-// It asks the brokers, then kcoord, then the brokers again, because transactions may start and end meanwhile. kcoord
-// stores a partition before the producer writes to it, and removes it after the broker has written the marker. So a
-// transaction hangs if the brokers report it as open both times, and kcoord does not know it in between.
+// It asks the partitions, then the coordinators, then the partitions again, because transactions may start and end
+// meanwhile. A coordinator stores a partition before the producer writes to it, and removes it after the marker. So a
+// transaction hangs if its partition reports it as open both times, and no coordinator knows it in between.
 func (t *transactions) FindHanging(ctx context.Context, req *adminpb.FindHangingRequest) (*adminpb.FindHangingResponse, error) {
 	found, failed, err := t.hanging(ctx, req.GetPartitions())
 	return &adminpb.FindHangingResponse{Hanging: found, NotAsked: failed}, err
@@ -44,9 +43,7 @@ func (t *transactions) hanging(ctx context.Context, partitions []*adminpb.TopicP
 		err = t.removeBrokers(ctx, open)
 	}
 	if err == nil && len(open) > 0 {
-		var undecided []string
-		undecided, err = t.removeHidden(ctx, open, ids)
-		failed = append(failed, undecided...)
+		failed = append(failed, t.removeHidden(ctx, open, ids)...)
 	}
 	if err != nil || len(open) == 0 {
 		return nil, failed, err
@@ -118,7 +115,8 @@ func (t *transactions) removeKnown(ctx context.Context, open map[openTxn]kadm.De
 	return ids, nil
 }
 
-// removeBrokers deletes from the map open the transactions of ids that the broker owns, because the broker will end them.
+// removeBrokers deletes from the map open the transactions that the broker's coordinator will end. The owner of their id
+// does not matter: a producer that bypasses kcoord can commit, too.
 func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.DescribedProducer) error {
 	ctx, cancel := context.WithTimeout(ctx, t.broker.timeout)
 	defer cancel()
@@ -128,22 +126,7 @@ func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.
 	}
 	for _, d := range described {
 		for o := range open {
-			if o.producer != d.ProducerID || !d.Topics.Lookup(o.topic, o.partition) {
-				continue
-			}
-			isAtBroker, err := await(ctx, func(reply func(bool, error)) {
-				t.coordinator.Txn(txn.Describe{TransactionalID: d.TxnID}, func(_ txn.Response, err error) {
-					if errors.Is(err, coordinator.ErrAtBroker) {
-						reply(true, nil)
-						return
-					}
-					reply(false, err)
-				})
-			})
-			if err != nil {
-				return err
-			}
-			if isAtBroker {
+			if o.producer == d.ProducerID && d.Topics.Lookup(o.topic, o.partition) {
 				delete(open, o)
 			}
 		}
@@ -151,36 +134,49 @@ func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.
 	return nil
 }
 
-// removeHidden deletes from the map open the transactions that may belong to an id that the broker hides from kcoord's
-// account, and says why. The argument ids has the producers of kcoord's own ids.
-func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string, _ error) {
-	b := t.owners.brokers()
-	if b == nil {
-		return nil, nil
+// removeHidden deletes from the map open the transactions that the broker's coordinator has, but does not list. If it
+// cannot tell, it deletes all that may be such, and says why. The argument ids has the producers of kcoord's own ids.
+func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string) {
+	isForeign := func(o openTxn) bool { return ids[o.producer] == "" }
+	if t.owners == nil || t.owners().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.broker.timeout)
+	b := t.owners().Cluster()
+	checking, cancel := context.WithTimeout(ctx, t.broker.timeout)
 	defer cancel()
-	if err := checkNoHiddenTxns(ctx, b); err == nil {
-		return nil, nil
-	} else if !errors.Is(err, errHiddenTxns) {
-		return nil, status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", err)
+	if err := checkNoHiddenTxns(checking, b); err != nil {
+		return removeUndecided(open, isForeign, err)
 	}
+	logged, err := t.brokerLog.read(ctx, b)
+	if err != nil {
+		return removeUndecided(open, isForeign, fmt.Errorf("kcoord cannot check that: %w", err))
+	}
+	for o := range open {
+		if logged[producerIn{o.topicPartition, o.producer}] {
+			delete(open, o)
+		}
+	}
+	return nil
+}
+
+// removeUndecided deletes some transactions from the map open, and returns a note with their partitions and the cause.
+func removeUndecided(open map[openTxn]kadm.DescribedProducer, isUndecided func(openTxn) bool, cause error) []string {
 	var partitions []string
 	for o := range open {
-		if ids[o.producer] == "" {
+		if isUndecided(o) {
 			delete(open, o)
 			partitions = append(partitions, fmt.Sprintf("%s-%d", o.topic, o.partition))
 		}
 	}
 	slices.Sort(partitions)
 	if partitions = slices.Compact(partitions); len(partitions) == 0 {
-		return nil, nil
+		return nil
 	}
 	where := partitions[0]
 	if len(partitions) > 1 {
 		where += fmt.Sprintf(" and %d more", len(partitions)-1)
 	}
-	return []string{fmt.Sprintf("%s: the broker may still end the open transactions there, but %v", where, errHiddenTxns)}, nil
+	return []string{fmt.Sprintf("%s: the broker may still end the open transactions there, but %v", where, cause)}
 }
 
 // isOpen reports whether a transaction in this state can still be open in a partition.

@@ -21,7 +21,7 @@ func (t *transactions) planHanging(ctx context.Context, req *adminpb.PlanAbortRe
 		ProducerId: h.GetProducerId(), ProducerEpoch: h.GetProducerEpoch(), State: "Hanging",
 		Partitions:       []*adminpb.TopicPartitions{{Topic: h.GetTopic(), Partitions: []int32{h.GetPartition()}}},
 		CoordinatorEpoch: h.GetCoordinatorEpoch(), StartOffset: h.GetStartOffset(),
-		Note: fmt.Sprintf("an abort marker is written to %s-%d, because kcoord knows no transaction that would end this one",
+		Note: fmt.Sprintf("an abort marker is written to %s-%d, because no coordinator would end this transaction",
 			h.GetTopic(), h.GetPartition()),
 	}, nil
 }

@@ -36,6 +36,7 @@ type transactions struct {
 	coordinator Coordinator
 	owners      owners
 	broker      *Broker
+	brokerLog   brokerTxnLog
 	log         zerolog.Logger
 }
 
@@ -82,6 +83,9 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 	if req.GetBroker() {
 		resp.BrokerTransactions, err = t.owners.brokerTxns(ctx, req, l.Pattern, listed)
 		resp.BrokerUnknown = errorText(err)
+	}
+	if req.GetBypasses() {
+		resp.BypassUnknown = errorText(t.owners.markBypassed(ctx, listed))
 	}
 	if t.owners.brokers() == nil {
 		return resp, nil
@@ -193,6 +197,7 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 		}
 		resp.Transactions = append(resp.Transactions, d)
 	}
+	t.owners.describeBypasses(ctx, resp.Transactions)
 	return resp, nil
 }
 

@@ -244,9 +244,13 @@ func TestHangingTransaction(t *testing.T) {
 	}
 }
 
-// writeForeign writes a record in a transaction that the broker knows and kcoord does not. It stays open.
+// writeForeign writes a record in a transaction that neither kcoord nor the broker lists. It stays open.
 func (w *harness) writeForeign(topic string, partition int32) txn.Producer {
 	w.t.Helper()
+	w.cluster.ControlKey(kmsg.ListTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.cluster.KeepControl()
+		return r.ResponseKind(), nil, true
+	})
 	client, err := kgo.NewClient(kgo.SeedBrokers(w.cluster.ListenAddrs()...), kgo.TransactionalID("foreign"), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {

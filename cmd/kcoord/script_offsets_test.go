@@ -32,7 +32,7 @@ import (
 //	leave                             stop the latest of these consumers
 //	broker [CLUSTER [direct]]         start a broker with its own coordinator at $BROKER. It advertises $FRONT,
 //	                                  a free port for kcoord, or with "direct" its own address. With "hide-txns", it
-//	                                  denies Describe on transactional ids
+//	                                  denies Describe on transactional ids. With "lose-txns", it lists none
 //	hide-days                         replace each LAG-TIME of several days in stdout with "days"
 
 var lagDays = regexp.MustCompile(`(?m)\d+d\d\dh\b`)
@@ -197,14 +197,21 @@ func startBroker(ts *testscript.TestScript, _ bool, args []string) {
 	if slices.Contains(args, "hide-txns") {
 		hideTxns(b)
 	}
+	if slices.Contains(args, "lose-txns") {
+		listNoTxns(b)
+	}
 }
 
-// hideTxns makes a broker answer as if nobody had Describe on transactional ids.
-func hideTxns(b *kfake.Cluster) {
+func listNoTxns(b *kfake.Cluster) {
 	b.ControlKey(kmsg.ListTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		return r.ResponseKind(), nil, true
 	})
+}
+
+// hideTxns makes a broker answer as if nobody had Describe on transactional ids.
+func hideTxns(b *kfake.Cluster) {
+	listNoTxns(b)
 	b.ControlKey(kmsg.DescribeTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		resp := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)

@@ -38,6 +38,8 @@ type MoveNotes struct {
 	Init     SentInit
 	// Next is the producer that the new owner has issued in the latest move.
 	Next Producer
+	// Former is the last producer at the old owner, or NoProducer.
+	Former Producer
 	// NeedsKcoord is true if the id was given back, and its producer has not got Next. Only kcoord can tell it.
 	NeedsKcoord bool
 	// Hidden has the hidden topics of all passes since the latest move. kcoord's account may be able to describe them by now.
@@ -183,6 +185,10 @@ func (m *Machine) noteMove(e *entry, r NoteMove, out *output) Response {
 	}
 	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Hidden: h.Hidden, Passed: state.NoProducer, UsesVersion2: e.usesVersion2}
 	notes.NeedsKcoord = h.IsAtBroker && !h.IsUsed && !h.IsTold && !e.Stored
+	notes.Former = state.NoProducer
+	if len(h.Formers) > 0 {
+		notes.Former = h.Formers[len(h.Formers)-1].Producer
+	}
 	if e.times != nil {
 		notes.Passed = e.times.passer
 	}

@@ -69,6 +69,29 @@ func TestHangingTransactions(t *testing.T) {
 	expectCommitted(t, topic, "0", "1", "2", "3", "4", "5")
 }
 
+// The transaction with which an id was taken is no bypass, but a later one at the broker is.
+func TestBypassingProducer(t *testing.T) {
+	s, must := startSidecar(t), outputOf(t)
+	topic := s.newTopic("bypass")
+	transact := func(client *kgo.Client) {
+		begin(t, client, topic.Name, 0, "record")
+		end(t, client, kgo.TryCommit)
+	}
+	id := kgo.TransactionalID("shared")
+	transact(s.broker.Direct.Franz(t, id))
+	own := s.Franz(t, id)
+	transact(own)
+	must(s.Admin("txns", "take", "shared", "--yes"))
+	transact(own)
+	rig.Expect(t, must(s.Admin("txns", "list")), `(?m)^shared .* kcoord$`)
+
+	bypassing := s.broker.Direct.Franz(t, id, noTimeout)
+	begin(t, bypassing, topic.Name, 0, "record")
+	rig.Expect(t, must(s.Admin("txns", "find-hanging", "--topic", topic.Name)), `^no hanging transactions\s*$`)
+	end(t, bypassing, kgo.TryCommit)
+	rig.Expect(t, must(s.Admin("txns", "list")), `(?m)^shared .* kcoord, bypassed$`)
+}
+
 // writeLateRecord writes a transactional record that belongs to no transaction to partition 0.
 func writeLateRecord(t *testing.T, broker rig.Address, topic string) (producer int64) {
 	t.Helper()

@@ -142,6 +142,16 @@ func TestFewestRights(t *testing.T) {
 	secured().Grant(t, user, rig.OnTransaction("*", describe))
 	rig.Expect(t, run(t, n, "txns", "list"), id+" +Ongoing")
 	rig.Expect(t, run(t, n, "txns", "find-hanging", "--topic", g.id), "^no hanging transactions\n")
+
+	// An ACL hides this one id, so only __transaction_state shows that its transaction is live.
+	_, err = rig.Ask[*kmsg.CreateACLsResponse](secured().Brokers[0].Direct, &kmsg.CreateACLsRequest{Version: 1, Creations: []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTransactionalId, ResourceName: id, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeDeny,
+	}}})
+	rig.Check(t, err)
+	rig.Await(t, "a list without the id", func() bool { return !strings.Contains(run(t, n, "txns", "list"), id) })
+	rig.Expect(t, run(t, n, "txns", "find-hanging", "--topic", g.id), "^no hanging transactions\n")
+	rig.Expect(t, refusal(t, n, abort...), "has no hanging transaction there")
 	rig.Check(t, writer.EndTransaction(t.Context(), kgo.TryCommit))
 	expectQuiet(t, n)
 }

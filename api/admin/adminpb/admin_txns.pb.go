@@ -166,7 +166,9 @@ type ListTransactionsRequest struct {
 	// Return only ids that match this regular expression (RE2) completely. Empty: all.
 	Pattern string `protobuf:"bytes,4,opt,name=pattern,proto3" json:"pattern,omitempty"`
 	// Return the ids that the broker owns too, in "broker_transactions".
-	Broker        bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
+	Broker bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
+	// Ask the broker whether producers bypass kcoord, for "bypass".
+	Bypasses      bool `protobuf:"varint,6,opt,name=bypasses,proto3" json:"bypasses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -236,6 +238,13 @@ func (x *ListTransactionsRequest) GetBroker() bool {
 	return false
 }
 
+func (x *ListTransactionsRequest) GetBypasses() bool {
+	if x != nil {
+		return x.Bypasses
+	}
+	return false
+}
+
 type ListTransactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ids that kcoord owns. Without "broker", the list also has the broker's ids with "needs_kcoord", unless the request
@@ -245,6 +254,8 @@ type ListTransactionsResponse struct {
 	BrokerTransactions []*ListedTransaction `protobuf:"bytes,2,rep,name=broker_transactions,json=brokerTransactions,proto3" json:"broker_transactions,omitempty"`
 	// Why "broker_transactions" may be incomplete. Empty: it is complete.
 	BrokerUnknown string `protobuf:"bytes,3,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
+	// Why the broker could not be asked for bypasses. Ids that it hides from kcoord's account cause no error here.
+	BypassUnknown string `protobuf:"bytes,4,opt,name=bypass_unknown,json=bypassUnknown,proto3" json:"bypass_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +311,13 @@ func (x *ListTransactionsResponse) GetBrokerUnknown() string {
 	return ""
 }
 
+func (x *ListTransactionsResponse) GetBypassUnknown() string {
+	if x != nil {
+		return x.BypassUnknown
+	}
+	return ""
+}
+
 type ListedTransaction struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
@@ -315,7 +333,10 @@ type ListedTransaction struct {
 	// The id was given back, but its producer has not got its new producer id yet. Only kcoord can tell it.
 	NeedsKcoord bool `protobuf:"varint,7,opt,name=needs_kcoord,json=needsKcoord,proto3" json:"needs_kcoord,omitempty"`
 	// Why the latest attempt of the waiting move has failed. Empty: none has failed since kcoord started.
-	MoveProblem   string `protobuf:"bytes,8,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
+	MoveProblem string `protobuf:"bytes,8,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
+	// The evidence that a producer uses this id of kcoord directly at the broker: a transaction that is open there, or
+	// began in the last ten minutes. Empty: none was found.
+	Bypass        string `protobuf:"bytes,9,opt,name=bypass,proto3" json:"bypass,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -402,6 +423,13 @@ func (x *ListedTransaction) GetNeedsKcoord() bool {
 func (x *ListedTransaction) GetMoveProblem() string {
 	if x != nil {
 		return x.MoveProblem
+	}
+	return ""
+}
+
+func (x *ListedTransaction) GetBypass() string {
+	if x != nil {
+		return x.Bypass
 	}
 	return ""
 }
@@ -530,8 +558,11 @@ type DescribedTransaction struct {
 	// When kcoord aborts the transaction. Absent: it is not ongoing, or it has no time limit.
 	DeadlineMs *int64 `protobuf:"varint,20,opt,name=deadline_ms,json=deadlineMs,proto3,oneof" json:"deadline_ms,omitempty"`
 	// As in ListedTransaction. They are also set with "at_broker". ListOpenTransactions does not set them.
-	WaitingFor    string `protobuf:"bytes,21,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
-	MoveProblem   string `protobuf:"bytes,22,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
+	WaitingFor  string `protobuf:"bytes,21,opt,name=waiting_for,json=waitingFor,proto3" json:"waiting_for,omitempty"`
+	MoveProblem string `protobuf:"bytes,22,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
+	// As in ListedTransaction, and why the broker could not be asked. Only DescribeTransactions sets them.
+	Bypass        string `protobuf:"bytes,23,opt,name=bypass,proto3" json:"bypass,omitempty"`
+	BypassUnknown string `protobuf:"bytes,24,opt,name=bypass_unknown,json=bypassUnknown,proto3" json:"bypass_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -716,6 +747,20 @@ func (x *DescribedTransaction) GetWaitingFor() string {
 func (x *DescribedTransaction) GetMoveProblem() string {
 	if x != nil {
 		return x.MoveProblem
+	}
+	return ""
+}
+
+func (x *DescribedTransaction) GetBypass() string {
+	if x != nil {
+		return x.Bypass
+	}
+	return ""
+}
+
+func (x *DescribedTransaction) GetBypassUnknown() string {
+	if x != nil {
+		return x.BypassUnknown
 	}
 	return ""
 }
@@ -2035,18 +2080,20 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\ftransactions\x18\x01 \x03(\v2'.kcoord.admin.v1.QuarantinedTransactionR\ftransactions\"~\n" +
 	"\x16QuarantinedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x129\n" +
-	"\x06record\x18\x02 \x01(\v2!.kcoord.admin.v1.UnreadableRecordR\x06record\"\xc4\x01\n" +
+	"\x06record\x18\x02 \x01(\v2!.kcoord.admin.v1.UnreadableRecordR\x06record\"\xe0\x01\n" +
 	"\x17ListTransactionsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12!\n" +
 	"\fproducer_ids\x18\x02 \x03(\x03R\vproducerIds\x12)\n" +
 	"\x0elonger_than_ms\x18\x03 \x01(\x03H\x00R\flongerThanMs\x88\x01\x01\x12\x18\n" +
 	"\apattern\x18\x04 \x01(\tR\apattern\x12\x16\n" +
-	"\x06broker\x18\x05 \x01(\bR\x06brokerB\x11\n" +
-	"\x0f_longer_than_ms\"\xde\x01\n" +
+	"\x06broker\x18\x05 \x01(\bR\x06broker\x12\x1a\n" +
+	"\bbypasses\x18\x06 \x01(\bR\bbypassesB\x11\n" +
+	"\x0f_longer_than_ms\"\x85\x02\n" +
 	"\x18ListTransactionsResponse\x12F\n" +
 	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\x12S\n" +
 	"\x13broker_transactions\x18\x02 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\x12brokerTransactions\x12%\n" +
-	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\"\x8f\x02\n" +
+	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\x12%\n" +
+	"\x0ebypass_unknown\x18\x04 \x01(\tR\rbypassUnknown\"\xa7\x02\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2057,11 +2104,12 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\vwaiting_for\x18\x06 \x01(\tR\n" +
 	"waitingFor\x12!\n" +
 	"\fneeds_kcoord\x18\a \x01(\bR\vneedsKcoord\x12!\n" +
-	"\fmove_problem\x18\b \x01(\tR\vmoveProblem\"J\n" +
+	"\fmove_problem\x18\b \x01(\tR\vmoveProblem\x12\x16\n" +
+	"\x06bypass\x18\t \x01(\tR\x06bypass\"J\n" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
-	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xff\x06\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xbe\a\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12 \n" +
@@ -2094,7 +2142,9 @@ const file_admin_txns_proto_rawDesc = "" +
 	"deadlineMs\x88\x01\x01\x12\x1f\n" +
 	"\vwaiting_for\x18\x15 \x01(\tR\n" +
 	"waitingFor\x12!\n" +
-	"\fmove_problem\x18\x16 \x01(\tR\vmoveProblemB\x12\n" +
+	"\fmove_problem\x18\x16 \x01(\tR\vmoveProblem\x12\x16\n" +
+	"\x06bypass\x18\x17 \x01(\tR\x06bypass\x12%\n" +
+	"\x0ebypass_unknown\x18\x18 \x01(\tR\rbypassUnknownB\x12\n" +
 	"\x10_owner_client_idB\r\n" +
 	"\v_owner_hostB\v\n" +
 	"\t_heard_msB\r\n" +

@@ -52,7 +52,7 @@ type TransactionsClient interface {
 	// CommitHanging commits a hanging transaction in one partition. It is meant for transactions that a restore has left
 	// in doubt. FAILED_PRECONDITION: the producer has another open transaction there now.
 	CommitHanging(ctx context.Context, in *CommitHangingRequest, opts ...grpc.CallOption) (*CommitHangingResponse, error)
-	// FindHanging finds transactions that are open in a partition but unknown to kcoord. They never end by themselves, and
+	// FindHanging finds transactions that are open in a partition but at no coordinator. They never end by themselves, and
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
 	FindHanging(ctx context.Context, in *FindHangingRequest, opts ...grpc.CallOption) (*FindHangingResponse, error)
 	// ExplainTransaction describes a transactional id and the latest events of its producers: who fenced whom, when and by
@@ -191,7 +191,7 @@ type TransactionsServer interface {
 	// CommitHanging commits a hanging transaction in one partition. It is meant for transactions that a restore has left
 	// in doubt. FAILED_PRECONDITION: the producer has another open transaction there now.
 	CommitHanging(context.Context, *CommitHangingRequest) (*CommitHangingResponse, error)
-	// FindHanging finds transactions that are open in a partition but unknown to kcoord. They never end by themselves, and
+	// FindHanging finds transactions that are open in a partition but at no coordinator. They never end by themselves, and
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
 	FindHanging(context.Context, *FindHangingRequest) (*FindHangingResponse, error)
 	// ExplainTransaction describes a transactional id and the latest events of its producers: who fenced whom, when and by

@@ -87,6 +87,11 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 	line("groups", strings.Join(x.GetGroups(), ", "))
 	line("waits for", x.GetPending())
 	line("move", formatWaitingMove(x))
+	if x.GetBypass() != "" {
+		line("bypassed", x.GetBypass()+". kcoord cannot fence it: stop it, or point it at kcoord")
+	} else if x.GetBypassUnknown() != "" {
+		line("warning", "kcoord cannot tell whether a producer uses this id directly at the broker: "+x.GetBypassUnknown())
+	}
 	if len(x.GetPartitions()) == 0 {
 		return nil
 	}

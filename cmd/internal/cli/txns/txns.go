@@ -41,7 +41,7 @@ type listCommand struct {
 
 // Run lists transactional ids.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req := &adminpb.ListTransactionsRequest{States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern, Broker: l.WantsBroker()}
+	req := &adminpb.ListTransactionsRequest{States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern, Broker: l.WantsBroker(), Bypasses: l.WantsKcoord()}
 	if l.LongerThan != nil {
 		ms := l.LongerThan.Milliseconds()
 		req.LongerThanMs = &ms
@@ -77,7 +77,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 				empty = "no transactions that kcoord's account may see"
 			}
 		}
-		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), wanted.WarnOfBroker("transactional ids", reason))
+		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), warnOfUnknownBypasses(resp), wanted.WarnOfBroker("transactional ids", reason))
 	})
 }
 
@@ -96,10 +96,22 @@ func warnOfFailedMoves(all []*adminpb.ListedTransaction) error {
 	return nil
 }
 
+// warnOfUnknownBypasses prints nothing if the list of the broker's ids has its own warning.
+func warnOfUnknownBypasses(resp *adminpb.ListTransactionsResponse) error {
+	if resp.GetBypassUnknown() == "" || resp.GetBrokerUnknown() != "" {
+		return nil
+	}
+	_, err := fmt.Fprintf(os.Stderr, "Warning: kcoord cannot tell whether producers use its ids directly at the broker: %s\n", table.Plain(resp.GetBypassUnknown()))
+	return err
+}
+
 func formatOwner(x *adminpb.ListedTransaction) string {
 	owner := cli.FormatOwner(x.GetOwner(), x.GetMovingTo())
 	if x.GetMovingTo() != "" {
 		return owner
+	}
+	if x.GetBypass() != "" {
+		owner += ", bypassed"
 	}
 	if x.GetWaitingFor() != "" {
 		owner += ", waiting to move to " + x.GetWaitingFor()
