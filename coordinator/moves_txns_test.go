@@ -73,8 +73,11 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 	case *kmsg.FindCoordinatorRequest:
 		return &kmsg.FindCoordinatorResponse{NodeID: 1}, nil
 	case *kmsg.ApiVersionsRequest:
-		if b.isAtLevel0 {
+		if b.isAtLevel0 && r.Version < 4 {
 			return &kmsg.ApiVersionsResponse{}, nil
+		}
+		if b.isAtLevel0 {
+			return &kmsg.ApiVersionsResponse{SupportedFeatures: []kmsg.ApiVersionsResponseSupportedFeature{{Name: "transaction.version", MaxVersion: 2}}}, nil
 		}
 		return &kmsg.ApiVersionsResponse{FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: 2}}}, nil
 	case *kmsg.DescribeConfigsRequest:

@@ -209,6 +209,7 @@ func TestAGiveBackAtLevel0WaitsForANewProducer(t *testing.T) {
 		s.downgradeToLevel0()
 		p = s.commit(p)
 		s.restart() // forgets the producer's version
+		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "its producer may use transaction version 2")
 		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
 		s.commit(p)
 		s.expectOwner(ownership.Kcoord)
@@ -216,6 +217,28 @@ func TestAGiveBackAtLevel0WaitsForANewProducer(t *testing.T) {
 		txnAsk[*kmsg.InitProducerIDResponse](s.Node, initOf("x"))
 		s.expectOwner(ownership.Broker)
 	})
+}
+
+func TestVersion1IsGivenToABrokerAtLevel0(t *testing.T) {
+	for _, timesOut := range []bool{true, false} {
+		inTxnSite(t, func(s *txnSite) {
+			p := s.take()
+			txnAsk[txn.Response](s.Node, txn.AddPartitions{AddPartitionsToTxnRequestTransaction: &kmsg.AddPartitionsToTxnRequestTransaction{
+				TransactionalID: "x", ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch),
+				Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{0}}},
+			}})
+			if timesOut {
+				time.Sleep(30 * time.Minute) // the abort stores version 2
+			} else {
+				commit := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch), Commit: true}
+				txnAsk[txn.Response](s.Node, txn.End{EndTxnRequest: commit, TransactionVersion: 1})
+				s.restart()
+			}
+			s.broker.set(func() { s.broker.isAtLevel0 = true })
+			s.move((*Node).GiveBackTxnsNow)
+			s.expectOwner(ownership.Broker)
+		})
+	}
 }
 
 // expectProblem checks a part of the reason why the waiting move has failed. If want is empty, there must be none.

@@ -25,6 +25,9 @@ func (m *Machine) add(e *entry, request string, by Client, p Producer, topics To
 		return producerFenced
 	case e.epochOver:
 		return unknownProducerID // see endV1
+	}
+	e.seenProtocol = max(e.protocol(), protocolOf(version)) // only EndTxn proves that a producer has left version 2
+	switch {
 	case t.Status == state.Ongoing && t.Topics.Contain(topics):
 		return none
 	case e.pauses > 0, t.Status != state.Ongoing && m.isDraining(e):
@@ -82,7 +85,6 @@ func (m *Machine) addPartitions(e *entry, r AddPartitions, out *output) Response
 		}
 	}
 	code := m.add(e, "AddPartitionsToTxn", r.Client, p, topicsOf(r.Topics), version, out)
-	e.usesVersion2 = e.usesVersion2 || r.Broker && code == none
 	return AnswerPartitions(r.AddPartitionsToTxnRequestTransaction, func(string, int32) int16 { return code })
 }
 
@@ -112,7 +114,6 @@ func (m *Machine) addImplicit(e *entry, r AddImplicit, out *output) int16 {
 	if code != none {
 		return code
 	}
-	e.usesVersion2 = true
 	if slices.ContainsFunc(r.Topics, isAtBroker) {
 		e.writes.uncounted = true
 	}

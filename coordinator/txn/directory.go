@@ -20,10 +20,10 @@ type entry struct {
 	own ownership.State // valid while the id is in memory
 
 	// For List. These fields are valid even if the id is not in memory.
-	status   state.Status
-	version  int16 // the stored transaction version
-	producer Producer
-	started  time.Time
+	status         state.Status
+	storedProtocol protocol
+	producer       Producer
+	started        time.Time
 
 	// Soft state, kept while the id is not in memory.
 	initialised   bool     // the fields below are valid; otherwise Loaded sets them from the record
@@ -32,7 +32,7 @@ type entry struct {
 	abortedItself bool     // the latest abort came from the producer
 	epochOver     bool     // the markers of the latest transaction have the producer's next epoch: see endV1
 	epochRaised   bool     // the producer's own abort has raised the stored epoch: see answerAborter
-	usesVersion2  bool     // the producer's latest transaction had version 2, which records of level 0 cannot store
+	seenProtocol  protocol // of the producer's latest requests
 	pauses        int32    // see Pause
 	abortNext     Topics   // partitions that Retire aborts after the commit is complete
 	writes        writes
@@ -84,7 +84,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 	t := rec.Txn
 	m.trackCommit(e, t)
 	if t == nil {
-		e.status, e.producer, e.started, e.version = state.Dead, state.NoProducer, time.Time{}, 0
+		e.status, e.producer, e.started, e.storedProtocol = state.Dead, state.NoProducer, time.Time{}, protocolUnknown
 		m.aborts.Cancel(&e.aborts)
 		m.expiry.Cancel(&e.expires)
 		if !e.Stored {
@@ -92,7 +92,7 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 		}
 		return
 	}
-	e.status, e.producer, e.started, e.version = t.Status, t.Producer, t.Started, t.Version
+	e.status, e.producer, e.started, e.storedProtocol = t.Status, t.Producer, t.Started, provenProtocol(t)
 	switch {
 	case t.Status != state.Ongoing:
 		m.aborts.Cancel(&e.aborts)
@@ -106,17 +106,10 @@ func (m *Machine) update(e *entry, rec *state.Record) {
 	}
 }
 
-// hasProducerOfVersion2 reports whether the id's producer is known to use transaction version 2. The record of an abort
-// proves nothing, because a timeout or a fence writes version 2 for any producer, and the next Init keeps that.
-func (e *entry) hasProducerOfVersion2() bool {
-	isFromProducer := e.status == state.Ongoing || e.status == state.PrepareCommit || e.status == state.CompleteCommit
-	return e.usesVersion2 || isFromProducer && e.version >= 2
-}
-
 // resetSoftState clears the state of an id's producers after the id was deleted.
 func (m *Machine) resetSoftState(e *entry) {
 	e.initialised, e.predecessor, e.exhausted, e.abortedItself, e.epochOver = false, state.NoProducer, state.NoProducer, false, false
-	e.epochRaised, e.usesVersion2 = false, false
+	e.epochRaised, e.seenProtocol = false, protocolUnknown
 	e.owner, e.lastSeen, e.committer = Client{}, time.Time{}, committer{}
 }
 

@@ -22,7 +22,7 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 	}
 	resp := endIn(e, r, t, p, out)
 	if ended, is := resp.(*kmsg.EndTxnResponse); is && ended.ErrorCode == none {
-		e.usesVersion2 = r.TransactionVersion >= 2
+		e.seenProtocol = protocolOf(r.TransactionVersion)
 	}
 	return resp
 }

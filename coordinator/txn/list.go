@@ -50,7 +50,8 @@ func (m *Machine) list(r List) Response {
 		case !e.Stored,
 			len(r.States) > 0 && (e.quarantined || !states[e.status]),
 			len(r.ProducerIDs) > 0 && !producers[int64(e.producer.ID)],
-			r.OnlyVersion2 && !e.hasProducerOfVersion2(),
+			r.OnlyVersion2 && e.protocol() != protocolV2,
+			r.OnlyUnknownVersion && e.protocol() != protocolUnknown,
 			r.LongerThan >= 0 && !e.began(m, r),
 			r.Pattern != nil && !r.Pattern.MatchString(e.id):
 			continue

@@ -50,6 +50,8 @@ type MoveNotes struct {
 	Problem string   // why the latest attempt of the waiting move has failed; the node sets it
 	// UsesVersion2 is true if the producer's latest transaction at kcoord had version 2, even at transaction.version 0.
 	UsesVersion2 bool
+	// IsVersionUnknown is true if the producer may use either version.
+	IsVersionUnknown bool
 }
 
 // SentInit is an InitProducerId that kcoord has sent to the broker, and that has no answer. The zero value means none.
@@ -183,7 +185,8 @@ func (m *Machine) noteMove(e *entry, r NoteMove, out *output) Response {
 		h.At = m.now
 		writeHandover(e, h, out)
 	}
-	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Hidden: h.Hidden, Passed: state.NoProducer, UsesVersion2: e.usesVersion2}
+	notes := MoveNotes{WaitsFor: h.WaitsFor, Init: h.Init, Next: h.Next, Hidden: h.Hidden, Passed: state.NoProducer}
+	notes.UsesVersion2, notes.IsVersionUnknown = e.protocol() == protocolV2, e.protocol() == protocolUnknown
 	notes.NeedsKcoord = h.IsAtBroker && !h.IsUsed && !h.IsTold && !e.Stored
 	notes.Former = state.NoProducer
 	if len(h.Formers) > 0 {

@@ -187,6 +187,8 @@ type List struct {
 	Pattern    *regexp.Regexp // must match the whole id: see the function Pattern
 	// OnlyVersion2 selects the ids whose producer is known to use transaction version 2.
 	OnlyVersion2 bool
+	// OnlyUnknownVersion selects the ids whose producer may use either version.
+	OnlyUnknownVersion bool
 }
 
 // Explain returns all known facts about an id. The response is an Explanation.

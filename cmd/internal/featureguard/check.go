@@ -74,18 +74,23 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []str
 		return obstacles, err
 	}
 	// Kafka 4 keeps the records of transaction version 2, so the plan had no loss. But at level 0 kcoord cannot store
-	// the fields that their running producers need. The plan for an older release names these ids.
-	older, err := g.own.PlanDowngrade(ctx, mv.TargetOf(mv.V3_9_IV0), nil)
+	// the fields that their running producers need.
+	known, err := g.own.IDsOfVersion2(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, l := range older.Losses {
-		if l.What == mv.ClientTransactionVersion {
-			obstacles = append(obstacles, "the producers of "+table.Count(l.Records, "transactional id")+" have used transaction version 2"+nameEntities(l)+
-				": go to transaction.version=1 first, restart them, and commit one transaction with each id")
-		}
+	unknown, err := g.own.IDsOfUnknownVersion(ctx)
+	return slices.Concat(obstacles, producerObstacle(known, "have used"), producerObstacle(unknown, "may use")), err
+}
+
+// producerObstacle returns nil if there are no ids.
+func producerObstacle(ids []string, verb string) []string {
+	if len(ids) == 0 {
+		return nil
 	}
-	return obstacles, nil
+	slices.Sort(ids)
+	return []string{fmt.Sprintf("the producers of %s %s transaction version 2 (%s): go to transaction.version=1 first, restart them, and commit one transaction with each id",
+		table.Count(int64(len(ids)), "transactional id"), verb, table.List(ids, len(ids), maxNames, printName))}
 }
 
 // isOnlyIncompatible reports whether a change of kcoord's records was refused although it would lose nothing.

@@ -20,14 +20,17 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Versions is an *upgrade.Versions.
+// Versions is an *upgrade.Versions, with some facts about its coordinator.
 type Versions interface {
 	Finalized() upgrade.Finalized
 	Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error)
-	PlanDowngrade(ctx context.Context, to mv.Target, progress func(upgrade.Progress)) (*mv.Plan, error)
 	RewriteStatus() upgrade.RewriteStatus
 	Pending() *features.Request
 	SetPending(r *features.Request) error
+	// IDsOfVersion2 returns the transactional ids whose producer is known to use transaction version 2.
+	IDsOfVersion2(ctx context.Context) ([]string, error)
+	// IDsOfUnknownVersion returns those whose producer may use it.
+	IDsOfUnknownVersion(ctx context.Context) ([]string, error)
 }
 
 // Brokers reads the cluster with kcoord's account.

@@ -29,6 +29,7 @@ type world struct {
 	pending     *features.Request
 	isLossy     bool // each downgrade of kcoord loses the offsets of a group
 	hasVersion2 bool // a producer of kcoord has used transaction version 2
+	unknownIDs  []string
 	isRewriting bool
 	highest     mv.Version // that all nodes know
 	failure     error      // of changes and of writes to the ledger
@@ -96,13 +97,14 @@ func (w *world) Change(_ context.Context, c upgrade.Change) (*upgrade.Result, er
 	return &upgrade.Result{}, nil
 }
 
-func (w *world) PlanDowngrade(_ context.Context, to mv.Target, _ func(upgrade.Progress)) (*mv.Plan, error) {
-	plan := &mv.Plan{Losses: []mv.Loss{{What: mv.WholeRecord, Records: 1}}}
-	if w.hasVersion2 && to.Version < mv.V4_0_IV0 {
-		plan.Losses = append(plan.Losses, mv.Loss{What: mv.ClientTransactionVersion, Records: 2, Entities: 2, Top: []mv.EntityCount{{Entity: "payments"}}})
+func (w *world) IDsOfVersion2(context.Context) ([]string, error) {
+	if w.hasVersion2 {
+		return []string{"refunds", "payments"}, nil
 	}
-	return plan, nil
+	return nil, nil
 }
+
+func (w *world) IDsOfUnknownVersion(context.Context) ([]string, error) { return w.unknownIDs, nil }
 
 func (w *world) Versions(context.Context) (*kmsg.ApiVersionsResponse, error) {
 	w.Lock()
@@ -209,7 +211,8 @@ func TestRefusals(t *testing.T) {
 		"own loss":        {func(w *world) { w.isLossy = true }, request(mdv + "-21"), `It crosses 4.0-IV0, .* In kcoord: .*topicId.*\(billing\)\. To downgrade anyway, add --unsafe`},
 		"incompatible":    {func(*world) {}, request(mdv + "-27"), `It crosses 4.2-IV0, 4.2-IV1, which are not backward compatible \(KIP-915\)\. Nothing would be lost.* --unsafe`},
 		"not checked":     {func(w *world) { w.isSlow = true }, request(mdv + "-27"), `compatible \(KIP-915\)\. kcoord cannot check`},
-		"own producers":   {func(w *world) { w.hasVersion2 = true }, request(tv + "-0"), `In kcoord: the producers of 2 transactional ids .*\(payments, and more\): go to transaction.version=1 .*\. To`},
+		"idle producers":  {func(w *world) { w.unknownIDs = []string{"idle"} }, request(tv + "-0"), `In kcoord: .* may use transaction version 2 \(idle\)`},
+		"own producers":   {func(w *world) { w.hasVersion2 = true }, request(tv + "-0"), `In kcoord: the producers of 2 transactional ids .*\(payments, refunds\): go to transaction.version=1 .*\. To`},
 		"brokers' loss":   {func(w *world) { w.obstacles = []string{"a", "b"} }, request(tv + "-0"), `At the brokers: a; b\. To list all names, run kcoord downgrade --source BROKER --to 3.9-IV0`},
 		"brokers' groups": {func(w *world) { w.obstacles, w.levels["share.version"] = []string{"a"}, 1 }, request("share.version-0"), `At the brokers: a\.`},
 		"slow brokers":    {func(w *world) { w.isSlow = true }, request(tv + "-0"), `longer than the client waits.*kcoord downgrade --source BROKER --to 3.9-IV0`},

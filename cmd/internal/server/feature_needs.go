@@ -34,8 +34,15 @@ func (n monitoredNode) ConsumerGroups(ctx context.Context) (ids []string, err er
 	return ids, nil
 }
 
-func (n monitoredNode) IDsOfVersion2(ctx context.Context) (ids []string, err error) {
-	req := txn.List{LongerThan: -1, OnlyVersion2: true}
+func (n monitoredNode) IDsOfVersion2(ctx context.Context) ([]string, error) {
+	return n.listIDs(ctx, txn.List{LongerThan: -1, OnlyVersion2: true})
+}
+
+func (n monitoredNode) IDsOfUnknownVersion(ctx context.Context) ([]string, error) {
+	return n.listIDs(ctx, txn.List{LongerThan: -1, OnlyUnknownVersion: true})
+}
+
+func (n monitoredNode) listIDs(ctx context.Context, req txn.List) (ids []string, err error) {
 	shards, err := wait.Reply(ctx, func(reply func([]txn.Response, error)) { n.node.EachTxn(req, reply) })
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ import (
 // nodes may have another one, and a request may be pending from an earlier start.
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
-	guard := featureguard.New(node.Versions, guardedBrokers{cluster.New(sender)}, s.log)
+	guard := featureguard.New(monitoredNode{node.Versions, node}, guardedBrokers{cluster.New(sender)}, s.log)
 	s.nodes.guard.Store(guard)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

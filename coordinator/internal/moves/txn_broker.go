@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -264,7 +265,7 @@ func (m *Txns) checkVerification(ctx context.Context) error {
 }
 
 // checkGiveBack fails if the broker could not serve the producer.
-func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts) error {
+func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsProducer bool) error {
 	if found, err := m.Owners.Cluster.Locate(ctx, entity.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
 		const setting = "transaction.max.timeout.ms"
 		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // without the value, the move fails later and is undone
@@ -273,18 +274,27 @@ func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts) error {
 		}
 	}
 	notes, err := m.note(txn.NoteMove{TransactionalID: id})
-	if err != nil || f.version < 2 && !notes.UsesVersion2 {
+	mayUseVersion2 := notes.UsesVersion2 || notes.IsVersionUnknown && keepsProducer
+	if err != nil || !mayUseVersion2 {
 		return err
 	}
-	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"}
+	// Below version 4, brokers omit the supported features that have a level 0.
+	req := &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"}
 	resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, cluster.AnyBroker))
 	if err != nil {
 		return fmt.Errorf("reading the broker's transaction.version: %w", err)
 	}
-	if !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == metadataversion.TransactionVersion.String() && f.MaxVersionLevel > 0
-	}) {
+	feature := metadataversion.TransactionVersion.String()
+	offersVersion2 := slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == feature && f.MaxVersion >= 2
+	})
+	switch {
+	case features.Level(resp, feature) > 0:
+	case notes.UsesVersion2:
 		return errors.New("its producer uses transaction version 2, which the broker cannot store: upgrade the broker's transaction.version, or restart the producer")
+	case offersVersion2: // older brokers lack the requests that would block the id
+		return errors.New("its producer may use transaction version 2, which the broker cannot store: " +
+			"upgrade the broker's transaction.version, or give the id back without --now and restart the producer")
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func (m *Txns) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Produc
 func (m *Txns) moveDue(id string, to ownership.Owner, asked, issued txn.Producer) (isMoved bool, _ error) {
 	checking, cancel := context.WithTimeout(context.Background(), dueWait)
 	defer cancel()
-	v := txnMove{Txns: m, TxnCommand: TxnCommand{To: to}, id: id}
+	v := txnMove{Txns: m, TxnCommand: TxnCommand{To: to}, id: id, keepsProducer: asked != state.NoProducer}
 	f, err := v.describe(checking)
 	for err == nil && f.status.Preparing() {
 		if err = wait.Sleep(checking, markerPoll); err == nil {

@@ -84,7 +84,7 @@ func (m *Txns) Move(ctx context.Context, ids []string, c TxnCommand, report func
 		report(rep)
 	}}
 	err := each(ctx, ids, txnsAtOnce, func(ctx context.Context, id string) error {
-		one := txnMove{Txns: m, TxnCommand: c, id: id, report: r.add}
+		one := txnMove{Txns: m, TxnCommand: c, id: id, report: r.add, keepsProducer: c.Now}
 		result := one.run(ctx) // an interrupted move is only a refusal of this id
 		if ctx.Err() == nil {
 			r.add(result)
@@ -129,6 +129,8 @@ type txnMove struct {
 	id     string
 	report func(Report)
 	state  string // the latest state at the old owner
+	// keepsProducer is true if the move happens now, and the current producer continues at the new owner.
+	keepsProducer bool
 }
 
 // txnFacts describe an id at its owner.
@@ -137,7 +139,6 @@ type txnFacts struct {
 	producer txn.Producer
 	timeout  time.Duration
 	started  time.Time // of the latest transaction; zero: none
-	version  int16     // of the latest transaction; only kcoord tells it
 }
 
 func (v *txnMove) result(status Status, detail string) Report {
@@ -280,7 +281,7 @@ func (v *txnMove) check(ctx context.Context, f txnFacts) error {
 		if err := v.checkNoLateInit(ctx, v.id); err != nil {
 			return err
 		}
-		return v.checkGiveBack(ctx, v.id, f)
+		return v.checkGiveBack(ctx, v.id, f, v.keepsProducer)
 	}
 	if err := room.Check(v.Space); err != nil {
 		return err

@@ -183,5 +183,5 @@ func (m *Txns) describeOwn(id string) (txnFacts, error) {
 		return txnFacts{}, errNoTxn
 	}
 	status, _ := state.StatusOf(x.Status)
-	return txnFacts{status: status, producer: x.Producer, timeout: x.Timeout, started: x.Started, version: x.Version}, nil
+	return txnFacts{status: status, producer: x.Producer, timeout: x.Timeout, started: x.Started}, nil
 }

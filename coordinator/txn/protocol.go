@@ -1,0 +1,46 @@
+package txn
+
+import (
+	"cmp"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// protocol is the transaction version that a producer uses.
+type protocol int8
+
+const (
+	protocolUnknown protocol = iota
+	protocolV1
+	protocolV2
+)
+
+func protocolOf(version int16) protocol {
+	if version >= 2 {
+		return protocolV2
+	}
+	return protocolV1
+}
+
+// protocol returns the transaction version of the id's producer. It is valid even if the id is not in memory.
+func (e *entry) protocol() protocol { return cmp.Or(e.seenProtocol, e.storedProtocol) }
+
+// provenProtocol returns the version that a record proves. An abort proves nothing, because a timeout or a fence stores
+// the coordinator's version for any producer, and the next Init keeps that.
+func provenProtocol(t *state.Txn) protocol {
+	isFromProducer := t.Status == state.Ongoing || t.Status == state.PrepareCommit || t.Status == state.CompleteCommit
+	// Records of transaction.version 0 have neither of these fields.
+	hasVersion := t.Version > 0 || t.Previous != state.NoProducerID
+	if !isFromProducer || !hasVersion {
+		return protocolUnknown
+	}
+	return protocolOf(t.Version)
+}
+
+// newProducersProtocol returns the version of a producer that has just started. Only level 2 gives it a choice.
+func (m *Machine) newProducersProtocol() protocol {
+	if m.cfg.TransactionVersion >= 2 {
+		return protocolUnknown
+	}
+	return protocolV1
+}
