@@ -24,7 +24,7 @@ import (
 // nodes may have another one, and a request may be pending from an earlier start.
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
-	guard := featureguard.New(monitoredNode{node.Versions, node}, guardedBrokers{cluster.New(sender)}, s.log)
+	guard := featureguard.New(guardedNode{monitoredNode{node.Versions, node}, s.quorum}, guardedBrokers{cluster.New(sender)}, s.log)
 	s.nodes.guard.Store(guard)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -41,6 +41,19 @@ func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 		running.Wait()
 		disconnect()
 	}
+}
+
+// guardedNode implements featureguard.Versions.
+type guardedNode struct {
+	monitoredNode
+	quorum *quorumNode // nil for a single kcoord
+}
+
+func (n guardedNode) CheckTxnVersionChange() error {
+	if n.quorum == nil {
+		return nil
+	}
+	return n.quorum.checkTxnVersionChange()
 }
 
 // guardedBrokers implements featureguard.Brokers.

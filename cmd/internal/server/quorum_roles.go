@@ -103,7 +103,7 @@ func (q *quorumNode) AwaitLeader(ctx context.Context) {
 // lead opens the coordinator for one term. No state in memory survives a term: other leaders may have changed the log.
 func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err error) {
 	node, closeNode, err := q.s.openNode(coordinator.Options{
-		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkVersion, CheckLevel: q.checkLevel, Failover: q.roles.hasBegun.Load(),
+		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkChange, CheckLevel: q.checkLevel, Failover: q.roles.hasBegun.Load(),
 		RaiseEpoch: func() (int32, error) {
 			lowest, err := datafolder.LowestEpoch(q.s.config.Data, time.Now())
 			if err != nil {
