@@ -7,12 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/diskspace"
-	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // Files and folders in the data folder.
@@ -38,7 +36,7 @@ const (
 // that the number has not changed.
 func ClaimShards(folder, name string, shards int) error {
 	file := filepath.Join(folder, name)
-	text, err := textfile.Read(file)
+	text, err := readNumber(file)
 	if errors.Is(err, os.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(folder, LogFolder, "FORMAT")); name == ShardsFile && err == nil { // FORMAT is the first file that package storage creates
 			return usererror.Errorf("the data folder %s is not new, but its file %q with the number of shards is missing: restore the file, or write the number into it (50, unless you changed this setting)", folder, name)
@@ -46,12 +44,12 @@ func ClaimShards(folder, name string, shards int) error {
 		if err := os.MkdirAll(filepath.Join(folder, LogFolder), 0o755); err != nil {
 			return dataFolderError(err)
 		}
-		return writeDurably(file, strconv.Itoa(shards)+"\n")
+		return writeDurably(file, formatNumber(shards))
 	}
 	if err != nil {
-		return dataFolderError(err)
+		return err
 	}
-	existing, err := strconv.Atoi(strings.TrimSpace(text))
+	existing, err := strconv.Atoi(text)
 	switch {
 	case err != nil:
 		return usererror.Errorf("%s contains %q instead of a number of shards: restore the file, or write the number into it (50, unless you changed this setting)", file, text)
@@ -98,9 +96,10 @@ func NextEpoch(folder string, now time.Time) (int32, error) {
 	if err != nil {
 		return 0, err
 	}
-	file, text := filepath.Join(folder, epochFile), strconv.Itoa(int(next))+"\n"
+	file, text := filepath.Join(folder, epochFile), formatNumber(int(next))
 	err = writeDurably(file, text)
-	if diskspace.IsNoSpace(err) && overwrite(file, text) == nil {
+	withoutChecksum := strconv.Itoa(int(next)) + "\n" // fits into the file of an older release
+	if diskspace.IsNoSpace(err) && (overwrite(file, text) == nil || overwrite(file, withoutChecksum) == nil) {
 		return next, nil
 	}
 	return next, err
@@ -123,14 +122,14 @@ func overwrite(file, text string) error {
 // LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.
 func LowestEpoch(folder string, now time.Time) (int32, error) {
 	file := filepath.Join(folder, epochFile)
-	text, err := textfile.Read(file)
+	text, err := readNumber(file)
 	latest := int64(-1)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
-		return 0, dataFolderError(err)
+		return 0, err
 	default:
-		if latest, err = strconv.ParseInt(strings.TrimSpace(text), 10, 32); err != nil || latest < 0 {
+		if latest, err = strconv.ParseInt(text, 10, 32); err != nil || latest < 0 {
 			return 0, usererror.Errorf("%s contains %q instead of a coordinator epoch: write a number into it that is higher than all earlier epochs", file, text)
 		}
 	}

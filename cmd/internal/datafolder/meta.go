@@ -50,17 +50,25 @@ func readMeta(folder string) (meta, error) {
 	for _, e := range entries {
 		m[e.Key] = strings.TrimSpace(e.Value)
 	}
+	if err := checkComment(filepath.Join(folder, metaFile), text, m.format()); err != nil {
+		return nil, err
+	}
 	return m, nil
 }
 
 func (m meta) write(folder string) error {
+	return writeDurably(filepath.Join(folder, metaFile), withComment(m.format()))
+}
+
+// format returns the entries as readMeta finds them.
+func (m meta) format() string {
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(m)) {
-		if m[key] != "" {
-			text.WriteString(key + "=" + m[key] + "\n")
+		if value := strings.TrimSpace(m[key]); value != "" {
+			text.WriteString(key + "=" + value + "\n")
 		}
 	}
-	return writeDurably(filepath.Join(folder, metaFile), text.String())
+	return text.String()
 }
 
 // remember sets one key of metaFile.

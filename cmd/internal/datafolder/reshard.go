@@ -9,13 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/textfile"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -39,13 +37,20 @@ func RememberWatchOnly(folder string, is bool) error {
 // Reshard gives the folder of a watch other numbers of shards. A watch works with any, but a coordinator needs the brokers'.
 // It leaves other folders to ClaimShards. After a crash, the next call completes the work, also with other numbers.
 func Reshard(folder string, shards, txnShards int, o pebblelog.Options) (err error) {
+	var unreadable error
 	read := func(name string) int {
-		text, _ := textfile.Read(filepath.Join(folder, name))
-		n, _ := strconv.Atoi(strings.TrimSpace(text))
+		text, err := readNumber(filepath.Join(folder, name))
+		if !errors.Is(err, os.ErrNotExist) {
+			unreadable = cmp.Or(unreadable, err)
+		}
+		n, _ := strconv.Atoi(text)
 		return n
 	}
-	write := func(name string, n int) error { return writeDurably(filepath.Join(folder, name), strconv.Itoa(n)+"\n") }
+	write := func(name string, n int) error { return writeDurably(filepath.Join(folder, name), formatNumber(n)) }
 	old, oldTxn, unfinished := read(ShardsFile), read(TxnShardsFile), read(watchFile)
+	if unreadable != nil {
+		return unreadable
+	}
 	if _, err := os.Stat(filepath.Join(folder, watchFile)); err != nil || !IsUsed(folder) || old <= 0 || old == shards && oldTxn == txnShards && unfinished == 0 {
 		return nil
 	}

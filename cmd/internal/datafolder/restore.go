@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -16,7 +15,6 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/textfile"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/raftlog"
@@ -192,12 +190,12 @@ func keepEpoch(folder string, epoch int32) error {
 	if epoch <= StoredEpoch(folder) {
 		return nil
 	}
-	return writeDurably(filepath.Join(folder, epochFile), strconv.Itoa(int(epoch))+"\n")
+	return writeDurably(filepath.Join(folder, epochFile), formatNumber(int(epoch)))
 }
 
 // StoredEpoch returns the coordinator epoch in a data folder's file, or 0. The log of a quorum may have a higher one.
 func StoredEpoch(folder string) int32 {
-	text, _ := textfile.Read(filepath.Join(folder, epochFile))
-	stored, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
+	text, _ := readNumber(filepath.Join(folder, epochFile))
+	stored, _ := strconv.ParseInt(text, 10, 32)
 	return int32(stored)
 }

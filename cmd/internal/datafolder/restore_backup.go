@@ -82,10 +82,10 @@ func describe(folder string, from backup.Source, m *Membership) error {
 		err = writeMembership(folder, *m)
 	}
 	if err == nil {
-		err = writeDurably(filepath.Join(folder, ShardsFile), strconv.Itoa(from.Shards)+"\n")
+		err = writeDurably(filepath.Join(folder, ShardsFile), formatNumber(from.Shards))
 	}
 	if err == nil {
-		err = writeDurably(filepath.Join(folder, TxnShardsFile), strconv.Itoa(from.TxnShards)+"\n")
+		err = writeDurably(filepath.Join(folder, TxnShardsFile), formatNumber(from.TxnShards))
 	}
 	if err == nil {
 		err = keepEpoch(folder, from.CoordinatorEpoch)

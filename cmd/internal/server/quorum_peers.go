@@ -275,7 +275,7 @@ func checkCluster(own string, s quorum.Status) error {
 	}
 	for other, count := range votes {
 		if other != "" && other != own && (count > votes[own] || count == votes[own] && other == clusters[s.Leader.Node]) {
-			return usererror.Errorf("%w: its cluster id is %s, but the quorum serves cluster %s: correct upstream, and set upstream.cluster.id=%[3]s in the file meta.properties of this node's data folder",
+			return usererror.Errorf("%w: its cluster id is %s, but the quorum serves cluster %s: correct upstream, and set upstream.cluster.id=%[3]s in the file meta.properties of this node's data folder, and delete the line with its checksum",
 				upstream.ErrOtherCluster, own, other)
 		}
 	}
