@@ -63,6 +63,8 @@ func (b *Backend) err() error {
 func (b *Backend) withAdvice(cause error) error {
 	const damaged = "%w: stored data is damaged: check the disk, and keep the whole data folder (--data), which may be the only copy; %s (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
 	switch {
+	case errors.Is(cause, storage.ErrFormat): // it has its own advice
+		return cause
 	case !isCorruption(cause):
 		return fmt.Errorf("%w: %s", cause, advice(cause))
 	case strings.HasSuffix(b.dir, restoringSuffix): // only the caller knows the source of a staged folder

@@ -123,3 +123,22 @@ func TestFormatIsDurable(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestLaterPebbleFormatIsNoDamage(t *testing.T) {
+	for _, version := range []string{"024", "099"} { // pebble knows only the first
+		dir, opts := t.TempDir(), smallOptions(nil)
+		opts.FS = nil
+		b, err := Open(dir, logtest.Index, opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		marker := filepath.Join(dir, dbFolder, "marker.format-version.000099."+version)
+		if err := errors.Join(b.Close(), os.WriteFile(marker, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		_, err = Open(dir, logtest.Index, opts)
+		if !errors.Is(err, storage.ErrFormat) || !strings.HasSuffix(err.Error(), "or a newer one") {
+			t.Errorf("format %s: %v", version, err)
+		}
+	}
+}

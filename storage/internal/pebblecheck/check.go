@@ -25,7 +25,8 @@ type Database struct {
 	manifest manifest
 }
 
-// Check returns storage.ErrCorrupt if the closed database in a folder is damaged or missing. It changes nothing.
+// Check returns storage.ErrCorrupt if the closed database in a folder is damaged or missing, and storage.ErrFormat if it
+// has a later format. It changes nothing.
 func Check(fs vfs.FS, dir string) (*Database, error) {
 	names, err := fs.List(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -33,6 +34,10 @@ func Check(fs vfs.FS, dir string) (*Database, error) {
 	}
 	if len(names) == 0 {
 		return nil, damaged("%s is gone", dir)
+	}
+	if found := newestFormat(names); found > uint64(format) {
+		return nil, fmt.Errorf("%w: %s has pebble's format %d, this build knows format %d: start the release of kcoord that wrote it, or a newer one",
+			storage.ErrFormat, dir, found, uint64(format))
 	}
 	d := &Database{fs: fs, dir: dir, names: names}
 	number, err := d.readMarkers()
@@ -49,6 +54,18 @@ func Check(fs vfs.FS, dir string) (*Database, error) {
 		return nil, err
 	}
 	return d, nil
+}
+
+// newestFormat returns the highest format in the names of the marker files, or 0. Pebble's own error for an unknown format
+// cannot be told from damage.
+func newestFormat(names []string) (newest uint64) {
+	for _, name := range names {
+		var sequence, version uint64
+		if _, err := fmt.Sscanf(name, "marker.format-version.%d.%d", &sequence, &version); err == nil {
+			newest = max(newest, version)
+		}
+	}
+	return newest
 }
 
 // readMarkers returns the number of the current MANIFEST.
