@@ -184,7 +184,7 @@ func (d *Disk) update() {
 		if err := d.volume.Hold(want); err == nil {
 			d.mostHeld = max(d.mostHeld, want)
 		} else if IsNoSpace(err) { // a quota does not show in the free space
-			free = 0
+			free, held = 0, d.holdMost(want)
 		}
 	}
 	if d.waiting.Load() > 0 {
@@ -194,6 +194,20 @@ func (d *Disk) update() {
 	u.Level = d.levelOf(u)
 	d.noteBlock()
 	d.usage.Store(&u)
+}
+
+// holdMost grows the reserve's file towards a size that the volume has refused, and returns the new size. XFS refuses a
+// request as a whole, and needs some of its free space for itself.
+//
+// REQUIRES: mu held.
+func (d *Disk) holdMost(refused int64) int64 {
+	_, _, held := d.volume.Measure()
+	for by := (refused - held) / 2; by >= step; by /= 2 {
+		if d.volume.Hold(held+by) == nil {
+			held += by
+		}
+	}
+	return held
 }
 
 // IsNoSpace reports whether an error comes from a full disk or a quota.

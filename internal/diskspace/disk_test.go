@@ -146,3 +146,31 @@ func TestFolder(t *testing.T) {
 	expect(os.Remove(filepath.Join(string(f), "reserve")), 0)
 	expect(f.Hold(mib), mib)
 }
+
+// strictVolume cannot allocate some of the space that it reports as free, and refuses a request as a whole.
+type strictVolume struct {
+	*diskspacetest.Disk
+	unusable int64
+}
+
+func (v strictVolume) Measure() (total, free, held int64) {
+	total, free, held = v.Disk.Measure()
+	return total, free + v.unusable, held
+}
+
+func TestFreedSpaceCountsIfTheReserveIsRefused(t *testing.T) {
+	for name, unusable := range map[string]int64{"XFS": 16 << 10, "a quota": 500 * mib} {
+		v := strictVolume{diskspacetest.New(t.Context(), 1024*mib), unusable}
+		d := diskspace.New(t.Context(), v)
+		v.Leave(0)
+		d.Update()
+		if d.Level() != diskspace.Blocked {
+			t.Errorf("%s: level %d without any space", name, d.Level())
+		}
+		v.Use(-100 * mib)
+		d.Update()
+		if _, _, held := v.Measure(); d.Level() != diskspace.Scarce || held < 99*mib {
+			t.Errorf("%s: level %d and a reserve of %d bytes after 100 MiB were freed", name, d.Level(), held)
+		}
+	}
+}
