@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
@@ -57,11 +58,12 @@ func (n *Node) AwaitMirror(ctx context.Context, group string) error {
 // openMirror creates the mirror, and returns the function that runs it until the node is closed.
 func (n *Node) openMirror() (run func()) {
 	if n.o.Cluster == nil {
-		n.mirror = mirror.New(mirrorStore{n}, nil, n.o.Log)
+		n.mirror = mirror.New(mirrorStore{n}, nil, nil, n.o.Log)
 		return func() {}
 	}
 	sender, closeSender := n.o.Cluster() // its own connections, so that moves and lookups do not queue behind it
-	n.mirror = mirror.New(mirrorStore{n}, cluster.New(sender), n.o.Log)
+	brokers := cluster.New(sender)
+	n.mirror = mirror.New(mirrorStore{n}, brokers, commitlog.New(brokers), n.o.Log)
 	return func() {
 		defer closeSender()
 		n.mirror.Run(n.ctx)

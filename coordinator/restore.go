@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/restored"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
@@ -105,6 +106,7 @@ func letRejoin(req group.Request, reply func(group.Response, error)) func(group.
 func (n *Node) withRestores(m owners.Moves) owners.Moves {
 	c := &restored.Comparer{Options: restored.Options{
 		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Txn: n.awaitStoredTxn, Group: n.groups.Ask, AwaitTopics: n.topics.Await,
+		Commits: commitlog.New(n.owners.Cluster),
 	}}
 	m.Groups, m.Txns = c.Around(entity.Group, m.Groups), c.Around(entity.Txn, m.Txns)
 	return m

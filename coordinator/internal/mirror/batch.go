@@ -95,6 +95,7 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 	if len(fetched) > 0 {
 		b.describe(ctx, fetched)
 		b.retention = m.retentionAt(ctx, b)
+		m.findLostWrites(ctx, fetched)
 	}
 	m.finish(ctx, rounds)
 	m.slow.Store(node, b.isSlow())
@@ -157,6 +158,9 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 type bypass struct {
 	kind, group string
 	found       string // the first foreign offset
+	// mayBeOwnLoss reports that the mirror has not written the group since its start. So the offset may be a copy of a change
+	// that kcoord has lost.
+	mayBeOwnLoss bool
 }
 
 func (b *bypass) Unwrap() error { return ErrBypassed }
@@ -165,6 +169,11 @@ func (b *bypass) Error() string {
 	if b.kind == BypassMembers {
 		return "the group has members at the broker, which bypass kcoord: connect them to kcoord, or stop them"
 	}
-	return b.found + ": a client has bypassed kcoord, or kcoord was restored from a snapshot; to overwrite the broker's offsets, run " +
-		shell.Command("kcoord groups resume-mirror %s", shell.Pattern(b.group))
+	keepOwn := shell.Command("kcoord groups resume-mirror %s", shell.Pattern(b.group))
+	if !b.mayBeOwnLoss {
+		return b.found + ": a client has bypassed kcoord, or the broker has lost data; to overwrite the broker's offsets, run " + keepOwn
+	}
+	keepBrokers := shell.Command("kcoord offsets import --from BROKER --group %s --overwrite", b.group)
+	return b.found + ": if kcoord has lost its latest writes in a crash or through a snapshot, the broker's offsets are newer, so stop the consumers and run " +
+		keepBrokers + "; if a client has bypassed kcoord, overwrite them with " + keepOwn
 }

@@ -32,11 +32,21 @@
 // # A bypass
 //
 // An offset at the broker is foreign if neither the note nor kcoord has it. Another client has committed it, or kcoord
-// was restored from a snapshot. Foreign offsets and members at the broker stop all writes for the group. Each round
+// has lost its latest writes. Foreign offsets and members at the broker stop all writes for the group. Each round
 // checks this again. It also puts the bypass into the note, so that a restore does not choose a side for the operator.
 //
 // An older group without a note may have been imported. Its offsets at the broker are stale copies, unless they are
 // ahead of kcoord's. A similar rule covers late commits just after a take.
+//
+// # A lost write
+//
+// A broker that loses the end of its log shows older offsets, which look foreign. So the mirror finds the group's latest
+// commit in __consumer_offsets before it reports a bypass. It replaces the offsets if that commit is not later than its own
+// last write, and has an earlier leader epoch than the partition. A log can only lose its end with a new epoch. The second
+// condition needs no clock, so a broker's slow clock alone cannot hide a bypass.
+//
+// If kcoord loses the end of its own log, the broker's newer offsets look exactly like a client's commits. The operator
+// must choose, and the error has the command for each cause.
 //
 // # The order of rounds
 //

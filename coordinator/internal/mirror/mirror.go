@@ -105,10 +105,12 @@ type Stats struct {
 
 // Mirror is the mirror of one node. Its methods are safe for concurrent use.
 type Mirror struct {
-	store   Store
-	brokers Brokers
-	log     zerolog.Logger
-	config  atomic.Pointer[Config]
+	store     Store
+	brokers   Brokers
+	commitLog CommitLog
+	started   time.Time
+	log       zerolog.Logger
+	config    atomic.Pointer[Config]
 
 	queue    queue
 	pacer    pacer
@@ -130,8 +132,8 @@ type Mirror struct {
 }
 
 // New returns a mirror that is turned off.
-func New(store Store, brokers Brokers, log zerolog.Logger) *Mirror {
-	m := &Mirror{store: store, brokers: brokers, log: log}
+func New(store Store, brokers Brokers, commitLog CommitLog, log zerolog.Logger) *Mirror {
+	m := &Mirror{store: store, brokers: brokers, commitLog: commitLog, started: time.Now(), log: log}
 	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
 	m.config.Store(&Config{})
 	m.unswept.Store(new(time.Now()))

@@ -75,6 +75,9 @@ func (n note) covers(o Offset) bool {
 		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
 }
 
+// lastInSync returns the latest time at which the broker is known to have had no foreign offset, or 0.
+func (n note) lastInSync() int64 { return max(n.written, n.refreshed, n.taken) }
+
 // forgetOldWrites drops the requests that can no longer arrive.
 func (n *note) forgetOldWrites(now time.Time) {
 	isOld := func(at int64) bool { return now.Sub(time.UnixMilli(at)).Abs() > lateWrites }

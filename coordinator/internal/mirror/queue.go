@@ -90,6 +90,16 @@ func (q *queue) hasReset(group string) bool {
 	return e != nil && e.hasReset
 }
 
+// latestError returns the error of a group's latest round.
+func (q *queue) latestError(group string) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if e := q.entries[group]; e != nil {
+		return e.err
+	}
+	return nil
+}
+
 // take starts the rounds of the first groups of a list that are due. It also returns the list's new length.
 func (q *queue) take(l *list, most int) (groups []string, waiting int) {
 	now := time.Now()

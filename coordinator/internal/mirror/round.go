@@ -173,7 +173,7 @@ func (r *round) findBypass() error {
 	if found, ok := find(r.Offsets, o); ok {
 		own = fmt.Sprint(found.Offset)
 	}
-	return &bypass{kind: BypassOffsets, group: r.id,
+	return &bypass{kind: BypassOffsets, group: r.id, mayBeOwnLoss: r.note.lastInSync() <= r.m.started.UnixMilli() && !r.IsNew,
 		found: fmt.Sprintf("partition %d of %q has offset %d at the broker, and %s in kcoord", o.Partition, o.Topic, o.Offset, own)}
 }
 

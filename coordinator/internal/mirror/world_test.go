@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -65,6 +66,10 @@ type world struct {
 	unsent    kmsg.Key // the next request of this API gets no connection
 	oldBroker bool     // it has neither topic ids in commits, nor consumer groups
 
+	latest   commitlog.Commit // of each group in the broker's log
+	logErr   error
+	logReads int
+
 	latency  time.Duration // of a commit
 	throttle time.Duration // in the response to a commit
 
@@ -94,7 +99,7 @@ func run(t *testing.T, name string, test func(w *world)) {
 func (w *world) restart() {
 	w.stop()
 	ctx, cancel := context.WithCancel(context.Background())
-	w.crashIn, w.Mirror = -1, New(store{w}, brokers{w}, zerolog.New(zerolog.SyncWriter(&w.output)))
+	w.crashIn, w.Mirror = -1, New(store{w}, brokers{w}, brokers{w}, zerolog.New(zerolog.SyncWriter(&w.output)))
 	w.Configure(defaults)
 	var running sync.WaitGroup
 	running.Go(func() { w.Run(ctx) })
@@ -263,6 +268,13 @@ func (b brokers) Locate(_ context.Context, _ entity.Kind, ids []string) (all []k
 		all = append(all, c)
 	}
 	return all, nil
+}
+
+func (b brokers) Latest(context.Context, string) (commitlog.Commit, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.logReads++
+	return b.latest, b.logErr
 }
 
 func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {

@@ -6,19 +6,13 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
-	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/storage"
-	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
@@ -115,71 +109,4 @@ func fetch(ctx context.Context, broker kmsg.Requestor, name entity.Name, only []
 	}
 	slices.SortFunc(offsets, byPartition)
 	return offsets, err
-}
-
-// commitTimes has the time of each group's latest commit in one partition of __consumer_offsets.
-type commitTimes struct {
-	busy    chan struct{} // a lock whose waiters can give up
-	reader  *topiclog.Reader
-	byGroup map[string]int64 // in Unix milliseconds
-	unused  *time.Timer      // frees the times, because they include all groups of the broker
-}
-
-// keepTimes is how long commitTimes stay in memory after their latest use.
-const keepTimes = time.Minute
-
-var errNoCommit = errors.New("the broker's " + txn.OffsetsTopic + " has no commit of the group")
-
-// latestCommit returns when a group last committed at the broker. It may return an earlier commit if that is not before
-// the time enough. All calls together read each record once.
-func (c *Comparer) latestCommit(ctx context.Context, id string, enough time.Time) (time.Time, error) {
-	topic := c.offsetsTopic.Load()
-	if topic == nil {
-		opened, err := topiclog.Open(ctx, c.Owners.Cluster, txn.OffsetsTopic)
-		if err != nil || opened.Partitions == 0 {
-			return time.Time{}, cmp.Or(err, errNoCommit)
-		}
-		topic = &opened
-		c.offsetsTopic.Store(topic)
-	}
-	partition := entity.Partition(id, topic.Partitions)
-	stored, _ := c.commits.LoadOrStore(partition, &commitTimes{busy: make(chan struct{}, 1), reader: topic.Reader(partition), byGroup: map[string]int64{}})
-	t := stored.(*commitTimes)
-	select {
-	case t.busy <- struct{}{}:
-		defer func() { <-t.busy }()
-	case <-ctx.Done():
-		return time.Time{}, ctx.Err()
-	}
-	if t.unused != nil {
-		t.unused.Stop()
-	}
-	defer func() { t.unused = time.AfterFunc(keepTimes, func() { c.commits.CompareAndDelete(partition, t) }) }()
-	if at, has := t.byGroup[id]; has && !time.UnixMilli(at).Before(enough) {
-		return time.UnixMilli(at), nil
-	}
-	scanner := recordbatch.Scanner{Streaming: true}
-	var codec state.Codec
-	err := t.reader.CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
-		for r := range b.All {
-			in, err := b.Txn(r)
-			if err != nil {
-				return err
-			}
-			if rec := codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Txn: in}); rec.Kind == state.KindOffset && !rec.Tombstone {
-				t.byGroup[rec.Group] = max(t.byGroup[rec.Group], rec.Offset.Committed.UnixMilli())
-			}
-		}
-		return nil
-	}))
-	if err != nil {
-		c.commits.CompareAndDelete(partition, t) // the log may have been truncated, or the topic replaced
-		c.offsetsTopic.CompareAndSwap(topic, nil)
-		return time.Time{}, err
-	}
-	at, has := t.byGroup[id]
-	if !has {
-		return time.Time{}, errNoCommit
-	}
-	return time.UnixMilli(at), nil
 }

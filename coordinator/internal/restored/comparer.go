@@ -12,19 +12,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Options are the parts of the node that a Comparer uses. Its functions wait for their results.
 type Options struct {
-	Owners *owners.Owners
-	Mirror *mirror.Mirror
+	Commits *commitlog.Log
+	Owners  *owners.Owners
+	Mirror  *mirror.Mirror
 	// Group and Txn send a request to the shard of its name, even if the broker owns the name.
 	Group func(group.Request) (group.Response, error)
 	Txn   func(txn.Request) (txn.Response, error)
@@ -37,10 +38,8 @@ type Options struct {
 type Comparer struct {
 	Options
 
-	hasNames     [2]atomic.Pointer[bool] // by kind: see mayHaveNames
-	offsetsTopic atomic.Pointer[topiclog.Topic]
-	commits      sync.Map // by partition of __consumer_offsets: a *commitTimes
-	warnedAt     sync.Map // by message: a time.Time
+	hasNames [2]atomic.Pointer[bool] // by kind: see mayHaveNames
+	warnedAt sync.Map                // by message: a time.Time
 }
 
 // Around returns a Mover for the names of a kind. It leaves all other phases to moves.

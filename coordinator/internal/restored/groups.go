@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -110,7 +111,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	isHigher := func(o mirror.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
 	}
-	switch committedThere, err := c.latestCommit(ctx, name.ID, later(committed, p.servedUntil)); {
+	switch committedThere, err := c.Commits.LatestTime(ctx, name.ID, later(committed, p.servedUntil)); {
 	case err == nil && committedThere.Before(committed): // an older copy, the source of an import, or a bypass
 		return nil, own.Record == nil || len(unnoted) == 0, nil
 	case err == nil && committedThere.Before(p.servedUntil) && own.Exists && slices.ContainsFunc(unnoted, isNotLower):
@@ -118,7 +119,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 		return slices.DeleteFunc(differing, isNotLower), false, nil
 	case err == nil: // a reset may have led back to an offset that the note has
 		return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
-	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, errNoCommit):
+	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, commitlog.ErrNoCommit):
 		return nil, false, err
 	case own.Record != nil:
 		c.warn(name, err, "kcoord cannot read the commit times of this restored group and maybe others, so offsets that the mirror had not copied count as newer")

@@ -102,6 +102,9 @@ func (r *Reader) Next() int64 { return r.next }
 // End returns the offset up to which the current call of CatchUp reads.
 func (r *Reader) End() int64 { return r.end }
 
+// LeaderEpoch returns the epoch of the leader that has sent the latest response, or -1.
+func (r *Reader) LeaderEpoch() int32 { return r.epoch }
+
 // CatchUp passes the batches that earlier calls have not consumed, up to the partition's present end or beyond. The bytes
 // are valid during the call. After an error, the next call goes on with the batch that has failed.
 func (r *Reader) CatchUp(ctx context.Context, consume Consume) error {
