@@ -188,7 +188,7 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}
 	n.Versions = versions
-	n.topics = topicids.New(topicids.Options{Topics: o.Topics, Backend: o.Backend, Shards: n.groups, Versions: versions, Log: o.Log})
+	n.topics = topicids.New(topicids.Options{Catalog: o.Catalog, Topics: o.Topics, Backend: o.Backend, Shards: n.groups, Versions: versions, Log: o.Log})
 	n.openOwners()
 	runMirror := n.openMirror()
 	for i := range n.groups {

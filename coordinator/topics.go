@@ -2,7 +2,8 @@ package coordinator
 
 import "context"
 
-// Topics gives access to the topics of the cluster.
+// Topics gives access to the topics of the cluster. If it also has the method Verify of upstream.Topics, the node notices
+// at once that a topic was created again.
 type Topics interface {
 	// ClusterID returns the id of the cluster. It does not wait.
 	ClusterID() string

@@ -58,6 +58,7 @@ type Fetch struct {
 	*kmsg.OffsetFetchRequestGroup
 	RequireStable bool         // partitions with pending offsets get UNSTABLE_OFFSET_COMMIT (v7, KIP-447)
 	Memory        *FetchMemory // memory for the response; nil: allocate it
+	ByID          bool         // the topic ids come from the client (v10), not from kcoord's view
 }
 
 // DeleteOffsets is an OffsetDelete request. The response is an OffsetsDeleted.

@@ -121,7 +121,7 @@ func (b *Broker) answerBatch(ctx context.Context, l *link, questions []*question
 func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
 	before := b.topics.all(names, ids)
 	unknown, err = b.ask(ctx, l, names, ids)
-	if err != nil || !b.gateway() || allNew(before, b.topics.all(names, ids)) || !b.moveToBetter(ctx, l, names, ids) {
+	if err != nil || !b.gateway() || allNew(before, b.topics.all(names, ids)) || !b.moveToBetter(ctx, l, names, ids, &unknown) {
 		return unknown, err
 	}
 	return b.ask(ctx, l, names, ids)

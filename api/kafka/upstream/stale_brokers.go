@@ -17,6 +17,20 @@ import (
 
 var errLags = errors.New("upstream: the broker's topics differ from those of other brokers; it may lag behind")
 
+// unconfirmed is the error for topics that have another id at one broker, while not all brokers confirm it.
+type unconfirmed struct {
+	error
+	names []string
+}
+
+func (u unconfirmed) Unwrap() error { return u.error }
+
+// isUnconfirmed reports whether an error puts the id of one of the names in doubt.
+func isUnconfirmed(err error, names []string) bool {
+	u, _ := errors.AsType[unconfirmed](err)
+	return slices.ContainsFunc(u.names, func(name string) bool { return slices.Contains(names, name) })
+}
+
 // secondTimeout limits how long another broker is asked about topics that the first one does not know.
 const secondTimeout = 500 * time.Millisecond
 
@@ -27,8 +41,9 @@ func (b *Broker) hasMoved(l *link) bool {
 }
 
 // moveToBetter moves the link to another broker if that one knows more about the topics. It reports whether it has
-// moved the link. A broker that has lost the cluster still answers, but never learns about new topics.
-func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte) bool {
+// moved the link. A broker that has lost the cluster still answers, but never learns about new topics. If two live
+// brokers show different ids for a name, either may lag, so the topic is added to the argument unknown.
+func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
 	ctx, cancel := context.WithTimeout(ctx, secondTimeout)
 	defer cancel()
 	if b.second.addr == "" || b.second.addr == l.addr {
@@ -40,12 +55,26 @@ func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids 
 		b.second.addr = ring[1]
 	}
 	resp, err := b.second.topics(ctx, names, ids)
-	if err != nil || !b.topics.hasNewTopics(resp) {
+	if err != nil {
 		return false
 	}
-	l.close()
-	l.addr = b.second.addr
-	return true
+	var disputed []string
+	if slices.Contains(b.liveAddresses(), b.second.addr) && !b.topics.fromOtherCluster(resp) {
+		disputed = b.topics.replacedIn(resp)
+	}
+	if b.topics.hasNewTopics(resp) || len(disputed) > 0 && !listsBroker(resp, l.addr) {
+		l.close()
+		l.addr = b.second.addr
+		return true
+	}
+	for _, name := range disputed {
+		unknown.add(&name, [16]byte{}, unconfirmed{errLags, disputed})
+	}
+	return false
+}
+
+func listsBroker(resp *kmsg.MetadataResponse, addr string) bool {
+	return slices.ContainsFunc(resp.Brokers, func(br kmsg.MetadataResponseBroker) bool { return hostPort(br.Host, br.Port) == addr })
 }
 
 // hasNewTopics reports whether a response contains topics or partitions that the view does not have. It ignores topics
@@ -79,12 +108,16 @@ func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.Metada
 	for _, br := range resp.Brokers {
 		live = append(live, hostPort(br.Host, br.Port))
 	}
-	return b.askEach(ctx, live, replaced, func(other *kmsg.MetadataResponse) error {
+	err := b.askEach(ctx, live, replaced, func(other *kmsg.MetadataResponse) error {
 		if b.topics.allReplacedIn(other, replaced) {
 			return nil
 		}
 		return errLags
 	})
+	if err != nil {
+		return unconfirmed{err, replaced}
+	}
+	return nil
 }
 
 // askEach asks the brokers at some addresses for topics, and checks each response. It stops at the first error.

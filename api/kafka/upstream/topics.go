@@ -49,6 +49,8 @@ type Topics struct {
 	// are hidden. A name can be deleted several times, so the map counts its deletions.
 	deleting map[string]int
 
+	verification verification
+
 	// Only Broker.run uses these fields, with one exception: other goroutines may read the field down while they hold
 	// mu.
 	cluster   string
@@ -68,6 +70,7 @@ type missingTopic struct {
 }
 
 func (t *Topics) init(b *Broker) {
+	t.verification.askedAt = map[string]time.Time{}
 	t.b, t.stale, t.catalogChanges = b, true, map[string]group.Topic{}
 	t.byName, t.byID, t.missing, t.deleting = map[string]*Topic{}, map[[16]byte]*Topic{}, map[string]*missingTopic{}, map[string]int{}
 }

@@ -81,6 +81,8 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, changes u
 		}
 	}
 	t.refreshed, t.stale, t.down, t.refreshedChanges = now, false, nil, changes
+	t.verification.isSuspended = false
+	clear(t.verification.askedAt)
 
 	need := confirmAfter
 	if len(present) == 0 {

@@ -188,6 +188,16 @@ func (g *Group) GoesBack(r *Record) bool {
 	return t != nil && r.Offset.Offset < t.parts[i].offset
 }
 
+// Continues reports whether a partition has a committed offset, and neither the offset nor the leader epoch of a commit
+// is lower. The Group may be nil.
+func (g *Group) Continues(topic string, partition int32, offset int64, leaderEpoch int32) bool {
+	if g == nil {
+		return false
+	}
+	t, i := g.current(topic, partition)
+	return t != nil && offset >= t.parts[i].offset && (leaderEpoch < 0 || leaderEpoch >= t.parts[i].leaderEpoch)
+}
+
 // Habits is an iterator over the habits of the committed offsets. The caller may change them, because they are soft state.
 func (g *Group) Habits(visit func(*history.Habit) bool) {
 	for _, t := range g.sortedTopics() {

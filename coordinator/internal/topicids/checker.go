@@ -43,6 +43,7 @@ var errTopicReplaced = fmt.Errorf("%w: the offsets of an earlier topic of the sa
 // Options are the parts of the node that a Checker uses.
 type Options struct {
 	Topics   Topics // nil: no id is stored or checked
+	Catalog  func() *group.Catalog
 	Backend  storage.Backend
 	Shards   shards.Groups
 	Versions *upgrade.Versions
@@ -217,7 +218,11 @@ func (c *Checker) deleteTopicOffsets(topics map[string][16]byte, until map[strin
 
 // Await fails if the stored offsets belong to earlier topics than those of a request. It first waits for a check.
 func (c *Checker) Await(req group.Request) error {
-	if c.o.Topics == nil || c.hasStoredTopics(req) {
+	return c.await(func() bool { return c.o.Topics == nil || c.hasStoredTopics(req) })
+}
+
+func (c *Checker) await(areStored func() bool) error {
+	if areStored() {
 		return nil
 	}
 	timeout, done := time.After(topicWait), make(chan struct{})
@@ -230,7 +235,7 @@ func (c *Checker) Await(req group.Request) error {
 	case <-timeout:
 	case <-c.stopped:
 	}
-	if !c.hasStoredTopics(req) {
+	if !areStored() {
 		return errTopicReplaced
 	}
 	return nil

@@ -83,7 +83,7 @@ func (k *offsetCall) denyGroups() {
 func (k *offsetCall) askForOffsets() {
 	f := &k.fetch
 	if len(f.groups) == 1 && len(f.answered) == 0 {
-		k.Ask(group.Fetch{OffsetFetchRequestGroup: &f.groups[0], RequireStable: f.requireStable, Memory: &f.groupMemory}, offsetFetchResponse)
+		k.Ask(group.Fetch{OffsetFetchRequestGroup: &f.groups[0], RequireStable: f.requireStable, Memory: &f.groupMemory, ByID: k.Version >= 10}, offsetFetchResponse)
 		return
 	}
 	f.groupMemories = make([]*group.FetchMemory, 0, len(f.groups))
@@ -95,7 +95,7 @@ func (k *offsetCall) askForOffsets() {
 		}
 		m := groupMemories.Get().(*group.FetchMemory)
 		f.groupMemories = append(f.groupMemories, m)
-		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m}
+		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m, ByID: k.Version >= 10}
 		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 	}
 }

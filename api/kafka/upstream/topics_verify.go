@@ -1,0 +1,107 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// verifiedFor is how long Verify reuses an answer, from the start of its question. It limits the brokers' load. It must
+// be shorter than the time to create a deleted topic again, and Kafka's controller lingers for 25 ms before each write.
+const verifiedFor = 20 * time.Millisecond
+
+// verification is the state of Verify. Topics.mu guards it.
+type verification struct {
+	askedAt     map[string]time.Time // by name; each refresh clears it
+	silentSince time.Time            // the first timeout since the latest answer, or zero
+	isSuspended bool                 // the brokers hang, so Verify does not ask before the next successful refresh
+}
+
+// Verify asks the brokers whether names still have the ids in the view. If a topic was created again, Verify waits until
+// OnDeleted has succeeded and the view has the new id. It fails if that outlasts the context, or if the brokers disagree.
+//
+// Verify succeeds if no broker answers, because offsets stay available while the brokers are down.
+func (t *Topics) Verify(ctx context.Context, names []string) error {
+	for chunk := range slices.Chunk(names, maxNamed) {
+		if err := t.verify(ctx, chunk); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Topics) verify(ctx context.Context, names []string) error {
+	for {
+		err := errDeleting
+		if t.deletingAmong(names).names == nil {
+			err = t.askUnverified(ctx, names)
+		}
+		if err == nil || wait.Sleep(ctx, verifiedFor) != nil {
+			return err
+		}
+	}
+}
+
+// askUnverified asks for the names without a recent answer. After an error, another attempt may succeed.
+func (t *Topics) askUnverified(ctx context.Context, names []string) error {
+	began := time.Now()
+	names = t.unverified(names, began)
+	if len(names) == 0 {
+		return nil
+	}
+	err := t.Ask(ctx, names, nil)
+	if errors.Is(err, errDeleting) || isUnconfirmed(err, names) {
+		return err
+	}
+	if err != nil && ctx.Err() == nil { // a new connection may help
+		err = t.Ask(ctx, names, nil)
+	}
+	switch {
+	case t.deletingAmong(names).names != nil:
+		return errDeleting
+	case errors.Is(err, errDeleting), isUnconfirmed(err, names):
+		return err
+	case err != nil && ctx.Err() != nil:
+		return t.noteSilence(err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.verification.silentSince = time.Time{}
+	for _, name := range names {
+		t.verification.askedAt[name] = began
+	}
+	return nil
+}
+
+func (t *Topics) unverified(names []string, now time.Time) (due []string) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.down != nil && !isUnconfirmed(t.down, names) || t.verification.isSuspended {
+		return nil
+	}
+	for _, name := range names {
+		if now.Sub(t.verification.askedAt[name]) >= verifiedFor {
+			due = append(due, name)
+		}
+	}
+	return due
+}
+
+// noteSilence handles a question that has timed out. It returns the timeout while the link may still move to another broker.
+func (t *Topics) noteSilence(timeout error) error {
+	hasOthers := t.b.gateway() && len(t.b.liveAddresses()) > 1
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	v := &t.verification
+	if v.silentSince.IsZero() {
+		v.silentSince = time.Now()
+	}
+	if hasOthers && time.Since(v.silentSince) < t.b.o.Timeout {
+		return timeout
+	}
+	v.isSuspended = true
+	return nil
+}

@@ -1,0 +1,237 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/storage/memlog"
+)
+
+// offsetsWorld is a coordinator in front of fake brokers, in fake time. Its view is never refreshed by the clock. The
+// group "g" begins with offset 10 and leader epoch 3 in partition 0 of the topic "a".
+type offsetsWorld struct {
+	*testing.T
+	fleet  fleet
+	topics *Topics
+	node   *coordinator.Node
+}
+
+func runWithOffsets(t *testing.T, name string, brokers int32, test func(*offsetsWorld)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := &offsetsWorld{T: t, fleet: newFleet(brokers, Topic{"a", id(1), 3})}
+			up := Open(Options{Seeds: []string{"node:1"}, DialTo: w.fleet.dial, Refresh: time.Hour, OnDeleted: func(topics map[string][16]byte) error {
+				_, err := w.node.DeleteTopicOffsets(topics)
+				return err
+			}})
+			defer up.Close()
+			<-up.Ready()
+			backend := memlog.New(coordinator.Index)
+			defer backend.Close()
+			node, err := coordinator.Open(coordinator.Options{
+				Backend: backend, Shards: 1, TxnShards: 1, Topics: up.Topics(), Catalog: up.Topics().Catalog,
+				Group: group.Config{Retention: time.Hour, RetentionCheckInterval: time.Hour, LegacyTxnCommit: group.AllowLegacy},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer node.Close()
+			w.node, w.topics = node, up.Topics()
+			w.must(w.commit(0, 10, 3))
+			time.Sleep(time.Second)
+			test(w)
+		})
+	})
+}
+
+func recreate(b *broker) { b.topics["a"] = Topic{"a", id(2), 2} }
+
+func (w *offsetsWorld) ask(req group.Request) (resp group.Response, err error) {
+	done := make(chan struct{})
+	w.node.Group(req, func(r group.Response, e error) {
+		resp, err = r, e
+		close(done)
+	})
+	<-done
+	return resp, err
+}
+
+func (w *offsetsWorld) must(req group.Request) group.Response {
+	w.Helper()
+	resp, err := w.ask(req)
+	if err != nil {
+		w.Fatal(err)
+	}
+	return resp
+}
+
+func (w *offsetsWorld) expectRetry(req group.Request) {
+	w.Helper()
+	if resp, err := w.ask(req); !errors.Is(err, coordinator.ErrLoading) {
+		w.Fatalf("got %+v and %v, want a retriable error", resp, err)
+	}
+}
+
+func (w *offsetsWorld) commit(partition int32, offset int64, epoch int32) group.Commit {
+	return group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
+		Version: 9, Group: "g", Generation: -1, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: "a", TopicID: w.topics.ID("a"), Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: epoch}},
+		}},
+	}}
+}
+
+func (w *offsetsWorld) commitInTxn(offset int64) {
+	w.must(group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+		Version: 5, Group: "g", Generation: -1, ProducerID: 7, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic: "a", TopicID: w.topics.ID("a"), Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+		}},
+	}})
+	w.node.Marker(0, group.Marker{Producer: 7, Commit: true}, func(group.Response, error) {})
+	synctest.Wait()
+}
+
+func (w *offsetsWorld) fetch(partition int32) group.Fetch {
+	return group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{
+		Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "a", TopicID: w.topics.ID("a"), Partitions: []int32{partition}}},
+	}}
+}
+
+func (w *offsetsWorld) expect(partition int32, want int64) {
+	w.Helper()
+	if got := w.must(w.fetch(partition)).(*kmsg.OffsetFetchResponseGroup).Topics[0].Partitions[0].Offset; got != want {
+		w.Errorf("partition %d has offset %d, want %d", partition, got, want)
+	}
+}
+
+func (w *offsetsWorld) expectAfterRefresh(partition int32, want int64) {
+	w.Helper()
+	w.topics.Changed(false)
+	time.Sleep(time.Minute)
+	w.expect(partition, want)
+}
+
+func TestTopicIsRecreatedBetweenRefreshes(t *testing.T) {
+	for name, test := range map[string]func(*offsetsWorld){
+		"a fetch": func(w *offsetsWorld) { w.expect(0, -1) },
+		"a fetch of all topics": func(w *offsetsWorld) {
+			all := w.fetch(0)
+			all.Topics = nil
+			if got := w.must(all).(*kmsg.OffsetFetchResponseGroup).Topics; len(got) > 0 {
+				w.Errorf("got %+v", got)
+			}
+		},
+		"a lower offset": func(w *offsetsWorld) {
+			w.must(w.commit(0, 5, -1))
+			w.expectAfterRefresh(0, 5)
+		},
+		"a lower leader epoch": func(w *offsetsWorld) {
+			w.must(w.commit(0, 15, 0))
+			w.expectAfterRefresh(0, 15)
+		},
+		"a first commit": func(w *offsetsWorld) {
+			w.must(w.commit(1, 15, -1))
+			w.expectAfterRefresh(1, 15)
+			w.expect(0, -1)
+		},
+		"a transaction": func(w *offsetsWorld) {
+			w.commitInTxn(5)
+			w.expectAfterRefresh(0, 5)
+		},
+		"an operator's change": func(w *offsetsWorld) {
+			w.must(group.SetOffsets{Group: "g", Changes: []group.OffsetChange{{Topic: "a", Partition: 1, Expected: -1, New: 15}}})
+			w.expectAfterRefresh(1, 15)
+		},
+		"a commit with the old id": func(w *offsetsWorld) {
+			byID := w.commit(0, 5, -1)
+			byID.Version = 10
+			w.must(byID)
+			w.expect(0, -1)
+		},
+		"a partition that the new topic lacks": func(w *offsetsWorld) { w.expectRetry(w.commit(2, 5, -1)) },
+		"one broker is down": func(w *offsetsWorld) {
+			w.fleet.each(func(b *broker) { b.nodes = []int32{2, 3} })
+			w.fleet.down(1, true)
+			w.expect(0, -1)
+		},
+		"one broker is down, but still listed": func(w *offsetsWorld) {
+			w.fleet.down(1, true)
+			w.expectRetry(w.fetch(0))
+			w.expectRetry(w.fetch(0))
+			if err := w.topics.Verify(w.Context(), []string{"other"}); err != nil {
+				w.Errorf("another topic is blocked too: %v", err)
+			}
+			w.fleet.each(func(b *broker) { b.nodes = []int32{2, 3} })
+			w.expect(0, -1)
+		},
+		"one broker hangs": func(w *offsetsWorld) {
+			w.fleet.each(func(b *broker) { b.nodes = []int32{2, 3} })
+			w.fleet[1].with(func() { w.fleet[1].hangs = true })
+			w.expectRetry(w.fetch(0))
+			time.Sleep(defaultTimeout)
+			w.expect(0, -1)
+		},
+		"one broker has lost the cluster": func(w *offsetsWorld) {
+			w.fleet[1].with(func() { w.fleet[1].topics["a"] = Topic{"a", id(1), 3} })
+			w.expectRetry(w.fetch(0))
+			for _, b := range []*broker{w.fleet[2], w.fleet[3]} {
+				b.with(func() { b.nodes = []int32{2, 3} })
+			}
+			w.expect(0, -1)
+		},
+	} {
+		runWithOffsets(t, name, 3, func(w *offsetsWorld) {
+			w.fleet.each(recreate)
+			test(w)
+		})
+	}
+}
+
+func TestOffsetsStayAvailableWithoutBrokers(t *testing.T) {
+	for name, fail := range map[string]func(*broker){"down": func(b *broker) { b.down = true }, "hangs": func(b *broker) { b.hangs = true }} {
+		runWithOffsets(t, name, 1, func(w *offsetsWorld) {
+			w.fleet.each(fail)
+			w.expect(0, 10)
+			ctx, cancel := context.WithTimeout(w.Context(), time.Millisecond)
+			defer cancel()
+			w.must(w.commit(0, 5, -1))
+			w.expect(0, 5)
+			if ctx.Err() != nil {
+				w.Error("later requests have waited for the broker, too")
+			}
+		})
+	}
+}
+
+func TestMetadataRequestsForOffsets(t *testing.T) {
+	runWithOffsets(t, "commits that continue, and fetches by id or without an offset", 1, func(w *offsetsWorld) {
+		before, byID := w.fleet[1].requests(), w.fetch(0)
+		byID.ByID = true
+		for offset := int64(10); offset < 100; offset++ {
+			w.must(w.commit(0, offset, 3))
+			w.commitInTxn(offset + 1)
+			w.must(byID)
+			w.expect(1, -1)
+			time.Sleep(time.Second)
+		}
+		if got := w.fleet[1].requests() - before; got != 0 {
+			w.Errorf("%d Metadata requests, want none", got)
+		}
+	})
+	runWithOffsets(t, "1,000 fetches by name in a second", 1, func(w *offsetsWorld) {
+		before := w.fleet[1].requests()
+		for range 1000 {
+			w.expect(0, 10)
+			time.Sleep(time.Millisecond)
+		}
+		if got := w.fleet[1].requests() - before; got != 50 {
+			w.Errorf("%d Metadata requests, want 50", got)
+		}
+	})
+}

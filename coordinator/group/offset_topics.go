@@ -1,0 +1,68 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+)
+
+// TopicsInDoubt returns the names in a request that may mean a newer topic than the one of the group's offsets. Those are
+// the topics whose offsets a Fetch would return, and those in which a commit does not continue from the committed
+// offset. The group must be loaded.
+func (m *Machine) TopicsInDoubt(req Request) (names []string) {
+	id, _ := req.Entity()
+	g := m.hard.Group(id)
+	switch r := req.(type) {
+	case Fetch:
+		return fetchedTopics(g, r)
+	case Commit:
+		for i := range r.Topics {
+			t := &r.Topics[i]
+			for j := range t.Partitions {
+				if p := &t.Partitions[j]; !g.Continues(t.Topic, p.Partition, p.Offset, p.LeaderEpoch) {
+					names = append(names, t.Topic)
+					break
+				}
+			}
+		}
+	case TxnCommit:
+		for i := range r.Topics {
+			t := &r.Topics[i]
+			for j := range t.Partitions {
+				if p := &t.Partitions[j]; !g.Continues(t.Topic, p.Partition, p.Offset, p.LeaderEpoch) {
+					names = append(names, t.Topic)
+					break
+				}
+			}
+		}
+	case SetOffsets:
+		for _, c := range r.Changes {
+			names = append(names, c.Topic)
+		}
+	}
+	return slices.Compact(names)
+}
+
+func fetchedTopics(g *state.Group, r Fetch) (names []string) {
+	if g == nil {
+		return nil
+	}
+	if r.Topics == nil {
+		g.EachOffset(func(topic string, _ int32, _ state.Offset) {
+			if len(names) == 0 || names[len(names)-1] != topic {
+				names = append(names, topic)
+			}
+		})
+	}
+	for i := range r.Topics {
+		t := &r.Topics[i]
+		hasOffset := func(partition int32) bool {
+			_, has := g.Offset(t.Topic, partition)
+			return has
+		}
+		if slices.ContainsFunc(t.Partitions, hasOffset) {
+			names = append(names, t.Topic)
+		}
+	}
+	return names
+}
