@@ -66,7 +66,7 @@
 //   - A failed Produce with acks=0 closes the connection. kcoord closes it when its broker does, and may have processed
 //     further requests by then.
 //   - For up to a second after a topic was recreated directly at the broker, kcoord may not know the new topic yet. If
-//     a commit contains the topic's name, kcoord stores the offset for the old topic, like a Kafka whose metadata lags.
+//     a commit by name continues from the old offset, kcoord stores it for the old topic, like a Kafka whose metadata lags.
 //     The offset is then deleted with the old topic's other offsets.
 //
 // The package sends no requests of share groups or streams groups, because kcoord leaves them to its broker.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,7 +32,8 @@ func (t *Topics) AskID(ctx context.Context, name string) ([16]byte, error) {
 	names := []string{name}
 	for t.Find([]byte(name)) == nil && t.b.Down() == nil {
 		err := t.Ask(ctx, names, nil)
-		if !errors.Is(err, errDeleting) && t.deletingAmong(names).names == nil {
+		mayBeDeleted := (err == nil || ctx.Err() != nil || isUnconfirmed(err, names)) && t.hasJustVanished(name)
+		if !mayBeDeleted && !errors.Is(err, errDeleting) && t.deletingAmong(names).names == nil {
 			break
 		}
 		if wait.Sleep(ctx, fastRefresh) != nil {
@@ -39,6 +41,16 @@ func (t *Topics) AskID(ctx context.Context, name string) ([16]byte, error) {
 		}
 	}
 	return t.ID(name), nil
+}
+
+// vanishedWait is how long AskID waits for the proof that a topic was deleted, or for a new topic of its name.
+const vanishedWait = 5 * time.Second
+
+func (t *Topics) hasJustVanished(name string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	m := t.missing[name]
+	return m != nil && time.Since(m.since) < vanishedWait
 }
 
 // IDs implements coordinator.Topics. It waits for the first refresh.

@@ -51,8 +51,8 @@ type Topics struct {
 
 	verification verification
 
-	// Only Broker.run uses these fields, with one exception: other goroutines may read the field down while they hold
-	// mu.
+	// Only Broker.run uses these fields, with one exception: other goroutines may read the fields down and missing while
+	// they hold mu.
 	cluster   string
 	refreshed time.Time
 	down      error // the error of the latest refresh, or nil
@@ -66,6 +66,7 @@ type Topics struct {
 // missingTopic is a topic that the latest complete responses did not contain.
 type missingTopic struct {
 	topic     *Topic
+	since     time.Time
 	responses int // the number of such responses in a row
 }
 

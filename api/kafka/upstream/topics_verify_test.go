@@ -155,6 +155,13 @@ func TestTopicIsRecreatedBetweenRefreshes(t *testing.T) {
 			w.expect(0, -1)
 		},
 		"a partition that the new topic lacks": func(w *offsetsWorld) { w.expectRetry(w.commit(2, 5, -1)) },
+		"the brokers show only the deletion yet": func(w *offsetsWorld) {
+			w.fleet.each(func(b *broker) { clear(b.topics) })
+			w.expectRetry(w.commit(0, 5, -1))
+			w.expectRetry(w.fetch(0))
+			w.fleet.each(recreate)
+			w.expect(0, -1)
+		},
 		"one broker is down": func(w *offsetsWorld) {
 			w.fleet.each(func(b *broker) { b.nodes = []int32{2, 3} })
 			w.fleet.down(1, true)

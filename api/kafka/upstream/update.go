@@ -202,7 +202,7 @@ func (t *Topics) show(topic *Topic, replaced map[string][16]byte) {
 // REQUIRES: mu held.
 func (t *Topics) hide(name string) {
 	if topic := t.remove(name); topic != nil {
-		t.missing[name] = &missingTopic{topic: topic}
+		t.missing[name] = &missingTopic{topic: topic, since: time.Now()}
 	}
 }
 
