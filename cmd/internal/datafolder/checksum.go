@@ -2,7 +2,7 @@ package datafolder
 
 import (
 	"fmt"
-	"hash/crc32"
+	"hash/adler32"
 	"regexp"
 	"strconv"
 	"strings"
@@ -22,10 +22,10 @@ var (
 	blanksPattern  = regexp.MustCompile(`^[ \t]{32}`)
 )
 
-func hexChecksum(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text))) }
+func hexChecksum(text string) string { return fmt.Sprintf("%08x", adler32.Checksum([]byte(text))) }
 
 func blankChecksum(text string) string {
-	bits := fmt.Sprintf("%032b", crc32.ChecksumIEEE([]byte(text)))
+	bits := fmt.Sprintf("%032b", adler32.Checksum([]byte(text)))
 	return strings.NewReplacer("0", " ", "1", "\t").Replace(bits)
 }
 
