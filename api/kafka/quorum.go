@@ -105,13 +105,14 @@ func (c *conn) countRedirect() {
 	}
 }
 
-// maxLeaderlessTime is how long a gateway without a leader refuses a connection's requests before it closes the connection. It
-// may be cut off from a working quorum, and the client's next connection may reach another gateway.
+// maxLeaderlessTime is how long a node without a leader refuses a connection's requests before it closes the connection. It
+// may be cut off from a working quorum. A producer would keep trying here even after the broker has stopped, because
+// NOT_ENOUGH_REPLICAS does not make it ask for Metadata.
 const maxLeaderlessTime = 3 * time.Second
 
 // isStranded reports whether the connection has reached maxLeaderlessTime.
 func (c *conn) isStranded() bool {
-	if c.role == nil || c.role.Node != nil || c.role.Leader != nil || c.port.listener.Gateway == nil {
+	if c.role == nil || c.role.Node != nil || c.role.Leader != nil {
 		return false
 	}
 	if !c.hasRefusal.Swap(false) {

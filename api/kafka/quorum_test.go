@@ -167,7 +167,7 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 	}
 }
 
-func TestGatewayWithoutLeaderSendsClientsAway(t *testing.T) {
+func TestNodeWithoutLeaderSendsClientsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		srv, gateway := &Server{m: newMetrics(nil, served())}, &Listener{Gateway: &proxy.Gateway{}}
 		for name, tc := range map[string]struct {
@@ -180,7 +180,7 @@ func TestGatewayWithoutLeaderSendsClientsAway(t *testing.T) {
 			"a look-up":              {gateway, Role{}, kerr.CoordinatorNotAvailable, true},
 			"another error":          {gateway, Role{}, kerr.TopicAuthorizationFailed, false},
 			"a follower":             {gateway, Role{Leader: &fakeLeader{}}, kerr.NotEnoughReplicas, false},
-			"a sidecar":              {&Listener{}, Role{}, kerr.NotEnoughReplicas, false},
+			"a sidecar":              {&Listener{}, Role{}, kerr.NotEnoughReplicas, true},
 		} {
 			c := &conn{srv: srv, role: &tc.role, port: &port{listener: tc.listener}}
 			for i, want := range []bool{false, false, tc.want} {

@@ -148,7 +148,7 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	return b
 }
 
-// gatewayLinger is how long a gateway keeps serving after it has handed over.
+// gatewayLinger is how long a gateway keeps serving after it has handed over its brokers and the leadership.
 const gatewayLinger = time.Second
 
 // handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, as a broker
@@ -158,12 +158,11 @@ func (q *quorumNode) handOver(ctx context.Context) {
 	if hasGatewayClients {
 		q.announceLeaving(ctx)
 	}
-	led := q.Role().Node != nil
 	if err := q.replica.Retire(ctx); err != nil {
 		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
 		return
 	}
-	if led && q.replica.Status().Role != quorum.Leader && hasGatewayClients {
+	if hasGatewayClients && q.replica.Status().Role != quorum.Leader {
 		_ = wait.Sleep(ctx, min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2))
 	}
 }
