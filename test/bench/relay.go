@@ -2,22 +2,22 @@
 
 package main
 
-import (
-	"slices"
-
-	"github.com/kcoord/kcoord/test/rig"
-)
+import "github.com/kcoord/kcoord/test/rig"
 
 // relay compares a client of the leader with a client of a follower. CPU is that of all three sidecars.
 func (b *bench) relay() {
+	b.report([]*server{b.startSplit("at the leader", "1"), b.startSplit("at a follower", "2")}, b.commitLoad(b.partitions[0], 0))
+}
+
+// startSplit starts coordinator brokers whose first sidecar gets all groups, and lets a node lead the quorum.
+func (b *bench) startSplit(name, leader string) *server {
 	settings := b.kcoordSettings()
 	settings["offsets.mirror.enable"] = "false" // it would compete with the next turn
-	split := rig.NewSplit(b.t, 1, 3, nil, settings)
+	split := rig.NewSplit(b.t, 1, 3, rig.Settings{"offsets.topic.num.partitions": "1"}, settings)
 	split.Start()
 	b.createTopic(split.Data[0])
-	leader := kcoordServer("at the leader", split.Kcoord)
-	follower := *leader
-	follower.name = "at a follower"
-	follower.address = split.Kcoord.Nodes[slices.IndexFunc(split.Kcoord.Nodes, func(n *rig.Node) bool { return n != leader.kcoord })].Address
-	b.report([]*server{leader, &follower}, b.commitLoad(b.partitions[0], 0))
+	split.Kcoord.Admin("quorum", "transfer", leader)
+	s := kcoordServer(name, split.Kcoord)
+	s.address = split.Kcoord.Nodes[0].Address
+	return s
 }
