@@ -4,7 +4,7 @@
 //
 //	go test -tags kafka ./test/libraries
 //
-// With the tag "full", each job also runs through a sidecar, and through a follower of a quorum whose leader is killed.
+// With the tag "full", each job also runs through a sidecar, and through a quorum. Package survival tests failovers.
 // The tests need Java 17, Maven, Python with venv, and Node with npm. They install the libraries into the user's
 // cache.
 //
@@ -15,5 +15,5 @@
 // kafkajs also commits transactions. It looks up the coordinator at a random broker before each request.
 //
 // The jobs for Python and Node are in testdata. Their arguments are HOST:PORT, a name for the topic and the group,
-// the protocol, and optionally the word "failover".
+// and the protocol.
 package libraries

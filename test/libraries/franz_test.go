@@ -6,13 +6,9 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/test/rig"
 )
 
 type franz struct {
@@ -54,12 +50,9 @@ func (f *franz) consume(ctx context.Context, assigned, note func(int)) error {
 		return err
 	}
 	defer cl.Close()
-	if f.hasFailover && f.protocol == rig.Consumer {
-		go commitNothing(ctx, cl, f.name)
-	}
 	for ctx.Err() == nil {
 		got := cl.PollFetches(ctx)
-		if err := got.Err(); err != nil && !errors.Is(err, context.Canceled) && !f.tolerates(err) {
+		if err := got.Err(); err != nil && !errors.Is(err, context.Canceled) {
 			return err
 		}
 		if got.NumRecords() > 0 {
@@ -73,14 +66,6 @@ func (f *franz) consume(ctx context.Context, assigned, note func(int)) error {
 		})
 	}
 	return nil
-}
-
-// commitNothing sends empty commits until ctx ends. franz-go looks for a new coordinator if a commit cannot connect, but
-// not if a ConsumerGroupHeartbeat cannot.
-func commitNothing(ctx context.Context, cl *kgo.Client, group string) {
-	for tick := time.Tick(time.Second); ctx.Err() == nil; <-tick {
-		_, _ = cl.Request(ctx, &kmsg.OffsetCommitRequest{Group: group, Generation: -1})
-	}
 }
 
 func (f *franz) committed(ctx context.Context) (total int64, err error) {

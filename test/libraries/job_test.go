@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"sync"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -21,17 +19,9 @@ const (
 
 // job is one run of the job.
 type job struct {
-	address     string
-	name        string // of the topic and the group
-	protocol    rig.Protocol
-	hasFailover bool
-}
-
-// tolerates reports whether an error comes from a killed node of a quorum. Applications keep consuming after such
-// errors, as docs/clients.md describes.
-func (j job) tolerates(err error) bool {
-	_, isNetwork := errors.AsType[*net.OpError](err)
-	return j.hasFailover && (isNetwork || errors.Is(err, io.EOF))
+	address  string
+	name     string // of the topic and the group
+	protocol rig.Protocol
 }
 
 // library runs the steps of the job with one client library for Go.

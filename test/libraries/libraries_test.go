@@ -61,9 +61,6 @@ func inGo(open func(job) (library, error)) runner {
 func inScript(interpreter, script string, env ...string) runner {
 	return func(ctx context.Context, j job) error {
 		cmd := exec.CommandContext(ctx, interpreter, script, j.address, j.name, string(j.protocol))
-		if j.hasFailover {
-			cmd.Args = append(cmd.Args, "failover")
-		}
 		cmd.Env = append(cmd.Environ(), env...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w:\n%s", err, out)

@@ -54,7 +54,7 @@ func (s *saramaJob) consume(ctx context.Context, assigned, note func(int)) error
 		return err
 	}
 	for ctx.Err() == nil {
-		if err = g.Consume(ctx, []string{s.name}, &claims{assigned, note}); err != nil && !s.tolerates(err) {
+		if err = g.Consume(ctx, []string{s.name}, &claims{assigned, note}); err != nil {
 			break
 		}
 	}

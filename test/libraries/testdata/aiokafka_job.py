@@ -53,9 +53,6 @@ async def job():
     seen = await consume([again], 1000, 100)
     check(sorted(seen) == list(range(1000, 1100)), f"read again: {sorted(seen)[:3]}")
     await again.stop()
-    await admin.close()  # it never retries, and may still know a node that was killed
-    admin = AIOKafkaAdminClient(bootstrap_servers=address)
-    await admin.start()
     offsets = [o.offset for o in (await admin.list_consumer_group_offsets(name)).values()]
     check(sum(offsets) == 1100, f"offsets {offsets}")
     check(name in [g[0] for g in await admin.list_consumer_groups()], "the group is not listed")

@@ -3,11 +3,9 @@ import sys
 import time
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
-from confluent_kafka.error import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 address, name, protocol = sys.argv[1:4]
-has_failover = "failover" in sys.argv[4:]
 deadline = time.time() + 120
 
 
@@ -50,19 +48,8 @@ def consume(consumers, first, until):
     return seen
 
 
-def create_topic():
-    """In a quorum, the broker's address may change during the request, and librdkafka does not retry (docs/clients.md)."""
-    for is_retry in (False, True):
-        try:
-            return admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)
-        except KafkaException as e:
-            expected = KafkaError.TOPIC_ALREADY_EXISTS if is_retry else KafkaError._TRANSPORT
-            if not has_failover or e.args[0].code() != expected:
-                raise
-
-
 admin = AdminClient({"bootstrap.servers": address})
-create_topic()
+admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)
 two = [consumer(), consumer()]
 consume(two, 0, 1000)
 for c in two:

@@ -1,6 +1,6 @@
 // Runs a consumer group job with kafkajs: produce, consume with two members, commit, join again, check the offsets.
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
-const [address, name, , failover] = process.argv.slice(2)
+const [address, name] = process.argv.slice(2)
 const kafka = new Kafka({ brokers: [address], clientId: 'job', logLevel: logLevel.ERROR })
 
 function check(ok, what) {
@@ -83,17 +83,13 @@ async function job() {
   await consume(2, 0, 1000)
   const seen = await consume(1, 1000, 100)
   check(seen.length === 100 && seen[0] === 1000, `read again: ${seen.slice(0, 3)}`)
-  if (failover) { // it may know only ports of the dead gateway, and looks for a coordinator without new Metadata
-    await admin.disconnect()
-    await admin.connect()
-  }
   const [of] = await admin.fetchOffsets({ groupId: name, topics: [name] })
   const total = of.partitions.reduce((sum, p) => sum + Number(p.offset), 0)
   check(total === 1100, `offsets ${JSON.stringify(of)}`)
   const { groups } = await admin.listGroups()
   const listed = groups.filter(g => g.groupId === name).length
   check(listed === 1, `the group is listed ${listed} times`)
-  if (!failover) await transact()
+  await transact()
   await admin.disconnect()
 }
 job().then(() => { console.log('kafkajs: ok'); process.exit(0) }, err => check(false, err.stack))

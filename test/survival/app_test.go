@@ -1,0 +1,159 @@
+//go:build kafka
+
+package survival
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+const partitions = 3
+
+// appNames have the form LIBRARY.KIND.
+var appNames = []string{
+	"java.classic", "java.consumer", "java.copy", "librdkafka.classic", "librdkafka.consumer", "librdkafka.copy",
+	"franz-go.classic", "franz-go.consumer", "franz-go.copy", "sarama.classic", "sarama.copy",
+	"aiokafka.classic", "aiokafka.copy", "kafkajs.classic", "kafkajs.copy",
+}
+
+func libraryCommand(t *testing.T, library string) *exec.Cmd {
+	python := func(pkg string) *exec.Cmd {
+		interpreter, err := rig.Python(pkg)
+		rig.Check(t, err)
+		return exec.Command(interpreter, "-u", "testdata/"+library+"_app.py")
+	}
+	switch library {
+	case "java":
+		return rig.Java(context.Background(), rig.Jars(t, rig.KafkaVersion), "testdata/App.java")
+	case "librdkafka":
+		return python(rig.ConfluentKafka)
+	case "aiokafka":
+		return python("aiokafka==0.14.0")
+	case "kafkajs":
+		modules, err := rig.NodeModules("kafkajs@2.2.4")
+		rig.Check(t, err)
+		return exec.Command("env", "NODE_PATH="+modules, "node", "testdata/kafkajs_app.js")
+	}
+	self, err := os.Executable()
+	rig.Check(t, err)
+	return exec.Command(self, library)
+}
+
+// app is an application, across its restarts.
+type app struct {
+	t    *testing.T
+	name string
+
+	mu          sync.Mutex
+	process     *rig.Process
+	parsed      int               // bytes of its log
+	next        [partitions]int64 // follows the highest offset that it has read
+	uncommitted map[int]int64     // follows the latest offset that it has read since its latest commit, by partition
+	committed   [partitions]int64
+	committedAt [partitions]time.Time
+	pause       time.Duration // the longest one in the current operation
+	notes       []string      // its other lines in the current operation
+}
+
+func (a *app) isCopy() bool { return strings.HasSuffix(a.name, copyKind) }
+
+func (a *app) start(bootstrap []string, user string) {
+	library, kind, _ := strings.Cut(a.name, ".")
+	cmd := libraryCommand(a.t, library)
+	cmd.Args = append(cmd.Args, kind, strings.Join(bootstrap, ","), a.name, user)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.process, a.parsed, a.uncommitted = rig.Background(a.t, a.name, cmd), 0, map[int]int64{}
+}
+
+// parse handles the lines that the application has printed since the previous call.
+func (a *app) parse(now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for line := range strings.Lines(a.process.Log()[a.parsed:]) {
+		if !strings.HasSuffix(line, "\n") {
+			return
+		}
+		a.parsed += len(line)
+		var p int
+		var offset int64
+		_, err := fmt.Sscanf(line, "read %d %d", &p, &offset)
+		switch {
+		case err == nil:
+			if offset > a.next[p] {
+				a.t.Errorf("%s has skipped from %d to %d in partition %d", a.name, a.next[p], offset, p)
+			}
+			a.next[p], a.uncommitted[p] = max(a.next[p], offset+1), offset+1
+		case line == "committed\n":
+			for p, offset := range a.uncommitted {
+				a.pause = max(a.pause, now.Sub(a.committedAt[p]))
+				a.committed[p], a.committedAt[p] = offset, now
+			}
+			clear(a.uncommitted)
+		default:
+			if a.isCopy() && strings.HasPrefix(line, "error:") { // the records may be aborted
+				clear(a.uncommitted)
+			}
+			a.notes = append(a.notes, fmt.Sprintf("%s %.300s", now.Format(clock), strings.TrimSpace(line)))
+		}
+	}
+}
+
+const clock = "15:04:05.0"
+
+// hasReached reports whether the application has committed an offset in all partitions.
+func (a *app) hasReached(offset int64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Min(a.committed[:]) >= offset
+}
+
+type fate string
+
+const (
+	survived fate = "survived"
+	exited   fate = "exited"
+	hung     fate = "hung"
+)
+
+// result is one cell of the table.
+type result struct {
+	fate  fate
+	pause time.Duration
+	log   string
+}
+
+func (r result) String() string {
+	if r.fate == survived {
+		return fmt.Sprintf("%.1f s", r.pause.Seconds())
+	}
+	return string(r.fate)
+}
+
+// takeResult returns the result since the previous call. An application hangs if it has not reached the offset.
+func (a *app) takeResult(offset int64) result {
+	r := result{fate: survived}
+	if !a.process.Runs() {
+		r.fate = exited
+	} else if !a.hasReached(offset) {
+		r.fate = hung
+	}
+	a.parse(time.Now())
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if n := len(a.notes); n > 20 {
+		a.notes = slices.Replace(a.notes, 10, n-10, "…")
+	}
+	r.pause, r.log = a.pause, strings.Join(a.notes, "\n")
+	a.pause, a.notes = 0, nil
+	return r
+}

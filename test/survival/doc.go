@@ -1,0 +1,29 @@
+// Package survival runs applications of all client libraries through routine operations, with Kafka alone as the control.
+// It needs Java 17, Maven, Python with venv, and Node with npm.
+//
+//	go test -tags kafka ./test/survival                          librdkafka, while gateways change their leader
+//	go test -tags kafka,full -v -timeout 90m ./test/survival     also the whole table; it needs an idle machine
+//
+// Flags select a part of the table. RAPID_SEED chooses the order of the operations, and the broker that they hit:
+//
+//	go test -tags kafka,full -v ./test/survival -run 'Table/(kafka|sidecars)' -apps 'java|sarama' -operations 'kill|pause'
+//
+// # Applications
+//
+// Each library has a plain consumer for each of its protocols, and an exactly-once loop. They keep the library's default
+// timeouts and retries. They handle errors as its documentation says, and no better: none creates a new client or limits
+// the time of a call. Such workarounds would hide the faults that this package looks for.
+//
+// An application's arguments are its kind (classic, consumer or copy), the bootstrap servers, a name, and a user or "". The name
+// is its group, its transactional id and its output topic. It prints "read PARTITION OFFSET" for each record of the topic
+// "input", and "committed" after each commit.
+//
+// # Results
+//
+// A pause is the time between two commits for one partition. An application fails an operation if it exits or hangs although
+// it survives with Kafka alone, or if its longest pause is more than 5 s longer than with Kafka alone. It always fails if it
+// skips a record, or if its output is not an exact copy.
+//
+// kcoord's leader coordinates all applications. For a fair comparison one broker does too, because each of the two
+// internal topics has a single partition.
+package survival

@@ -1,0 +1,82 @@
+//go:build kafka
+
+package survival
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+func runFranz(ctx context.Context, a arguments) error {
+	options := []kgo.Opt{
+		kgo.SeedBrokers(a.bootstrap...), kgo.ClientID(a.name), kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(inputTopic),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	}
+	if a.user != "" {
+		options = append(options, kgo.SASL(plain.Auth{User: a.user, Pass: a.user}.AsMechanism()))
+	}
+	if a.kind == copyKind {
+		return franzCopy(ctx, a.name, append(options, kgo.TransactionalID(a.name), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	}
+	client, err := kgo.NewClient(rig.Protocol(a.kind).Franz(append(options, kgo.DisableAutoCommit())...)...)
+	if err != nil {
+		return err
+	}
+	for {
+		records := printFetches(client.PollFetches(ctx))
+		if len(records) == 0 {
+			continue
+		}
+		if err := client.CommitRecords(ctx, records...); err != nil {
+			fmt.Println("error:", err)
+			continue
+		}
+		fmt.Println("committed")
+	}
+}
+
+func printFetches(fetches kgo.Fetches) []*kgo.Record {
+	fetches.EachError(func(_ string, _ int32, err error) { fmt.Println("error:", err) })
+	fetches.EachRecord(func(r *kgo.Record) { fmt.Println("read", r.Partition, r.Offset) })
+	return fetches.Records()
+}
+
+// franzCopy returns each error of Begin and End, because franz-go documents them as final.
+func franzCopy(ctx context.Context, output string, options []kgo.Opt) error {
+	session, err := kgo.NewGroupTransactSession(options...)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	if _, _, err := session.Client().ProducerID(ctx); err != nil { // ends an earlier instance's transaction
+		return err
+	}
+	for {
+		var copies []*kgo.Record
+		for _, r := range printFetches(session.PollFetches(ctx)) {
+			copies = append(copies, &kgo.Record{Topic: output, Partition: r.Partition, Value: copyOf(r.Partition, r.Offset)})
+		}
+		if len(copies) == 0 {
+			continue
+		}
+		if err := session.Begin(); err != nil {
+			return err
+		}
+		err := session.ProduceSync(ctx, copies...).FirstErr()
+		if err != nil {
+			fmt.Println("error:", err)
+		}
+		hasCommitted, err := session.End(ctx, err == nil)
+		if err != nil {
+			return err
+		}
+		if hasCommitted {
+			fmt.Println("committed")
+		}
+	}
+}

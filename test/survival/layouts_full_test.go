@@ -1,0 +1,128 @@
+//go:build kafka && full
+
+package survival
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
+)
+
+var layouts = map[string]layout{
+	"gateways": gateways, "shared-address": sharedAddress, "sidecars": sidecars, "coordinator-brokers": coordinatorBrokers, "sasl": securedGateways,
+}
+
+func kafkaAlone(s *site) {
+	settings := brokerSettings()
+	settings["transaction.partition.verification.enable"] = "true"
+	s.useBrokers(rig.StartBrokers(s.t, 3, settings))
+	for _, b := range s.brokers {
+		s.bootstrap = append(s.bootstrap, b.Client.Advertised)
+	}
+}
+
+func sidecars(s *site) {
+	s.useBrokers(rig.NewBrokers(s.t, 3, brokerSettings()))
+	quorum := rig.NewSidecars(s.brokers, kcoordSettings())
+	s.brokers.Start()
+	s.form(quorum)
+	s.hasSidecars = true
+}
+
+// coordinatorBrokers sets no cordon, because Kafka would then refuse a new order of the replicas.
+func coordinatorBrokers(s *site) {
+	split := rig.NewSplit(s.t, 1, 3, brokerSettings(), kcoordSettings())
+	split.Brokers.Start()
+	split.PlaceTopics()
+	split.StartKcoord()
+	split.AwaitLayout()
+	s.brokers, s.data, s.coordinators = split.Brokers, split.Data, split.Coordinators
+	s.kcoord, s.bootstrap, s.hasSidecars = split.Kcoord, split.Bootstrap(), true
+}
+
+func securedGateways(s *site) {
+	secured := rig.NewSecured(s.t, 3, brokerSettings())
+	for _, b := range secured.Brokers {
+		b.Client = b.Listeners()["CLIENT"]
+	}
+	secured.Start()
+	secured.GrantDefaults(s.t)
+	secured.Grant(s.t, "kcoord", rig.OnGroup("*", kmsg.ACLOperationAll), rig.OnTransaction("*", kmsg.ACLOperationAll),
+		rig.OnCluster(kmsg.ACLOperationDescribeConfigs))
+	s.useBrokers(secured.Brokers)
+	quorum := rig.NewQuorum(s.brokers[0], kcoordSettings())
+	for _, n := range quorum.Nodes {
+		delete(n.Settings, "listen")
+		maps.Copy(n.Settings, rig.Settings{
+			"listeners": "SASL_PLAINTEXT://" + string(n.Address), "upstream.security.protocol": "SASL_PLAINTEXT",
+			"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
+		})
+	}
+	s.form(quorum)
+	s.user = "alice"
+}
+
+func sharedAddress(s *site) {
+	s.useBrokers(rig.StartBrokers(s.t, 3, brokerSettings()))
+	quorum := rig.NewQuorum(s.brokers[0], kcoordSettings())
+	ports := map[string][]string{} // by broker
+	for _, n := range quorum.Nodes {
+		for entry := range strings.SplitSeq(n.Settings["gateway.listen"], ",") {
+			broker, address, _ := strings.Cut(entry, "=")
+			ports[broker] = append(ports[broker], address)
+		}
+	}
+	var shared []string
+	for broker, addresses := range ports {
+		shared = append(shared, fmt.Sprint(broker, "=", s.balance(addresses)))
+	}
+	for _, n := range quorum.Nodes {
+		n.Settings["gateway.advertise"] = strings.Join(shared, ",")
+	}
+	s.form(quorum)
+	s.bootstrap = []string{s.balance(quorum.Seeds())}
+}
+
+// balance starts a TCP load balancer without health checks, and returns its address.
+func (s *site) balance(targets []string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	rig.Check(s.t, err)
+	s.t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go forward(client.(*net.TCPConn), targets)
+		}
+	}()
+	return l.Addr().String()
+}
+
+// forward connects a client to any target that accepts. Otherwise it resets the connection.
+func forward(client *net.TCPConn, targets []string) {
+	defer client.Close()
+	for _, i := range rand.Perm(len(targets)) {
+		target, err := net.Dial("tcp", targets[i])
+		if err != nil {
+			continue
+		}
+		go func() {
+			io.Copy(target, client)
+			target.Close()
+		}()
+		if _, err := io.Copy(client, target); err == nil {
+			return
+		}
+		break
+	}
+	client.SetLinger(0)
+}

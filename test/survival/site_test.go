@@ -1,0 +1,263 @@
+//go:build kafka
+
+package survival
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/txnworker"
+)
+
+// site is a cluster with running applications.
+type site struct {
+	t      *testing.T
+	random *rand.Rand
+
+	// A layout sets these fields.
+	brokers            rig.Brokers  // the first one is the only controller, so no operation stops it
+	data, coordinators rig.Brokers  // have the replicas of ordinary and of internal topics
+	kcoord             *rig.Cluster // nil with Kafka alone
+	hasSidecars        bool         // the nodes belong to the coordinators, in their order
+	bootstrap          []string
+	user               string
+
+	victim      int // the index of the coordinator and of the node that lead between the operations
+	direct      *kgo.Client
+	apps        []*app
+	fed         atomic.Int64 // records in each partition of the input
+	stopFeeding func()
+}
+
+// layout starts the brokers and kcoord.
+type layout func(*site)
+
+func brokerSettings() rig.Settings {
+	return rig.Settings{
+		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "min.insync.replicas": "2",
+		"auto.leader.rebalance.enable": "false",
+	}
+}
+
+// kcoordSettings exempts the libraries that cannot name their member in a transaction, as docs/clients.md advises.
+func kcoordSettings() rig.Settings {
+	return rig.Settings{
+		"transaction.offset.commit.legacy.groups": "aiokafka.copy=allow,kafkajs.copy=allow", "offsets.topic.num.partitions": "1",
+	}
+}
+
+func gateways(s *site) {
+	s.useBrokers(rig.StartBrokers(s.t, 3, brokerSettings()))
+	s.form(rig.NewQuorum(s.brokers[0], kcoordSettings()))
+}
+
+func (s *site) useBrokers(all rig.Brokers) { s.brokers, s.data, s.coordinators = all, all, all }
+
+func (s *site) form(quorum *rig.Cluster) {
+	s.kcoord, s.bootstrap = quorum, quorum.Seeds()
+	quorum.Form()
+}
+
+// startSite starts the applications whose names match a pattern.
+func startSite(t *testing.T, start layout, seed uint64, pattern string) *site {
+	s := &site{t: t, random: rand.New(rand.NewPCG(seed, 0))}
+	s.victim = 1 + s.random.IntN(2)
+	start(s)
+	s.direct = s.brokers[0].Direct.Franz(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	s.createTopic(inputTopic)
+	for _, name := range appNames {
+		if regexp.MustCompile(pattern).MatchString(name) {
+			s.apps = append(s.apps, &app{t: t, name: name})
+		}
+	}
+	for _, a := range s.apps {
+		if a.isCopy() {
+			s.createTopic(a.name)
+		}
+	}
+	rig.Retry(t, "the offsets topic", func() error { return s.admin().FindGroupCoordinators(t.Context(), "any").Error() })
+	rig.Retry(t, "the transactions topic", func() error { return s.admin().FindTxnCoordinators(t.Context(), "any").Error() })
+	s.prefer(s.victim)
+	s.lead(s.victim)
+	for _, a := range s.apps {
+		a.start(s.bootstrap, s.user)
+	}
+	s.every(50*time.Millisecond, func() {
+		for _, a := range s.apps {
+			a.parse(time.Now())
+		}
+	})
+	s.stopFeeding = s.every(time.Second, s.feed)
+	return s
+}
+
+func (s *site) admin() *kadm.Client { return kadm.NewClient(s.direct) }
+
+func (s *site) topic(name string) txnworker.Topic {
+	return txnworker.Topic{Broker: string(s.brokers[0].Direct), Name: name, Partitions: partitions}
+}
+
+func (s *site) createTopic(name string) {
+	rig.Retry(s.t, "the topic "+name, func() error { return s.topic(name).Create(s.t.Context(), int32(len(s.data))) })
+}
+
+// every repeats a function in the background, until the test ends or stop is called.
+func (s *site) every(interval time.Duration, f func()) (stop func()) {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for tick := time.Tick(interval); ctx.Err() == nil; <-tick {
+			f()
+		}
+	})
+	s.t.Cleanup(running.Wait)
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func (s *site) feed() {
+	for p := range int32(partitions) {
+		s.direct.Produce(s.t.Context(), &kgo.Record{Topic: inputTopic, Partition: p, Value: []byte("x")}, func(_ *kgo.Record, err error) {
+			if err != nil && s.t.Context().Err() == nil {
+				s.t.Errorf("writing the input: %v", err)
+			}
+		})
+	}
+	s.fed.Add(1)
+}
+
+func (s *site) logf(format string, args ...any) {
+	s.t.Helper()
+	s.t.Log(time.Now().Format(clock), fmt.Sprintf(format, args...))
+}
+
+// awaitApps waits for a limited time until the running applications have committed new records. It returns their offset.
+func (s *site) awaitApps(limit time.Duration) (offset int64) {
+	offset = s.fed.Load() + 3
+	isBehind := func(a *app) bool { return a.process.Runs() && !a.hasReached(offset) }
+	for end := time.Now().Add(limit); slices.ContainsFunc(s.apps, isBehind) && time.Now().Before(end); {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return offset
+}
+
+// revive starts the applications that do not run, and waits until all have reached an offset.
+func (s *site) revive(offset int64) {
+	rig.Retry(s.t, "all applications to work", func() (err error) {
+		for _, a := range s.apps {
+			if !a.process.Runs() {
+				a.parse(time.Now())
+				a.start(s.bootstrap, s.user)
+			}
+			if !a.hasReached(offset) {
+				err = fmt.Errorf("%s has not reached offset %d", a.name, offset)
+			}
+		}
+		return err
+	})
+}
+
+// hangLimit is how long an application may need to continue after an operation has ended.
+const hangLimit = 50 * time.Second
+
+// run carries out an operation, and returns the results by application.
+func (s *site) run(op operation) map[string]result {
+	s.revive(s.fed.Load() + 1)
+	s.revive(s.fed.Load() + 3) // the first call may have waited for a restart, and left a backlog
+	for _, a := range s.apps {
+		a.takeResult(0)
+	}
+	time.Sleep(time.Duration(s.random.IntN(1000)) * time.Millisecond)
+	s.logf("%s", op.name)
+	op.run(s)
+	s.lead(s.victim)
+	offset := s.awaitApps(hangLimit)
+	results := map[string]result{}
+	for _, a := range s.apps {
+		results[a.name] = a.takeResult(offset)
+		if results[a.name].fate == hung {
+			a.process.Kill()
+		}
+	}
+	return results
+}
+
+// checkOutputs lets the applications finish the input, and compares their copies with it.
+func (s *site) checkOutputs() {
+	s.revive(s.fed.Load() + 3)
+	s.stopFeeding()
+	s.revive(s.fed.Load())
+	for _, a := range s.apps {
+		a.process.Kill()
+		if !a.isCopy() {
+			continue
+		}
+		if err := s.topic(a.name).Check(s.t.Context(), slices.Repeat([]int64{s.fed.Load()}, partitions)); err != nil {
+			s.t.Errorf("%s: %v", a.name, err)
+		}
+	}
+}
+
+// lead makes a node the leader of kcoord's quorum.
+func (s *site) lead(index int) {
+	if s.kcoord == nil {
+		return
+	}
+	if n := s.kcoord.Nodes[index]; s.kcoord.Leader() != n {
+		s.logf("  transfer to %s", n)
+		s.kcoord.Admin("quorum", "transfer", fmt.Sprint(n.ID))
+	}
+}
+
+// prefer rotates the replicas of all partitions, and elects the first ones. The coordinator with the index then leads the
+// internal topics.
+func (s *site) prefer(index int) {
+	rig.Retry(s.t, "a new order of the replicas", func() error {
+		resp, err := rig.Ask[*kmsg.MetadataResponse](s.brokers[0].Direct, &kmsg.MetadataRequest{Version: 4})
+		if err != nil {
+			return err
+		}
+		var req kadm.AlterPartitionAssignmentsReq
+		var old error
+		for _, topic := range resp.Topics {
+			brokers := s.data
+			if topic.IsInternal {
+				brokers = s.coordinators
+			}
+			for _, p := range topic.Partitions {
+				var ids []int32
+				for i := range brokers {
+					ids = append(ids, int32(brokers[(index+int(p.Partition)+i)%len(brokers)].ID))
+				}
+				if !slices.Equal(ids, p.Replicas) {
+					req.Assign(*topic.Topic, p.Partition, ids)
+					old = fmt.Errorf("%s-%d has the replicas %v", *topic.Topic, p.Partition, p.Replicas)
+				}
+			}
+		}
+		if _, err := s.admin().AlterPartitionAssignments(s.t.Context(), req); err != nil {
+			return err
+		}
+		return old
+	})
+	s.elect()
+}
+
+func (s *site) elect() {
+	s.brokers.AwaitPreferredLeaders()
+	s.logf("  the preferred replicas lead")
+}

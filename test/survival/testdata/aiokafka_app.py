@@ -1,0 +1,68 @@
+"""The applications of aiokafka. doc.go describes their arguments and output."""
+import asyncio
+import sys
+
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener
+from aiokafka.errors import CommitFailedError
+
+kind, bootstrap, name, user = sys.argv[1:]
+common = {"bootstrap_servers": bootstrap, "client_id": name}
+if user:
+    common |= {"security_protocol": "SASL_PLAINTEXT", "sasl_plain_username": user, "sasl_plain_password": user}
+in_transaction = asyncio.Lock()
+
+
+class Listener(ConsumerRebalanceListener):
+    """Delays a rebalance until the transaction has ended, because aiokafka does not wait for pending offsets."""
+
+    async def on_partitions_revoked(self, revoked):
+        async with in_transaction:
+            pass
+
+    async def on_partitions_assigned(self, assigned):
+        pass
+
+
+async def poll(consumer):
+    while True:
+        batches = await consumer.getmany(timeout_ms=1000)
+        for records in batches.values():
+            for r in records:
+                print("read", r.partition, r.offset)
+        if batches:
+            return batches
+
+
+async def read(consumer):
+    while True:
+        await poll(consumer)
+        try:
+            await consumer.commit()
+            print("committed")
+        except CommitFailedError as e:
+            print("error:", repr(e))
+
+
+async def copy(consumer, producer):
+    while True:
+        batches = await poll(consumer)
+        async with in_transaction, producer.transaction():
+            for records in batches.values():
+                for r in records:
+                    await producer.send(name, f"{r.partition}:{r.offset}:".encode(), partition=r.partition)
+            await producer.send_offsets_to_transaction({p: records[-1].offset + 1 for p, records in batches.items()}, name)
+        print("committed")
+
+
+async def main():
+    consumer = AIOKafkaConsumer(**common, group_id=name, enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed")
+    consumer.subscribe(["input"], listener=Listener())
+    if kind == "copy":
+        async with AIOKafkaProducer(**common, transactional_id=name) as producer, consumer:
+            await copy(consumer, producer)
+    else:
+        async with consumer:
+            await read(consumer)
+
+
+asyncio.run(main())
