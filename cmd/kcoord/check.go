@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -12,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -48,6 +50,9 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	style := table.StyleFor(os.Stdout)
 	fails := 0
 	for _, f := range found {
+		if f.Command == check.PlaceTopics {
+			f.Command = c.placeTopics(planned.Account.Protocol)
+		}
 		lines := strings.Split(cli.WrapText(table.Plain(f.Text), 74), "\n")
 		for line := range strings.Lines(f.Settings + f.Command) { // not wrapped, so that it can be copied
 			lines = append(lines, "  "+table.Plain(strings.TrimSuffix(line, "\n")))
@@ -61,6 +66,29 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		return fmt.Errorf("%d of %d checks failed", fails, len(found))
 	}
 	return nil
+}
+
+// placeTopics returns that command with the settings of this check.
+func (c *checkCommand) placeTopics(protocol config.Protocol) string {
+	format := check.PlaceTopics
+	var values []any
+	add := func(flag, value string) {
+		if value != "" {
+			format, values = format+" "+flag+" %s", append(values, value)
+		}
+	}
+	add("--config", c.Config)
+	add("--properties", c.Properties)
+	for _, s := range c.Set {
+		add("--set", config.ShownSetting(s))
+	}
+	for _, s := range slices.Concat(cli.FlagSetting("listen", c.Listen), cli.FlagSetting("advertise", c.Advertise), cli.FlagSetting("upstream", c.Upstream)) {
+		add("--set", s.Key+"="+s.Value)
+	}
+	if protocol != config.Plaintext {
+		add("--command-config", "admin.properties")
+	}
+	return shell.Command(format+" --yes", values...)
 }
 
 // askAdmin asks the admin API on an address, which is empty if that API is off.

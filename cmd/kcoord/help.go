@@ -23,7 +23,7 @@ var helpSections = []struct {
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",
 	}},
 	{"Move in and out:", []string{
-		"groups take", "groups give-back", "groups resume-mirror", "txns take", "txns give-back", "offsets import", "offsets export",
+		"place-topics", "groups take", "groups give-back", "groups resume-mirror", "txns take", "txns give-back", "offsets import", "offsets export",
 	}},
 	{"More on groups, offsets and clients:", []string{"groups", "offsets", "clients"}},
 	{"Transactions:", []string{"txns"}},

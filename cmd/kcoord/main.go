@@ -49,6 +49,8 @@ type commands struct {
 	Versions  versions.ListCommand      `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
 	Version   versionCommand            `cmd:"" help:"Print the version of kcoord."`
 
+	PlaceTopics placeTopicsCommand `cmd:"" help:"Move the two internal topics to the coordinator brokers, or back."`
+
 	Help        helpCommand       `cmd:"" help:"Show the commands, or the flags of one command."`
 	Completion  completionCommand `cmd:"" help:"Print a script that turns on completion in a shell."`
 	ShowVersion kong.VersionFlag  `name:"version" help:"Print the version of kcoord."`

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -41,7 +40,10 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	s.awaitMetric("kcoord_replicas_without_sidecar 1")
 	out, err = s.Kcoord.Leader().Admin("groups", "take", "group-0", "--yes")
 	rig.Expect(t, fmt.Sprint(out, err), "exit status 3", "broker 1 has a replica of __consumer_offsets, but no sidecar")
-	rig.Expect(t, s.followCheck(), `(?s)cordoned.log.dirs=\n.*kafka-reassign-partitions.sh.*--create --topic __transaction_state.*cordoned.log.dirs=\*`)
+	out, err = s.placeTopics("--dry-run")
+	rig.Check(t, err)
+	rig.Expect(t, out, "Lift the cordon", "pause briefly", "Nothing was changed")
+	rig.Expect(t, s.followCheck(), "__consumer_offsets +move 6 of 6 +from 1 to 2", "__transaction_state +create 4")
 	s.expectPreferredLeaders(offsetsTopic, map[int32]int{2: 3, 3: 3})
 	s.expectPreferredLeaders(transactionsTopic, map[int32]int{2: 2, 3: 2})
 	s.takeGroups()
@@ -91,7 +93,7 @@ func TestCheckAddsOneCoordinatorBroker(t *testing.T) {
 	b.Start()
 	s.StartKcoord()
 
-	rig.Expect(t, s.followCheck(), "--entity-name __transaction_state --add-config min.insync.replicas=1")
+	rig.Expect(t, s.followCheck(), "__transaction_state +move 4 of 4 +from 2 to 1 +from 2 to 1")
 	s.expectPreferredLeaders(offsetsTopic, map[int32]int{3: 6})
 	s.takeGroups()
 	s.transact()
@@ -105,7 +107,6 @@ type setUp struct {
 	*rig.Split
 	t       *testing.T
 	admin   *kadm.Client // of a client that knows only a data broker
-	tools   string       // a folder with Kafka's scripts
 	offsets map[string]int64
 	records int
 }
@@ -117,7 +118,7 @@ func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
 	ofKcoord := maps.Clone(leftToBrokers)
 	maps.Copy(ofBrokers, partitions)
 	maps.Copy(ofKcoord, partitions)
-	s := &setUp{Split: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, tools: kafkaScripts(t), offsets: map[string]int64{}}
+	s := &setUp{Split: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, offsets: map[string]int64{}}
 	s.Data.Start()
 	rig.Check(t, s.Data[0].Direct.CreateTopic("orders"))
 	s.admin = kadm.NewClient(s.client())
@@ -131,7 +132,7 @@ var neededByRig = regexp.MustCompile(`^(quorum\.|broker\.|data$|admin$|http$)`)
 
 // useSettingsOfManual replaces the rig's settings with the page's, under the rig's names of listeners and its addresses.
 func (s *setUp) useSettingsOfManual() {
-	examples := rig.Examples(s.t, "docs/coordinator-brokers.md", "Set up", 2)
+	examples := rig.Examples(s.t, "docs/coordinator-brokers.md", "Set up", 3) // followCheck runs the third
 	for i, b := range s.Coordinators {
 		n, between := s.Kcoord.Nodes[i], s.Replication[b]
 		local := strings.NewReplacer(
@@ -163,17 +164,8 @@ func (s *setUp) commit(group string, offset int64) {
 	})
 }
 
-// kafkaScripts returns a folder with the scripts of Kafka's distribution, which its jars lack.
-func kafkaScripts(t *testing.T) string {
-	dir := t.TempDir()
-	for name, class := range map[string]string{
-		"kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand", "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
-		"kafka-reassign-partitions.sh": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "kafka-cluster.sh": "org.apache.kafka.tools.ClusterTool",
-	} {
-		script := shell.Command("#!/bin/sh\nexec %s \"$@\"\n", rig.Java(t.Context(), rig.Jars(t, rig.KafkaVersion), class).Args)
-		rig.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700))
-	}
-	return dir
+func (s *setUp) placeTopics(flags ...string) (string, error) {
+	return rig.Run(s.t, append(s.Kcoord.Nodes[0].WithSettings("place-topics"), flags...)...)
 }
 
 func (s *setUp) check() (string, error) {
@@ -189,50 +181,30 @@ func commandsIn(out string) (commands []string) {
 	return commands
 }
 
-// followCheck runs the printed commands until the check passes and prints none. It returns the commands.
-func (s *setUp) followCheck() (ran string) {
+// followCheck runs the command that the check prints, and waits until the check passes. It returns the command's output.
+func (s *setUp) followCheck() string {
 	s.t.Helper()
-	for {
-		var commands []string
-		rig.Retry(s.t, "the check to pass or to print commands", func() error {
-			out, err := s.check()
-			if commands = commandsIn(out); err != nil && commands == nil {
-				return err
-			}
-			s.t.Log(out)
-			if strings.Contains(unwrapped(out), "Set it to false") {
-				s.t.Errorf("the check advises against verification")
-			}
-			return nil
-		})
-		if commands == nil {
-			return ran
+	var commands []string
+	rig.Retry(s.t, "the check to print one command", func() error {
+		out, _ := s.check()
+		commands = commandsIn(out)
+		if len(commands) != 1 {
+			return errors.New(out)
 		}
-		if strings.Count(ran, commands[len(commands)-1]) > 2 {
-			s.t.Fatalf("these commands have had no effect:\n%s", ran)
-		}
-		for _, command := range commands {
-			s.paste(command)
-			ran += command + "\n"
-		}
+		return nil
+	})
+	placed, err := exec.CommandContext(s.t.Context(), "sh", "-c", `kcoord() { "$0" "$@"; }; `+commands[0], rig.Executable(s.t)).CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("%s: %v: %s", commands[0], err, placed)
 	}
-}
-
-// paste runs a command. It repeats one that Kafka refuses because of a cordon, as the check advises.
-func (s *setUp) paste(command string) {
-	s.t.Helper()
-	rig.Retry(s.t, command, func() error {
-		cmd := exec.CommandContext(s.t.Context(), "sh", "-c", command)
-		cmd.Dir, cmd.Env = s.tools, append(os.Environ(), "PATH="+s.tools+string(os.PathListSeparator)+os.Getenv("PATH"))
-		out, err := cmd.CombinedOutput()
-		if err == nil {
-			return nil
-		}
-		if err = fmt.Errorf("%s: %w: %s", command, err, out); !strings.Contains(string(out), "cordoned") {
-			s.t.Fatal(err)
+	rig.Retry(s.t, "the check to pass", func() error {
+		out, err := s.check()
+		if commandsIn(out) != nil || strings.Contains(unwrapped(out), "Set it to false") {
+			return errors.New(out)
 		}
 		return err
 	})
+	return string(placed)
 }
 
 func (s *setUp) expectPreferredLeaders(topic string, want map[int32]int) {
@@ -285,16 +257,14 @@ func (s *setUp) remove() {
 	}
 	s.Kcoord.Start()
 	s.AwaitLayout()
+	out, err := s.placeTopics("--back", "--yes")
+	rig.Expect(s.t, fmt.Sprint(out, err), "exit status 3", `kcoord still owns \d+ groups`)
 	s.Kcoord.Admin("groups", "give-back", ".*", "--yes")
+	out, err = s.placeTopics("--back", "--yes")
+	rig.Expect(s.t, fmt.Sprint(out, err), "exit status 3", "kcoord still owns transactional ids")
 	s.Kcoord.Admin("txns", "give-back", ".*", "--now", "--yes")
-	var back kadm.AlterPartitionAssignmentsReq
-	for topic, partitions := range map[string]int32{offsetsTopic: 6, transactionsTopic: 4} {
-		for p := range partitions {
-			back.Assign(topic, p, []int32{1})
-		}
-	}
-	moved, err := s.admin.AlterPartitionAssignments(s.t.Context(), back)
-	rig.Check(s.t, errors.Join(err, moved.Error()))
+	_, err = s.placeTopics("--back", "--yes")
+	rig.Check(s.t, err)
 	s.expectPreferredLeaders(offsetsTopic, map[int32]int{1: 6})
 	s.expectPreferredLeaders(transactionsTopic, map[int32]int{1: 4})
 	for _, b := range s.Coordinators {
@@ -302,7 +272,8 @@ func (s *setUp) remove() {
 	}
 	s.Kcoord.Kill()
 	for _, b := range s.Coordinators {
-		s.paste(fmt.Sprint("kafka-cluster.sh unregister --bootstrap-server ", s.Bootstrap()[0], " --id ", b.ID))
+		unregister := rig.Java(s.t.Context(), rig.Jars(s.t, rig.KafkaVersion), "org.apache.kafka.tools.ClusterTool", "unregister", "--bootstrap-server", s.Bootstrap()[0], "--id", fmt.Sprint(b.ID))
+		rig.Check(s.t, unregister.Run())
 	}
 	for group, want := range s.offsets {
 		rig.Retry(s.t, "the offset of "+group, func() error {

@@ -5,6 +5,8 @@ package securitytest
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/test/freeport"
 	"github.com/kcoord/kcoord/test/rig"
 )
@@ -51,10 +53,31 @@ func startCoordinatorBrokers(t *testing.T, settings rig.Settings) (k *cluster, d
 		at := addresses{"SECURE": b.Listeners()["SECURE"].Advertised, "TLS": b.Listeners()["TLS"].Advertised}
 		return merge(account(addressesOf(b), withSCRAM.on("SECURE").as("kcoord")), listeners(addressesOf(b), at))
 	})
-	split.PlaceTopics()
-	split.Cordon()
+	placeTopics(t, k, nodes[0])
+	split.Cordon() // waits until the controller knows the cordons
 	for _, n := range nodes {
 		rig.Await(t, n.String()+" to recognize the layout", n.HasDataBrokers)
 	}
 	return k, &node{Node: nodes[0].Node, at: k.at}, nodes
+}
+
+// placeTopics runs that command as an operator with just the rights that its error names.
+func placeTopics(t *testing.T, k *cluster, n *node) {
+	command := n.WithSettings("place-topics", "--yes")
+	k.Grant(t, "kcoord", rig.OnCluster(kmsg.ACLOperationDescribeConfigs))
+	n.AwaitReady()
+	out, _ := rig.Run(t, command...)
+	rig.Expect(t, out, "use --command-config FILE with an account that has Alter and AlterConfigs")
+
+	operator := unique("operator")
+	k.Grant(t, operator, rig.OnCluster(kmsg.ACLOperationAlter), rig.OnCluster(kmsg.ACLOperationAlterConfigs))
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
+		k.Grant(t, operator, rig.OnTopic(topic, kmsg.ACLOperationCreate), rig.OnTopic(topic, kmsg.ACLOperationDescribe), rig.OnTopic(topic, kmsg.ACLOperationAlterConfigs))
+	}
+	command = append(command, "--command-config", rig.WriteProperties(t, rig.Settings{
+		"security.protocol": "SASL_SSL", "ssl.truststore.location": rig.SecuredFile("ca.crt"), "sasl.mechanism": "OAUTHBEARER",
+		"sasl.jaas.config": `OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="` + operator + `";`,
+	}))
+	_, err := rig.Run(t, command...)
+	rig.Check(t, err)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -39,6 +40,8 @@ type Finding struct {
 	Settings string
 }
 
+func isFailure(f Finding) bool { return f.Level == Fail }
+
 // checker collects findings.
 type checker struct {
 	config  config.Config
@@ -51,9 +54,10 @@ type checker struct {
 
 	account       upstream.Account
 	conn          *upstream.Conn // logged in with kcoord's account
-	admin         *kadm.Client
-	node          int32  // the broker whose settings are checked
-	principal     string // of kcoord's account; empty if it is unknown
+	client        *kgo.Client
+	admin         *kadm.Client // wraps client
+	node          int32        // the broker whose settings are checked
+	principal     string       // of kcoord's account; empty if it is unknown
 	hasAuthorizer bool
 	// mayAllowEveryone is false if the broker's settings rule out allow.everyone.if.no.acl.found=true.
 	mayAllowEveryone bool

@@ -103,7 +103,8 @@ func (c *checker) openAdmin(a upstream.Account) (err error) {
 		}
 		return others.Dial(ctx, to)
 	})
-	c.admin, err = kadm.NewOptClient(append(options, kgo.ClientID("kcoord-check"), kgo.RequestRetries(1), kgo.RetryTimeout(5*time.Second))...)
+	c.client, err = kgo.NewClient(append(options, kgo.ClientID("kcoord-check"), kgo.RequestRetries(1), kgo.RetryTimeout(5*time.Second))...)
+	c.admin = kadm.NewClient(c.client)
 	return err
 }
 

@@ -13,15 +13,7 @@ import (
 func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 	coordinators := s.brokers.where(hasSidecar)
 	c.add(OK, "The cluster has coordinator brokers (%s). Only they need a sidecar.", coordinators)
-	before := len(c.found)
-	c.ownListeners(s.own)
-	c.markersThroughSidecars(ctx)
-	areRunning := c.sidecarsRun(s)
-	c.oneQuorum(s.own, coordinators)
-	c.allNodesFound(coordinators)
-	c.brokerListeners(ctx, s)
-	// The groups and transactions would stop, or have two coordinators, if the topics moved to unfinished sidecars.
-	isReady := areRunning && !slices.ContainsFunc(c.found[before:], func(f Finding) bool { return f.Level == Fail })
+	isReady := c.sidecarsAreReady(ctx, s)
 	c.run(ctx, func(ctx context.Context) { c.placement(ctx, s, isReady) })
 	c.userPartitions(s)
 	c.verification(s.brokers.except(isDown))
@@ -29,6 +21,20 @@ func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 		c.add(Warn, "These coordinator brokers are also controllers: %s. A coordinator broker is stopped when its sidecar stays down, "+
 			"and the cluster then loses a controller. Use brokers with process.roles=broker.", both)
 	}
+}
+
+// sidecarsAreReady reports whether the topics can move to the coordinator brokers. With unfinished sidecars, the groups and
+// transactions would stop, or have two coordinators.
+func (c *checker) sidecarsAreReady(ctx context.Context, s *survey) bool {
+	coordinators, before := s.brokers.where(hasSidecar), len(c.found)
+	c.ownListeners(s.own)
+	areRunning := c.sidecarsRun(s)
+	c.markersThroughSidecars(ctx)
+	c.oneQuorum(s.own, coordinators)
+	c.allNodesFound(coordinators)
+	c.sameListeners(s)
+	c.brokerListeners(ctx, s)
+	return areRunning && !slices.ContainsFunc(c.found[before:], isFailure)
 }
 
 func isController(b *broker) bool { return strings.Contains(b.settings["process.roles"], "controller") }
@@ -73,8 +79,8 @@ func (c *checker) sidecarsRun(s *survey) bool {
 		c.add(Warn, "Nothing responds at the addresses of these brokers, so kcoord cannot tell whether they are coordinator brokers: %s. "+
 			"Start their sidecars, or let this machine reach them.", silent)
 	}
-	if others := s.brokers.where(lacksLeader).except(isOwn); others != nil {
-		c.add(Warn, "The sidecars of these brokers reach no leader of their quorum: %s. %s", others, toFindLeader)
+	if leaderless := s.brokers.where(lacksLeader); leaderless != nil {
+		c.add(Warn, "The sidecars of these brokers reach no leader of their quorum: %s. %s", leaderless, toFindLeader)
 	}
 	return s.own.answer.isKcoord() && !s.brokers.any(lacksLeader) && silent.except(hasUserPartitions) == nil
 }

@@ -2,15 +2,15 @@ package check
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/cmd/internal/placement"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-const cordonKey = "cordoned.log.dirs"
+const cordonKey = placement.CordonKey
 
 // isCordoned reports whether all log directories of a broker are cordoned.
 func isCordoned(b *broker) bool {
@@ -21,50 +21,29 @@ func isCordoned(b *broker) bool {
 
 // obeysCordons reports whether the controller knows cordons. Otherwise a broker accepts the setting without any effect.
 func (c *checker) obeysCordons() bool {
+	return c.hasFeature("metadata.version", metadataversion.V4_3_IV0.Level())
+}
+
+func (c *checker) hasFeature(name string, level int16) bool {
 	return slices.ContainsFunc(c.conn.Versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == "metadata.version" && f.MaxVersionLevel >= metadataversion.V4_3_IV0.Level()
+		return f.Name == name && f.MaxVersionLevel >= level
 	})
 }
 
-// uncordon explains how to let the coordinator brokers accept replicas.
-func (c *checker) uncordon(coordinators brokers) {
-	cordoned := coordinators.where(isCordoned)
-	if cordoned == nil || !c.obeysCordons() {
-		return
-	}
-	c.add(Warn, "Kafka assigns no replica to a cordoned broker, so first lift the cordon of these coordinator brokers: %s. "+
-		"The controller learns of it with their next heartbeat. If it still refuses one of the next commands, repeat that command.", cordoned)
-	// An empty value also overrides a cordon in server.properties, which --delete-config would leave in force.
-	twoHeartbeats := 2*cordoned[0].number("broker.heartbeat.interval.ms")/1000 + 1
-	c.addCommands(append(c.setCordons(cordoned, ""), fmt.Sprint("sleep ", twoHeartbeats))...)
-}
-
-// cordon checks that new partitions stay away from the coordinator brokers. The argument followsUncordon is true if the
-// earlier findings have lifted the cordons.
-func (c *checker) cordon(coordinators brokers, followsUncordon, isReady bool) {
+// cordon checks that new partitions stay away from the coordinator brokers, and reports whether they need PlaceTopics.
+func (c *checker) cordon(coordinators brokers) bool {
 	const risk = "Kafka can put new partitions on the coordinator brokers, and their records would pass through kcoord"
-	open := coordinators.where(hasSettings).except(isCordoned)
-	switch unknown := coordinators.except(hasSettings); {
+	open, unknown := coordinators.where(hasSettings).except(isCordoned), coordinators.except(hasSettings)
+	switch {
 	case !c.obeysCordons():
 		c.add(Warn, "%s. Below metadata.version 4.3, Kafka ignores %s. Upgrade, or give new topics a replica assignment without these brokers.", risk, cordonKey)
-	case followsUncordon:
-		c.add(Warn, "Without a cordon, %s. So cordon them after the commands above have succeeded:", risk)
-		c.addCommands(c.setCordons(coordinators, "*")...)
-	case open != nil && isReady:
-		c.add(Warn, "%s. Cordon those that accept partitions (%s):", risk, open)
-		c.addCommands(c.setCordons(open, "*")...)
 	case open != nil:
-		c.add(Warn, "%s. Some are not cordoned (%s).%s", risk, open, notReady)
+		c.add(Warn, "%s. Some are not cordoned (%s).", risk, open)
+		return true
 	case unknown != nil:
 		c.add(Warn, "kcoord cannot tell whether some coordinator brokers (%s) are cordoned, because their settings cannot be read.", unknown)
 	default:
 		c.add(OK, "The coordinator brokers are cordoned, so they get no new partitions.")
 	}
-}
-
-func (c *checker) setCordons(all brokers, dirs string) (commands []string) {
-	for _, b := range all {
-		commands = append(commands, c.tool("kafka-configs.sh", "--alter --entity-type brokers --entity-name %s --add-config %s", b.id, cordonKey+"="+dirs))
-	}
-	return commands
+	return false
 }

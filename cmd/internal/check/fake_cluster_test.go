@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/placement"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/test/freeport"
@@ -40,7 +41,7 @@ type fakeCluster struct {
 	brokers  map[int32]*fakeBroker // those that are up
 	topics   map[string][][]int32  // the replicas of each partition
 	hidden   string                // a topic that the account may not describe
-	removing []int32               // the brokers from which reassignments remove replicas
+	unlisted int32                 // a broker that runs, but lacks the listeners
 	minISR   string                // of all topics; empty if the account may not read it
 	version  metadataversion.Version
 
@@ -61,10 +62,7 @@ func finishedCluster() *fakeCluster {
 	for _, b := range f.brokers {
 		b.settings = map[string]string{
 			"inter.broker.listener.name": "BROKERS", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "process.roles": "broker",
-			verificationKey: "true", "broker.heartbeat.interval.ms": "2000", "log.dirs": "/a,/b", minISRKey: "1",
-			"offsets.topic.num.partitions": "3", "offsets.topic.replication.factor": "2", "offsets.topic.segment.bytes": "1000",
-			"transaction.state.log.num.partitions": "2", "transaction.state.log.replication.factor": "3", "transaction.state.log.segment.bytes": "2000",
-			"transaction.state.log.min.isr": "2",
+			verificationKey: "true", "log.dirs": "/a,/b",
 		}
 	}
 	f.set(cordonKey, "*", 3, 4)
@@ -85,6 +83,11 @@ func (f *fakeCluster) set(key, value string, ids ...int32) {
 // check starts the cluster and runs all checks.
 func (f *fakeCluster) check(t *testing.T) []Finding {
 	t.Helper()
+	return run(t, f.start(t)...)
+}
+
+// start returns the settings of the sidecar.
+func (f *fakeCluster) start(t *testing.T) []string {
 	servers := map[*kfake.Cluster][2]string{} // the listener and the instance
 	listen := func(listener, instance string) string {
 		if instance == nothing {
@@ -113,7 +116,7 @@ func (f *fakeCluster) check(t *testing.T) []Finding {
 	for server, as := range servers {
 		f.serve(t, server, as[0], as[1])
 	}
-	return run(t, append(settings, f.kcoord...)...)
+	return append(settings, f.kcoord...)
 }
 
 func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, instance string) {
@@ -138,13 +141,6 @@ func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, insta
 				resp.Resources = append(resp.Resources, f.configs(of))
 			}
 			return resp, nil, true
-		case *kmsg.ListPartitionReassignmentsResponse:
-			topic := kmsg.ListPartitionReassignmentsResponseTopic{Topic: r.(*kmsg.ListPartitionReassignmentsRequest).Topics[0].Topic}
-			for p, replicas := range f.topics[topic.Topic] {
-				topic.Partitions = append(topic.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{Partition: int32(p), Replicas: replicas, RemovingReplicas: f.removing})
-			}
-			resp.Topics = append(resp.Topics, topic)
-			return resp, nil, true
 		}
 		return nil, nil, false
 	})
@@ -152,6 +148,9 @@ func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, insta
 
 func (f *fakeCluster) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, listener string) bool {
 	resp.ClusterID, resp.ControllerID = new("fake"), 3
+	if f.unlisted != 0 && len(f.topics) == 0 {
+		resp.ControllerID = f.unlisted
+	}
 	for _, id := range slices.Sorted(maps.Keys(f.brokers)) {
 		at := netip.MustParseAddrPort(f.advertised[listener][id])
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: at.Addr().String(), Port: int32(at.Port())})
@@ -172,7 +171,10 @@ func (f *fakeCluster) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 			t.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		default:
 			for p, replicas := range f.topics[name] {
-				t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: int32(p), Leader: replicas[0], Replicas: replicas})
+				t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: int32(p), Leader: replicas[0], Replicas: replicas, ISR: replicas})
+				if replicas[0] == f.unlisted {
+					t.Partitions[p].Leader, t.Partitions[p].ErrorCode = -1, kerr.ListenerNotFound.Code
+				}
 			}
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -187,7 +189,7 @@ func (f *fakeCluster) configs(of kmsg.DescribeConfigsRequestResource) kmsg.Descr
 	case of.ResourceType == kmsg.ConfigResourceTypeTopic && f.minISR == "":
 		one.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	case of.ResourceType != kmsg.ConfigResourceTypeBroker:
-		values[minISRKey] = f.minISR
+		values[placement.MinISRKey] = f.minISR
 	case f.brokers[int32(id)].settings == nil:
 		one.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:

@@ -33,12 +33,8 @@ func (c *checker) brokerListeners(ctx context.Context, s *survey) {
 	}
 	for _, b := range coordinators.where(hasSettings) {
 		listeners := b.listeners()
-		controllers := splitList(strings.ToUpper(b.settings["controller.listener.names"]))
 		var direct []string
-		for _, name := range slices.Sorted(maps.Keys(listeners.Advertised)) {
-			if slices.Contains(controllers, name) {
-				continue
-			}
+		for _, name := range b.listenerNames() {
 			_, isServedHere := c.listenerAt(s.own.listeners().Advertised[name])
 			switch leads, err := c.leadsThroughSidecar(ctx, s.own, b, name); {
 			case name == listeners.InterBroker:

@@ -34,6 +34,9 @@ func (l layout) verification() string {
 func (c *checker) sidecars(ctx context.Context) {
 	s := c.survey(ctx)
 	switch {
+	case s != nil && !c.allBrokersListed(s):
+		c.layout, c.node = undecided, s.own.id
+		return
 	case s != nil && c.hasCoordinatorBrokers(s):
 		c.layout, c.node = coordinatorBrokers, s.own.id
 		c.coordinatorBrokers(ctx, s)
@@ -55,12 +58,8 @@ func (c *checker) sidecars(ctx context.Context) {
 		if leavesNewNames(c.config) { // each broker may be about to get a sidecar
 			level = Warn
 		}
-		advice := "move the replicas there."
-		if c.obeysCordons() {
-			advice = "set " + cordonKey + "=* on those, and this check prints the commands that move the replicas."
-		}
 		c.add(level, "These brokers have replicas of %s, but advertise no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, and name those in their advertised.listeners. "+
-			"If you have coordinator brokers instead, %s", bothTopics, without, advice)
+			"If you have coordinator brokers instead, move the replicas there with %s.", bothTopics, without, PlaceTopics)
 	}
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {
 		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Run this check again when they are up.", down, bothTopics)

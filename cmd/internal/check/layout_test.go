@@ -45,7 +45,7 @@ func (lc layoutCase) run(t *testing.T, always string, never string) {
 	}
 }
 
-const anyCommand = `kafka-\S+\.sh`
+const anyCommand = "\n" + PlaceTopics
 
 func onDataBrokers(f *fakeCluster) { f.place([]int32{1, 2}, []int32{2, 1}, []int32{1, 2}) }
 
@@ -54,7 +54,6 @@ func withoutInterBroker(f *fakeCluster) {
 }
 
 func TestCoordinatorBrokers(t *testing.T) {
-	q := regexp.QuoteMeta
 	for name, lc := range map[string]layoutCase{
 		"finished": {func(*fakeCluster) {}, []string{
 			"OK The sidecars .* one quorum", "OK The inter-broker listener BROKERS of broker 3", "OK The inter-broker listener BROKERS of broker 4",
@@ -62,19 +61,19 @@ func TestCoordinatorBrokers(t *testing.T) {
 			"OK The coordinator brokers have no user partitions", "OK .*verification.enable is true on all",
 		}, "FAIL|cannot tell|" + anyCommand},
 		"topics on the data brokers": {onDataBrokers, []string{
-			`WARN .*Set broker.groups=\.\*`, "--entity-name 3 --add-config cordoned.log.dirs=\n", "--entity-name 4 --add-config cordoned.log.dirs=\nsleep 5\n",
-			"FAIL __consumer_offsets has replicas on brokers that advertise no sidecar: 1, 2",
-			q(`printf '{"topic":"__consumer_offsets","partition":%s,"replicas":[%s]}\n' 0 3,4 1 4,3 2 3,4 |`), "kafka-reassign-partitions.sh --bootstrap-server ADDR --execute",
-			"FAIL __transaction_state has", "kafka-reassign", q("3 --add-config 'cordoned.log.dirs=*'"), q("4 --add-config 'cordoned.log.dirs=*'"),
-		}, "shrink"},
-		"a single replica": {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{
-			"lift the cordon", "WARN __consumer_offsets has partitions with a single replica", `\\n' 0 3,4 1 4,3 \|`, q("cordoned.log.dirs=*"),
-		}, "FAIL"},
-		"a second replica that must be in sync": {func(f *fakeCluster) {
-			f.place([]int32{3}, []int32{4})
-			f.minISR = "2"
-		}, []string{"drops from 2 to 1", "--add-config min.insync.replicas=1\nprintf"}, "shrink"},
-		"a single replica on a data broker": {func(f *fakeCluster) { f.place([]int32{1}) }, []string{"FAIL __consumer_offsets", `\\n' 0 3,4 \|`}, ""},
+			"FAIL __consumer_offsets has replicas on brokers that advertise no sidecar: 1, 2", "FAIL __transaction_state has", `WARN .*Set broker.groups=\.\*`, anyCommand,
+		}, ""},
+		"a single replica":              {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{"WARN __consumer_offsets has partitions with fewer than 2", anyCommand}, "FAIL"},
+		"both replicas must be in sync": {func(f *fakeCluster) { f.minISR = "2" }, []string{"WARN .*min.insync.replicas=2, but needs 1", anyCommand}, "FAIL"},
+		"one of three replicas is enough": {func(f *fakeCluster) {
+			f.brokers[5] = f.brokers[4]
+			f.place([]int32{3, 4, 5})
+		}, []string{"WARN .*min.insync.replicas=1, but needs 2", "WARN .*eligible.leader.replicas.version", anyCommand}, "FAIL"},
+		"a hidden minimum": {func(f *fakeCluster) { f.minISR = "" }, []string{"WARN kcoord cannot tell whether __consumer_offsets has min.insync"}, anyCommand},
+		"a listener of the data brokers only": {func(f *fakeCluster) {
+			onDataBrokers(f)
+			f.set("advertised.listeners", "+OUTSIDE://"+freeport.Address(), 1)
+		}, []string{`FAIL Some coordinator brokers \(3, 4\) lack the data brokers' listener OUTSIDE`}, anyCommand},
 		"a coordinator broker has not started": {func(f *fakeCluster) {
 			onDataBrokers(f)
 			f.kcoord = []string{"quorum.listen=127.0.0.1:1", "quorum.bootstrap.servers=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"}
@@ -87,38 +86,15 @@ func TestCoordinatorBrokers(t *testing.T) {
 			f.topics[sidecars.TransactionsTopic] = [][]int32{{3, 4}, {4, 2}}
 			f.set(cordonKey, "/a", 3)
 			f.set(cordonKey, "/b, /a", 4)
-		}, []string{"lift the cordon of these coordinator brokers: 4\\.", "OK All replicas of __consumer_offsets", "FAIL __transaction_state .* sidecar: 2\\.", `\\n' 1 4,3 \|`}, ""},
+		}, []string{"OK All replicas of __consumer_offsets", "FAIL __transaction_state .* sidecar: 2\\.", `not cordoned \(3\)`, anyCommand}, ""},
 		"a replica on a broker that is down": {func(f *fakeCluster) {
 			f.place([]int32{3, 4}, []int32{4, 5})
-		}, []string{"FAIL __consumer_offsets has replicas on brokers that are down or do not respond: 5. kcoord cannot tell.* Only if", "kafka-reassign"}, ""},
+		}, []string{"FAIL __consumer_offsets has replicas on brokers that are down or do not respond: 5. kcoord cannot tell", anyCommand}, ""},
 		"the data brokers are down": {func(f *fakeCluster) {
 			delete(f.brokers, 1)
 			delete(f.brokers, 2)
 		}, []string{"OK All replicas"}, "FAIL"},
-		"a running reassignment": {func(f *fakeCluster) {
-			f.place([]int32{3, 4, 1, 2})
-			f.removing = []int32{1, 2}
-		}, []string{"FAIL __consumer_offsets .* A reassignment is moving"}, anyCommand},
-		"fewer replicas": {func(f *fakeCluster) {
-			f.place([]int32{1, 2, 3})
-			f.minISR = "2"
-		}, []string{"shrink from 3 to 2.* drops from 2 to 1", "--entity-name __consumer_offsets --add-config min.insync.replicas=1\nprintf .* 0 3,4 "}, ""},
-		"fewer replicas, and a hidden minimum": {func(f *fakeCluster) {
-			f.place([]int32{1, 2, 3})
-			f.minISR = ""
-		}, []string{"cannot read the topic's min.insync.replicas .* at most 1"}, "--entity-type topics"},
-		"no topics": {func(f *fakeCluster) {
-			f.place()
-			f.set(cordonKey, "", 3, 4)
-		}, []string{
-			"FAIL __consumer_offsets does not exist", "--topic __consumer_offsets --replica-assignment 3:4,4:3,3:4 --config cleanup.policy=compact --config compression.type=producer --config segment.bytes=1000\n",
-			"FAIL __transaction_state does not exist.* from 3 to 2", "--replica-assignment 3:4,4:3 --config cleanup.policy=compact --config compression.type=uncompressed " +
-				"--config unclean.leader.election.enable=false --config segment.bytes=2000 --config min.insync.replicas=1\n", q("cordoned.log.dirs=*"),
-		}, "lift the cordon"},
-		"no topics, and one replica in the settings": {func(f *fakeCluster) {
-			f.place()
-			f.set("offsets.topic.replication.factor", "1", 3, 4)
-		}, []string{"--topic __consumer_offsets --replica-assignment 3:4,4:3,3:4 "}, ""},
+		"no topics": {func(f *fakeCluster) { f.place() }, []string{"FAIL __consumer_offsets does not exist", "FAIL __transaction_state does not exist", anyCommand}, ""},
 		"an empty cluster": {func(f *fakeCluster) {
 			clear(f.topics)
 			f.set(cordonKey, "", 3, 4)
@@ -128,7 +104,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 			for _, id := range []int32{3, 4} {
 				f.brokers[id].client, f.brokers[id].between = nothing, nothing
 			}
-		}, []string{"WARN This sidecar does not respond", "WARN Nothing responds .*: 4\\.", "FAIL __consumer_offsets .* Then this check prints"}, anyCommand},
+		}, []string{"WARN This sidecar does not respond", "WARN Nothing responds .*: 4\\.", "FAIL __consumer_offsets", "Then this check prints"}, anyCommand},
 		"another sidecar does not run": {func(f *fakeCluster) {
 			f.brokers[4].client, f.brokers[4].between = nothing, nothing
 		}, []string{"FAIL __consumer_offsets has replicas on brokers that are down or do not respond: 4"}, anyCommand},
@@ -166,11 +142,11 @@ func TestCoordinatorBrokers(t *testing.T) {
 			f.set(verificationKey, "false", 2, 3)
 			delete(f.brokers[1].settings, verificationKey)
 		}, []string{`WARN .* is false on some brokers \(2, 3\)`, `WARN Some brokers \(1\) cannot verify`}, "FAIL"},
-		"no cordon": {func(f *fakeCluster) { f.set(cordonKey, "", 4) }, []string{`WARN .* accept partitions \(4\):\n.*--entity-name 4 --add-config 'cordoned.log.dirs=\*'\n`}, "FAIL|--entity-name 3"},
+		"no cordon": {func(f *fakeCluster) { f.set(cordonKey, "", 4) }, []string{`WARN .* not cordoned \(4\)`, anyCommand}, "FAIL"},
 		"an old metadata.version": {func(f *fakeCluster) {
 			onDataBrokers(f)
 			f.version = metadataversion.V4_3_IV0 - 1
-		}, []string{"kafka-reassign", "WARN .* Below metadata.version 4.3"}, "--add-config .?cordoned|are cordoned"},
+		}, []string{"WARN .* Below metadata.version 4.3", anyCommand}, "are cordoned"},
 		"user partitions": {func(f *fakeCluster) { f.topics["logs"] = [][]int32{{4}, {4, 1}} }, []string{`WARN Some coordinator brokers \(4\) have partitions of other topics: logs\.`}, "FAIL"},
 		"two quorums":     {func(f *fakeCluster) { f.brokers[4].client = inQuorum + "b" }, []string{"FAIL .* not nodes of one quorum"}, ""},
 		"a sidecar that would run alone": {func(f *fakeCluster) { f.brokers[3].client, f.brokers[3].between = nothing, nothing },
@@ -271,14 +247,52 @@ func TestMixedBrokersFail(t *testing.T) {
 			f.topics["orders"], f.kcoord = [][]int32{{1, 2}, {1, 3}}, settings
 		}
 	}
-	const undecided, finding = "cannot tell which of two layouts", ` These brokers have replicas .* but advertise no sidecar: 2\..* set cordoned.log.dirs=\*`
+	const undecided, finding = "cannot tell which of two layouts", ` These brokers have replicas .* but advertise no sidecar: 2\..* with kcoord place-topics`
 	layoutCase{change: mix(""), want: []string{"FAIL" + finding}}.run(t, undecided, anyCommand)
 	layoutCase{change: mix("", "broker.groups=.*", "broker.transactional.ids=.*"), want: []string{"WARN" + finding}}.run(t, undecided, anyCommand)
-	layoutCase{change: mix("*"), want: []string{"kafka-reassign-partitions.sh"}}.run(t, "FAIL __consumer_offsets", undecided)
+	layoutCase{change: mix("*"), want: []string{anyCommand}}.run(t, "FAIL __consumer_offsets", undecided)
 }
 
 func TestSidecarWithoutLeaderFails(t *testing.T) {
 	f := finishedCluster()
 	f.brokers[3].client += withoutLeader
 	expect(t, f.check(t), Fail, "This sidecar reaches no leader")
+}
+
+func TestBrokerWithOtherListenersIsNotDown(t *testing.T) {
+	for _, arrange := range []func(*fakeCluster){onDataBrokers, func(f *fakeCluster) { clear(f.topics) }} {
+		layoutCase{change: func(f *fakeCluster) {
+			arrange(f)
+			delete(f.brokers, 1)
+			f.unlisted = 1
+		}}.run(t, `FAIL Some running brokers \(1\) have no listener .* It has BROKERS, PLAINTEXT`, "are down|Set it to false|"+anyCommand)
+	}
+}
+
+func TestGoalsOfSite(t *testing.T) {
+	for name, c := range map[string]struct {
+		change      func(*fakeCluster)
+		there, back string
+	}{
+		"finished":               {func(*fakeCluster) {}, "[3 4] <nil>", "[1 2] <nil>"},
+		"new names go to kcoord": {func(f *fakeCluster) { f.kcoord = nil }, "[3 4] <nil>", "set broker.groups"},
+		"a cordoned data broker": {func(f *fakeCluster) { f.set(cordonKey, "*", 1) }, "[3 4] <nil>", "[2] <nil>"},
+		"a data broker is down":  {func(f *fakeCluster) { delete(f.brokers, 2) }, "[3 4] <nil>", "(2) are down"},
+		"a sidecar is cut off":   {func(f *fakeCluster) { f.brokers[3].client += withoutLeader }, "reach no leader", "[1 2] <nil>"},
+		"no data brokers":        {func(f *fakeCluster) { f.brokers[1].client, f.brokers[2].client = inQuorum, inQuorum }, "only for coordinator brokers", "start a data broker"},
+	} {
+		f := finishedCluster()
+		f.kcoord = []string{"broker.groups=.*", "broker.transactional.ids=.*"}
+		c.change(f)
+		site, err := OpenSite(t.Context(), load(t, f.start(t)...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		there, thereErr := site.CoordinatorBrokers(t.Context())
+		back, backErr := site.DataBrokers()
+		site.Close()
+		if !strings.Contains(fmt.Sprint(there.Brokers, thereErr), c.there) || !strings.Contains(fmt.Sprint(back.Brokers, backErr), c.back) {
+			t.Errorf("%s: got %v (%v), and back %v (%v)", name, there.Brokers, thereErr, back.Brokers, backErr)
+		}
+	}
 }

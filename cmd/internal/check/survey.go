@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // front is a listener of the sidecar, with the addresses that the brokers advertise on the listener behind it.
@@ -34,9 +35,10 @@ func (f front) own() (id int32, ok bool) {
 
 // survey has the facts from which the layout follows.
 type survey struct {
-	own     *broker // behind this sidecar
-	brokers brokers // sorted; also those that are down, if they have a replica
-	topics  []internalTopic
+	own      *broker // behind this sidecar
+	brokers  brokers // sorted; also those that are down, if they have a replica
+	topics   []internalTopic
+	unlisted []int32 // see unlistedBrokers
 	// topicsErr tells why the brokers' userTopics are unknown, or is nil.
 	topicsErr error
 }
@@ -63,12 +65,6 @@ type broker struct {
 
 func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
 
-// number returns a setting, or 0 if it is unknown.
-func (b *broker) number(key string) int {
-	n, _ := strconv.Atoi(b.settings[key]) // 0 after an error
-	return n
-}
-
 // Each broker has exactly one of these four properties. The checked sidecar counts before it runs. A silent broker
 // advertises a sidecar that does not run, or this machine cannot reach it.
 
@@ -77,7 +73,6 @@ func isDataBroker(b *broker) bool { return !hasSidecar(b) && !isDown(b) && b.ans
 func isSilent(b *broker) bool     { return !hasSidecar(b) && b.answer.err != nil }
 func isDown(b *broker) bool       { return b.host == "" }
 
-func isOwn(b *broker) bool              { return b.isOwn }
 func lacksLeader(b *broker) bool        { return b.answer.lacksLeader }
 func hasSettings(b *broker) bool        { return b.settings != nil }
 func hasInternalReplica(b *broker) bool { return b.hasInternalReplica }
@@ -183,9 +178,13 @@ func (c *checker) readReplicas(s *survey, get func(id int32) *broker) {
 		}
 		s.topics = append(s.topics, t)
 	}
-	var all []kmsg.MetadataResponseTopic
-	all, s.topicsErr = c.metadata(nil)
-	all = slices.DeleteFunc(all, func(t kmsg.MetadataResponseTopic) bool {
+	m, err := c.metadata(nil)
+	if err != nil {
+		s.topicsErr = err
+		return
+	}
+	s.unlisted = c.unlistedBrokers(m)
+	all := slices.DeleteFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		return t.Topic == nil || slices.Contains(internalTopics, *t.Topic)
 	})
 	slices.SortFunc(all, func(a, b kmsg.MetadataResponseTopic) int { return cmp.Compare(*a.Topic, *b.Topic) })
@@ -205,25 +204,27 @@ func (c *checker) readInternalTopic(name string) internalTopic {
 	switch found, err := c.metadata([]kmsg.MetadataRequestTopic{{Topic: &name}}); {
 	case err != nil:
 		t.err = err
-	case len(found) != 1:
+	case len(found.Topics) != 1:
 		t.err = errors.New("the broker's metadata is incomplete")
-	case found[0].ErrorCode == kerr.UnknownTopicOrPartition.Code:
-	case len(found[0].Partitions) == 0:
-		t.err = cmp.Or(kerr.ErrorForCode(found[0].ErrorCode), error(kerr.LeaderNotAvailable))
+	case found.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code:
+	case len(found.Topics[0].Partitions) == 0:
+		t.err = cmp.Or(kerr.ErrorForCode(found.Topics[0].ErrorCode), error(kerr.LeaderNotAvailable))
 	default:
 		t.replicas = map[int32][]int32{}
-		for _, p := range found[0].Partitions {
+		for _, p := range found.Topics[0].Partitions {
 			t.replicas[p.Partition] = p.Replicas
 		}
 	}
 	return t
 }
 
-// metadata describes some topics, or all for nil. Version 4 is the first that can do so without creating them.
-func (c *checker) metadata(topics []kmsg.MetadataRequestTopic) ([]kmsg.MetadataResponseTopic, error) {
-	resp, err := c.conn.Ask(&kmsg.MetadataRequest{Version: 4, Topics: topics})
+// metadata describes some topics, or all for nil. Version 4 is the first that can do so without creating them, and
+// version 6 the first with LISTENER_NOT_FOUND.
+func (c *checker) metadata(topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
+	version := min(max(cluster.MaxVersion(c.conn.Versions, kmsg.Metadata), 4), 6)
+	resp, err := c.conn.Ask(&kmsg.MetadataRequest{Version: version, Topics: topics})
 	if err != nil {
 		return nil, err
 	}
-	return resp.(*kmsg.MetadataResponse).Topics, nil
+	return resp.(*kmsg.MetadataResponse), nil
 }

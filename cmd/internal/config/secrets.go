@@ -19,6 +19,17 @@ func (k *Key) shown(value string) string {
 	return value
 }
 
+// ShownSetting returns the argument of a --set with secrets hidden. The key may have a listener's prefix.
+func ShownSetting(setting string) string {
+	key, value, _ := strings.Cut(setting, "=")
+	for name, k := range byName {
+		if strings.HasSuffix(strings.TrimSpace(key), name) {
+			value = k.shown(value)
+		}
+	}
+	return key + "=" + value
+}
+
 // keyStart matches a text up to the first place where a value could begin.
 var keyStart = regexp.MustCompile(`^([\w.-]*?(password|secret)|[\w.-]*)`)
 

@@ -60,7 +60,8 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 		return nil
 	}
 	if f.Auto && !datafolder.IsUsed(c.Data) {
-		if m.InitialVoters, err = quorumsetup.Discover(ctx, c, m, printChanges("waiting for the other nodes, because they may have the data")); err != nil {
+		waiting := printChanges("waiting until the other nodes are formatted and run kcoord serve, because they may have the data")
+		if m.InitialVoters, err = quorumsetup.Discover(ctx, c, m, waiting); err != nil {
 			return err
 		}
 	}

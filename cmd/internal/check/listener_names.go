@@ -1,0 +1,85 @@
+package check
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// listenerNames returns the sorted names of the listeners for clients and brokers.
+func (b *broker) listenerNames() []string {
+	controllers := splitList(strings.ToUpper(b.settings["controller.listener.names"]))
+	names := slices.Sorted(maps.Keys(b.listeners().Advertised))
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(controllers, name) })
+}
+
+// sameListeners compares the coordinator brokers with the data brokers. A broker sends a client to the coordinator's
+// listener with the same name.
+func (c *checker) sameListeners(s *survey) {
+	known := s.brokers.where(hasSettings)
+	lacks := func(name string) func(*broker) bool {
+		return func(b *broker) bool { return !slices.Contains(b.listenerNames(), name) }
+	}
+	for _, data := range known.where(isDataBroker) {
+		for _, name := range data.listenerNames() {
+			if lacking := known.where(hasSidecar).where(lacks(name)); lacking != nil {
+				c.add(Fail, "Some coordinator brokers (%s) lack the data brokers' listener %s, so its clients would find no coordinator. Add it to these brokers and their sidecars.", lacking, name)
+			}
+		}
+	}
+	for _, b := range known.where(hasSidecar) {
+		name := b.listeners().InterBroker
+		if lacking := known.where(lacks(name)); lacking != nil {
+			c.add(Fail, "Some brokers (%s) lack the listener %s, on which a coordinator broker connects to them. Give all brokers the same inter.broker.listener.name.", lacking, name)
+		}
+	}
+}
+
+// allBrokersListed fails if running brokers lack the listener of kcoord's account. Metadata omits them, so they look as if
+// they were down. No request to this broker returns the names of their listeners.
+func (c *checker) allBrokersListed(s *survey) bool {
+	if s.unlisted == nil {
+		return true
+	}
+	names := ""
+	if hasSettings(s.own) {
+		names = " It has " + strings.Join(s.own.listenerNames(), ", ") + "."
+	}
+	c.add(Fail, "Some running brokers (%s) have no listener with the name that broker %d uses on %s, so kcoord and its clients cannot find them. "+
+		"Give broker %[2]d and its sidecar the listener names in their advertised.listeners.%[4]s A broker with Kafka's defaults has only PLAINTEXT.",
+		firstNames(numbers(s.unlisted)), s.own.id, c.conn.Addr, names)
+	return false
+}
+
+// unlistedBrokers returns the running brokers that Metadata does not list.
+func (c *checker) unlistedBrokers(all *kmsg.MetadataResponse) (ids []int32) {
+	add := func(m *kmsg.MetadataResponse, running ...int32) {
+		for _, id := range running {
+			isListed := slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })
+			if id >= 0 && !isListed && !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	for _, t := range all.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.ListenerNotFound.Code {
+				add(all, p.ISR...)
+			}
+		}
+	}
+	// Without topics, only the controller's id can show such a broker. Kafka chooses it at random among those that run.
+	const samples = 50
+	for i := 0; len(all.Topics) == 0 && i < samples; i++ {
+		m, err := c.metadata([]kmsg.MetadataRequestTopic{})
+		if err != nil {
+			break
+		}
+		add(m, m.ControllerID)
+	}
+	slices.Sort(ids)
+	return ids
+}

@@ -1,0 +1,191 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/placement"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// placeTopicsCommand takes the settings of a coordinator broker's sidecar.
+type placeTopicsCommand struct {
+	Config     string   `placeholder:"FILE" help:"File with the settings of this machine's sidecar, in YAML."`
+	Properties string   `placeholder:"FILE" help:"File with its settings in Kafka's format."`
+	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any of its settings. May be repeated."`
+
+	Back            bool   `help:"Move the topics back to the data brokers. First give back all groups and transactional ids."`
+	CommandConfig   string `placeholder:"FILE" help:"Properties file of a Kafka client, with an operator's SASL and TLS settings (default: kcoord's account)."`
+	BootstrapServer string `placeholder:"HOST:PORT" help:"Address for that client (default: the listener of kcoord's account)."`
+	cli.ChangeFlags
+}
+
+// Run prints the plan, and applies it.
+func (p *placeTopicsCommand) Run(ctx context.Context) error {
+	flags := cli.ServerFlags{Config: p.Config, Properties: p.Properties, Set: p.Set}
+	sidecar, err := flags.Load(nil)
+	if err != nil {
+		return err
+	}
+	if sidecar.Upstream == "" {
+		return usererror.Errorf("name the settings of a coordinator broker's sidecar with --config FILE")
+	}
+	site, err := check.OpenSite(ctx, sidecar)
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	if err := p.logIn(ctx, site); err != nil {
+		return err
+	}
+	goal, err := p.goal(ctx, site, sidecar.Admin)
+	if err != nil {
+		return cli.Refuse(err)
+	}
+	plan, err := placement.NewPlan(ctx, site.Client(), goal)
+	if err != nil {
+		return withNeededRights(err)
+	}
+	kind := "coordinator"
+	if p.Back {
+		kind = "data"
+	}
+	where := fmt.Sprintf("the %s brokers (%s)", kind, formatBrokers(goal.Brokers))
+	if plan.IsEmpty() {
+		fmt.Printf("The topics are already on %s. Nothing was changed.\n", where)
+		return nil
+	}
+	if err := printPlacement(plan, where); err != nil {
+		return err
+	}
+	if isConfirmed, err := p.Confirm(ctx, &cli.AdminFlags{}, "place the topics"); !isConfirmed {
+		return err
+	}
+	progress := cli.NewProgress()
+	err = plan.Apply(ctx, site.Client(), func(placed, total int) {
+		progress.Begin(fmt.Sprintf("%d of %d partitions are in place", placed, total), int64(total))
+		progress.Add(int64(placed))
+	})
+	progress.Clear()
+	if err != nil {
+		return fmt.Errorf("%w; to finish the plan, run this command again", withNeededRights(err))
+	}
+	fmt.Printf("The topics are on %s.\n", where)
+	return nil
+}
+
+// logIn replaces kcoord's account with the operator's, if the flags name one.
+func (p *placeTopicsCommand) logIn(ctx context.Context, site *check.Site) error {
+	if p.CommandConfig == "" && p.BootstrapServer == "" {
+		return nil
+	}
+	operator, err := cli.ReadAccount(p.CommandConfig)
+	if err != nil {
+		return err
+	}
+	conn, err := cli.ConnectBroker(ctx, cmp.Or(config.WithoutScheme(p.BootstrapServer), site.Address()), operator)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return site.UseAccount(conn, operator)
+}
+
+func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin string) (placement.Goal, error) {
+	if !p.Back {
+		return site.CoordinatorBrokers(ctx)
+	}
+	goal, err := site.DataBrokers()
+	if err != nil {
+		return goal, err
+	}
+	if admin == "" {
+		return goal, errors.New("--back must ask kcoord whether it still owns groups: set admin in the sidecar's settings, and restart it")
+	}
+	return goal, cli.AdminAt(admin).StreamAPI(ctx, checkOwnsNothing)
+}
+
+// checkOwnsNothing fails if a data broker would take over with the mirror's older offsets, or without kcoord's transactions.
+func checkOwnsNothing(ctx context.Context, api cli.API) error {
+	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
+	if err != nil {
+		return err
+	}
+	if owned := groups.GetGroups(); len(owned) > 0 {
+		return fmt.Errorf("kcoord still owns %s, such as %q: run kcoord groups give-back '.*'", table.Count(int64(len(owned)), "group"), owned[0].GetGroup())
+	}
+	txns, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{})
+	if err != nil {
+		return err
+	}
+	listed := txns.GetTransactions()
+	for _, t := range listed {
+		if t.GetOwner() != "broker" {
+			return fmt.Errorf("kcoord still owns transactional ids, such as %q: run kcoord txns give-back '.*'", t.GetTransactionalId())
+		}
+	}
+	if len(listed) > 0 { // kcoord cannot tell whether these producers have stopped for good
+		cli.PrintWarnings([]string{fmt.Sprintf("the producers of %s, such as %q, still need kcoord: if they run, first let them commit, or restart them",
+			table.Count(int64(len(listed)), "transactional id"), listed[0].GetTransactionalId())})
+	}
+	return nil
+}
+
+func withNeededRights(err error) error {
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("%w: use --command-config FILE with an account that has Alter and AlterConfigs on the cluster, and Create, Describe and AlterConfigs on both topics", err)
+	}
+	return err
+}
+
+func printPlacement(plan placement.Plan, where string) error {
+	fmt.Printf("Place the topics on %s:\n\n", where)
+	rows := table.New("TOPIC", "PARTITIONS", "REPLICAS", "MIN.INSYNC.REPLICAS")
+	for _, t := range plan.Topics {
+		partitions := fmt.Sprintf("move %d of %d", len(t.Moving), len(t.Replicas))
+		if t.IsNew() {
+			partitions = fmt.Sprint("create ", len(t.Replicas))
+		}
+		rows.Row(t.Name, partitions, formatChange(t.OldFactor, t.Factor), formatChange(t.OldMinISR, t.MinISR))
+	}
+	if err := rows.Print(os.Stdout, table.StyleFor(os.Stdout)); err != nil {
+		return err
+	}
+	fmt.Println()
+	if len(plan.Uncordon) > 0 {
+		fmt.Printf("Lift the cordon until Kafka has accepted the replicas: %s.\n", formatBrokers(plan.Uncordon))
+	}
+	if len(plan.Cordon) > 0 {
+		fmt.Printf("Cordon these brokers, so that they get no other partitions: %s.\n", formatBrokers(plan.Cordon))
+	}
+	if slices.ContainsFunc(plan.Topics, func(t placement.Topic) bool { return t.Factor < t.OldFactor }) {
+		fmt.Println("The number of replicas shrinks, unless you first add brokers.")
+	}
+	if slices.ContainsFunc(plan.Topics, func(t placement.Topic) bool { return t.Moving != nil && !t.IsNew() }) {
+		fmt.Println("Groups and transactions pause briefly when their partition gets a new leader.")
+	}
+	return nil
+}
+
+func formatChange(from, to int) string {
+	if from == 0 || from == to {
+		return strconv.Itoa(to)
+	}
+	return fmt.Sprintf("from %d to %d", from, to)
+}
+
+func formatBrokers(ids []int32) string {
+	return table.List(ids, len(ids), len(ids), func(id int32) string { return strconv.Itoa(int(id)) })
+}
