@@ -5,7 +5,7 @@
 //	go test -v -tags kafka,full ./test/supervision    real brokers and sidecars; logs the pause after each fault
 //
 // The real processes are a data broker and three coordinator brokers, with the settings of coordinator-brokers.yaml. One
-// sidecar crashes, hangs, cannot start, and is stopped by an operator. It leads the quorum before each fault.
+// sidecar crashes, hangs, cannot start, is cut off, and is stopped by an operator. It leads the quorum before each fault.
 //
 // One test gives each coordinator broker a real systemd. That is a user manager with its own units, cgroup, mounts and
 // process ids, so the test needs root on Linux, and the programs systemctl, unshare and nsenter. In the other test, a

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -64,6 +65,21 @@ func (r *trial) failSidecar() {
 		r.awaitCommits()
 		rig.Await(r.t, "the broker to stop", func() bool { return !victim.brokerRuns() })
 		rig.Check(r.t, os.Rename(config+".away", config))
+	})
+	r.step("the sidecar is cut off from its quorum", func() {
+		keystore, truststore := r.config["quorum.ssl.keystore.location"], r.config["quorum.ssl.truststore.location"]
+		stranger := ssltest.NewCA(r.t, "stranger")
+		wrongKeystore := stranger.Issue(r.t, "node").Keystore
+		write(r.t, config, strings.NewReplacer(keystore, wrongKeystore, truststore, stranger.Truststore).Replace(read(r.t, config)))
+		victim.signalSidecar(syscall.SIGKILL)
+		r.awaitCommits()
+		rig.Await(r.t, "the broker to stop", func() bool { return !victim.brokerRuns() })
+		rig.Await(r.t, "the sidecar to run, but not to be alive", func() bool {
+			address := r.hosts[0].addresses["9095"]
+			return get(address, "/metrics", time.Minute) == nil && get(address, "/livez", time.Minute) != nil
+		})
+		write(r.t, wrongKeystore, read(r.t, keystore))
+		write(r.t, stranger.Truststore, read(r.t, truststore))
 	})
 }
 
