@@ -42,7 +42,8 @@ type quorumNode struct {
 	leaderInfo atomic.Pointer[parsedInfo]
 	standbys   atomic.Pointer[[]kafka.Peer]
 
-	agreesOnAddresses, isLeaving atomic.Bool // only for gateways
+	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
+	wakeWatch                    chan struct{} // has room for the single signal of a shutdown
 }
 
 // openQuorumStorage opens the quorum port and the replicated log.
@@ -50,7 +51,7 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	if err := datafolder.CheckSecondQuorum(s.config.Data, m); err != nil {
 		return err
 	}
-	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{})}
+	q := &quorumNode{s: s, membership: m, roles: newRoles(), opened: make(chan struct{}), wakeWatch: make(chan struct{}, 1)}
 	o, err := quorumsetup.PortOptions(s.config, s.openStores, s.log)
 	if err != nil {
 		return err

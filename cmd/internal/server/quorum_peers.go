@@ -183,6 +183,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	for hadBroker := time.Now(); ; {
 		select {
 		case <-tick.C:
+		case <-q.wakeWatch:
 		case <-q.replica.Changed():
 		case <-ctx.Done():
 			return

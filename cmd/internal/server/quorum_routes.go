@@ -91,17 +91,16 @@ func routes(voters []info, listener string) map[int32]proxy.Address {
 // another gateway's address at once.
 func (q *quorumNode) announceLeaving(ctx context.Context) {
 	q.isLeaving.Store(true)
+	q.wakeWatch <- struct{}{}
 	ctx, cancel := context.WithTimeout(ctx, min(time.Second, q.s.currentConfig().ShutdownTimeout/4))
 	defer cancel()
 	isOutdated := func(v quorum.Member) bool { return v.Node == q.membership.NodeID && !infoOf(v).IsLeaving }
 	for {
 		s := q.replica.Status()
-		if !s.HasLeader || len(s.Voters) == 1 {
+		if !s.HasLeader || len(s.Voters) == 1 || !slices.ContainsFunc(s.Voters, isOutdated) {
 			return
 		}
-		isKnown := !slices.ContainsFunc(s.Voters, isOutdated)
-		err := wait.Sleep(ctx, watchInterval) // also if it is known, because the other nodes update their routes at this interval
-		if isKnown || err != nil {
+		if wait.Sleep(ctx, 2*time.Millisecond) != nil {
 			return
 		}
 	}
