@@ -5,14 +5,17 @@ package securitytest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/rawclient"
 	"github.com/kcoord/kcoord/test/rig"
 )
 
@@ -91,12 +94,22 @@ func (k *cluster) checkRightsApply(t *testing.T, n *node, identities []identity)
 		for partition := range 4 { // of __consumer_offsets, so that each broker looks up a group
 			group := fmt.Sprint("after-fault-", i, partition)
 			commitWith(t, cl, group, 1)
+			if n.HasDataBrokers() && !n.isNamedFor(t, alice, group) {
+				continue
+			}
 			awaitCommit(t, alice, group, nil)
 			if err := commitOffset(nobody, group); !errors.Is(err, kerr.GroupAuthorizationFailed) {
 				t.Errorf("%s: a user without rights got %v", i, err)
 			}
 		}
 	}
+}
+
+// isNamedFor reports whether FindCoordinator names a node for a group.
+func (n *node) isNamedFor(t *testing.T, c *rawclient.Conn, group string) bool {
+	found := exchange(t, c, &kmsg.FindCoordinatorRequest{CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse)
+	rig.Check(t, kerr.ErrorForCode(found.ErrorCode))
+	return slices.Contains(slices.Collect(maps.Values(n.at)), fmt.Sprint(found.Host, ":", found.Port))
 }
 
 // testQuorumOfGateways tells the clients only about a follower. Later it kills the leader.
