@@ -7,6 +7,7 @@
 //     (group_limits.go, group_txn_commits.go). The broker's copy of a group has the type that kcoord's members expect
 //     (package mirror).
 //   - A member's epochs do not repeat. A take keeps them, and the mirror raises the broker's group epoch before a give-back.
+//     It leaves a very large gap, which the broker would need many rebalances to close (maxEpochGap).
 //   - The mirror is never ahead of the records that would survive the loss of kcoord (package mirror).
 //   - A give-back deletes kcoord's copy only after it has read back an equal one. Its flush writes by topic id, and never
 //     deletes the broker's group. Nothing expires during a move.

@@ -23,6 +23,9 @@ func checkTxnCommits(id string, s *source, taken group.Taken, seen ownership.Txn
 	switch {
 	case time.Since(seen.WithoutMember) < recentCommit, !logged.IsZero() && seen.WithoutMember.After(seen.WithMember):
 		return "", fmt.Errorf("transactional id %q commits to it without naming a member, which kcoord would refuse: %s", seen.TransactionalID, exemption(id))
+	case !seen.WithoutMember.IsZero():
+		return fmt.Sprintf("; transactional id %q has committed to the group without naming a member, and kcoord will refuse that: if it runs again, first %s",
+			seen.TransactionalID, exemption(id)), nil
 	case logged.IsZero(), !seen.WithMember.IsZero():
 		return "", nil
 	case len(taken.Members) > 0 && time.Since(logged) < recentCommit:

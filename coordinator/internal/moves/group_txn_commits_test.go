@@ -28,7 +28,7 @@ func TestTakeChecksTxnCommits(t *testing.T) {
 		"nameless":                        refused,
 		"nameless pause":                  refused,
 		"nameless other":                  refused,
-		"nameless other pause":            noCost,
+		"nameless other pause":            `planned: no rebalance; transactional id "x" has committed`,
 		"nameless named":                  noCost,
 		"nameless exempt":                 noCost,
 		"denied":                          noCost,
