@@ -135,7 +135,8 @@ func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.
 }
 
 // removeHidden deletes from the map open the transactions that the broker's coordinator has, but does not list. If it
-// cannot tell, it deletes all that may be such, and says why. The argument ids has the producers of kcoord's own ids.
+// cannot tell, it deletes all transactions of unknown producers, and says why.
+// The argument ids has the producers of kcoord's own ids.
 func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string) {
 	isForeign := func(o openTxn) bool { return ids[o.producer] == "" }
 	if t.owners == nil || t.owners().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {

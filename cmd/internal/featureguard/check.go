@@ -106,7 +106,8 @@ func producerObstacle(ids []string, verb string) []string {
 		return nil
 	}
 	slices.Sort(ids)
-	return []string{fmt.Sprintf("the producers of %s %s transaction version 2 (%s): go to transaction.version=1 first, restart them, and commit one transaction with each id",
+	return []string{fmt.Sprintf("the producers of %s %s transaction version 2 (%s): go to transaction.version=1 first, restart them, and commit one transaction with each id; "+
+		"an unused id expires after transactional.id.expiration.ms",
 		table.Count(int64(len(ids)), "transactional id"), verb, table.List(ids, len(ids), maxNames, printName))}
 }
 
