@@ -84,7 +84,7 @@ func (i *isolation) check() error {
 	return nil
 }
 
-// watchIsolation runs until the shutdown. systemd does not ask /livez, so under its watchdog an isolated sidecar exits.
+// watchIsolation runs until the shutdown. systemd does not ask /livez, so under its drop-ins an isolated sidecar exits.
 func (s *server) watchIsolation() {
 	s.isolation.judged = make(chan struct{})
 	if s.quorum == nil || !s.isSidecar() {
@@ -95,7 +95,7 @@ func (s *server) watchIsolation() {
 		switch {
 		case !isIsolated:
 			s.log.Info().Msg("this sidecar no longer asks its broker to stop")
-		case s.systemd.hasWatchdog():
+		case s.systemd.stopsBroker:
 			s.systemd.stopping()
 			s.fail(errIsolated)
 		default:

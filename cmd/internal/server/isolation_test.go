@@ -81,7 +81,7 @@ func TestIsolatedSidecar(t *testing.T) {
 	systemd := must(net.ListenPacket("unixgram", socket))
 	defer systemd.Close()
 	probed := startNode(t, cutOff(1))
-	supervised := startCommand(t, nodeAfter("export WATCHDOG_USEC=600000000 NOTIFY_SOCKET="+socket), cutOff(2))
+	supervised := startCommand(t, nodeAfter("export BROKER_STOPS_WITH_KCOORD=true NOTIFY_SOCKET="+socket), cutOff(2))
 
 	const reason = "cut off from its quorum"
 	if err := errors.Join(probed.serves("/livez", reason), probed.serves("/readyz", reason), leader.serves("/livez", "ok\n")); err != nil {

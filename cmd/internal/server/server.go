@@ -146,7 +146,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 		select {
 		case <-judged:
 			judged = nil
-			if s.isolation.check() == nil || !s.systemd.hasWatchdog() { // otherwise the process is about to exit
+			if s.isolation.check() == nil || !s.systemd.stopsBroker { // otherwise the process is about to exit
 				s.systemd.ready()
 			}
 		case <-tick.C:

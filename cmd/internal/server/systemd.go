@@ -15,6 +15,8 @@ type systemdNotifier struct {
 	socket   *net.UnixConn // nil without systemd
 	watchdog time.Duration // systemd restarts the process if it gets no message for this time; 0 if disabled
 	mu       sync.Mutex    // held while a message is sent, because a deadline applies to the whole socket
+
+	stopsBroker bool // systemd stops the broker when this process exits
 }
 
 // newSystemdNotifier reads the variables that systemd sets in the environment.
@@ -30,7 +32,8 @@ func newSystemdNotifier() *systemdNotifier {
 	if socket, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}); err == nil {
 		n.socket = socket
 	}
-	n.watchdog, _ = daemon.SdWatchdogEnabled(false) // invalid variables turn the watchdog off
+	n.watchdog, _ = daemon.SdWatchdogEnabled(false)                 // invalid variables turn the watchdog off
+	n.stopsBroker = os.Getenv("BROKER_STOPS_WITH_KCOORD") == "true" // set in packaging/sidecar
 	return n
 }
 
@@ -58,12 +61,10 @@ func (n *systemdNotifier) reloading() {
 	n.send(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 }
 
-func (n *systemdNotifier) hasWatchdog() bool { return n.socket != nil && n.watchdog > 0 }
-
 // runWatchdog regularly reports to systemd that the process is alive, as long as awaitShards returns. It returns when
 // stop is closed.
 func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, awaitShards func()) {
-	if !n.hasWatchdog() {
+	if n.socket == nil || n.watchdog <= 0 {
 		return
 	}
 	tick := time.NewTicker(n.watchdog / 3)
