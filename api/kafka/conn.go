@@ -155,8 +155,11 @@ func (c *conn) serve() error {
 			return c.readError(err, n)
 		}
 		c.countRedirect()
-		if c.redirects >= maxRedirects || c.isStranded() {
+		if c.redirects >= maxRedirects {
 			return errMisdirected
+		}
+		if c.isStranded() {
+			return errLeaderless
 		}
 	}
 }

@@ -22,5 +22,6 @@ var (
 	errSlowReader  = errors.New("an old client did not read its response within a minute, or within a second while others waited for its memory")
 	errOtherKcoord = errors.New("the sender is a kcoord, but no voter of this node's quorum: the sidecars of a cluster must be one quorum; run kcoord check")
 	errMisdirected = errors.New("the client keeps sending requests for the leader to this follower")
+	errLeaderless  = errors.New("this node reaches no leader, so the client must try another one")
 	errDrained     = errors.New("kcoord is shutting down")
 )

@@ -45,7 +45,8 @@ func (r *logLimit) allow(now time.Time) (dropped int, ok bool) {
 // Denied clients have their own warning; see conn.warnOld.
 func (s *Server) warn(c *conn, err error) {
 	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) || errors.Is(err, errPredatesTerm) ||
-		errors.Is(err, errMisdirected) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) || errors.Is(err, errWake) {
+		errors.Is(err, errMisdirected) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) ||
+		errors.Is(err, errWake) || errors.Is(err, errLeaderless) {
 		s.o.Log.Debug().Err(err).Str("client", c.remote).Msg("connection closed")
 		return
 	}

@@ -189,10 +189,15 @@ func (p *Port) address(host string) Address {
 	return Address{cmp.Or(p.advertised.Host, host), p.advertised.Port}
 }
 
-// Advertised returns the addresses of this gateway's own ports, by broker. Ports that listen on all interfaces get the host.
+// Advertised returns the addresses of this gateway's own ports, by broker. It leaves out those that refuse connections.
+// Ports that listen on all interfaces get the host.
 func (g *Gateway) Advertised(host string) map[int32]Address {
 	all := map[int32]Address{}
-	g.each(func(p *Port) { all[p.Node] = p.address(host) })
+	g.each(func(p *Port) {
+		if p.isAccepting() {
+			all[p.Node] = p.address(host)
+		}
+	})
 	return all
 }
 

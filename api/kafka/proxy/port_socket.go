@@ -54,6 +54,13 @@ func (s *portSocket) Close() (err error) {
 	return err
 }
 
+func (p *Port) isAccepting() bool {
+	s := p.Listener.(*portSocket)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.l != nil
+}
+
 // Refuse makes the port refuse new connections, or accept them again. Open connections are not affected.
 func (p *Port) Refuse(refuses bool) (err error) {
 	s := p.Listener.(*portSocket)

@@ -116,7 +116,7 @@ func ownKeys() []Key {
 				"Brokers without a port are hidden from clients, and `/readyz` and the log name them. Empty: kcoord serves one broker, which advertises kcoord's address."),
 		ports("gateway.advertise", func(c *Config) *Ports { return &c.GatewayAdvertise },
 			"The address that kcoord gives to clients for each broker, if it differs from `gateway.listen`, for example behind a port mapping. "+
-				"Brokers that are not listed have the address of `gateway.listen`. If its host is 0.0.0.0, clients get the host that they connected to."),
+				"Brokers that are not listed have the address of `gateway.listen`. If its host is 0.0.0.0, clients get the host that they connected to. A quorum prefers the host of `advertise`."),
 		choice("log.level", func(c *Config) *string { return &c.LogLevel },
 			"The lowest level that is logged. Audit lines about changes are always logged.", "info", "trace", "debug", "warn", "error"),
 		choice("log.format", func(c *Config) *string { return &c.LogFormat },

@@ -37,7 +37,7 @@ type layout struct {
 
 const (
 	layoutInterval = time.Second
-	// leaderInterval replaces it on the leader. Clients must leave a stopping broker before it leaves Metadata.
+	// leaderInterval replaces it on the leader of coordinator brokers. Clients must leave a stopping broker before it leaves Metadata.
 	leaderInterval = 250 * time.Millisecond
 	// maxLeadersAge is how long the leaders of the internal topics count as known.
 	maxLeadersAge = 2 * time.Second
@@ -73,7 +73,7 @@ func (s *server) watchLayout() {
 }
 
 func (l *layout) interval() time.Duration {
-	if l.quorum != nil && l.quorum.Role().Node != nil {
+	if l.quorum != nil && l.quorum.Role().Node != nil && l.hasDataBrokers.Load() {
 		return leaderInterval
 	}
 	return layoutInterval

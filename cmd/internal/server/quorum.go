@@ -38,9 +38,10 @@ type quorumNode struct {
 	addresses  map[string]proxy.Address // where clients reach this node, by listener
 	roles      *roles
 
-	finalized  atomic.Pointer[upgrade.Finalized] // read from this node's log
-	leaderInfo atomic.Pointer[parsedInfo]
-	standbys   atomic.Pointer[[]kafka.Peer]
+	finalized      atomic.Pointer[upgrade.Finalized] // read from this node's log
+	leaderInfo     atomic.Pointer[parsedInfo]
+	standbys       atomic.Pointer[[]kafka.Peer]
+	reportedSilent []int32 // by the latest leader that this node has followed; only watch uses it
 
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
 	wakeWatch                    chan struct{} // has room for the single signal of a shutdown
@@ -155,15 +156,14 @@ const gatewayLinger = time.Second
 // handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, as a broker
 // does in a controlled shutdown.
 func (q *quorumNode) handOver(ctx context.Context) {
-	hasGatewayClients := q.s.isGateway() && len(q.s.kafka.Clients()) > 0
-	if hasGatewayClients {
+	if q.s.isGateway() {
 		q.announceLeaving(ctx)
 	}
 	if err := q.replica.Retire(ctx); err != nil {
 		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
 		return
 	}
-	if hasGatewayClients && q.replica.Status().Role != quorum.Leader {
+	if q.s.isGateway() && len(q.s.kafka.Clients()) > 0 && q.replica.Status().Role != quorum.Leader {
 		_ = wait.Sleep(ctx, min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2))
 	}
 }

@@ -37,7 +37,7 @@ type info struct {
 	Silent []int32 `json:"silent"`
 	// HasDataBrokers asks the followers to relay requests for the coordinator, if this node leads.
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
-	// Ports has a gateway's addresses by listener and broker. It is nil in older releases.
+	// Ports has a gateway's addresses by listener and broker. It is nil in older releases, and if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
@@ -145,15 +145,10 @@ func hasKey(members []quorum.Member, key nodekey.Fingerprint) bool {
 // Standbys implements kafka.Quorum. A dead voter in Metadata would make clients fail to list groups, and only the leader
 // knows which voters run. Followers name the same ones, because aiokafka fails if two nodes list different brokers.
 func (q *quorumNode) Standbys() []kafka.Peer {
-	if live := q.standbys.Load(); live != nil && q.Role().Node != nil {
+	if live := q.standbys.Load(); live != nil && q.roles.hasLeader() {
 		return *live
 	}
-	s := q.replica.Status()
-	if q.Role().Leader == nil {
-		return peersOf(s.Voters)
-	}
-	silent := infoOf(s.Leader).Silent
-	return peersOf(slices.DeleteFunc(slices.Clone(s.Voters), func(v quorum.Member) bool { return silent == nil || slices.Contains(silent, v.Node) }))
+	return peersOf(q.replica.Status().Voters)
 }
 
 func peersOf(members []quorum.Member) (peers []kafka.Peer) {
@@ -171,8 +166,8 @@ const (
 	maxWithoutBroker = 2 * time.Second
 	// maxVoterSilence is how long a silent voter counts as running.
 	maxVoterSilence = 2 * time.Second
-	// maxFirstAnswer replaces maxVoterSilence until a voter has answered a new leader.
-	maxFirstAnswer = 300 * time.Millisecond
+	// briefSilence replaces maxVoterSilence for a voter that shuts down, or that has not answered a new leader yet.
+	briefSilence = 300 * time.Millisecond
 )
 
 // watch refreshes the information that this node shares with the others, until ctx ends.
@@ -180,6 +175,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	var published info
+	var roster rosterAge
 	for hadBroker := time.Now(); ; {
 		select {
 		case <-tick.C:
@@ -193,7 +189,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 			published = own
 			q.replica.SetInfo(own.encode())
 		}
-		q.updateRoutes()
+		q.updateRoutes(&roster)
 		if err := q.readFinalized(); err != nil {
 			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
 		}
@@ -220,18 +216,27 @@ func (q *quorumNode) describe() (quorum.Description, bool) {
 	return d, err == nil
 }
 
-// updateStandbys stores and returns the other voters that answer this leader. It also returns those that do not.
+// updateStandbys stores the running voters. A leader returns the other voters that answer it, and those that do not.
 func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
 	d, leads := q.describe()
 	if !leads {
-		q.standbys.Store(nil)
+		s := q.replica.Status()
+		if s.Role != quorum.Leader {
+			q.reportedSilent = infoOf(s.Leader).Silent
+		}
+		mayBeDead := func(v quorum.Member) bool {
+			return q.reportedSilent == nil || slices.Contains(q.reportedSilent, v.Node)
+		}
+		q.standbys.Store(new(peersOf(slices.DeleteFunc(slices.Clone(s.Voters), mayBeDead))))
 		return nil, nil
 	}
-	isNewTerm := time.Since(q.roles.current().since) < maxFirstAnswer
+	isNewTerm := time.Since(q.roles.current().since) < briefSilence
 	for _, v := range d.Voters {
-		switch {
+		switch silence := time.Since(v.LastFetch); {
 		case v.Node == d.Leader:
-		case time.Since(v.LastFetch) < maxVoterSilence, isNewTerm:
+		case silence < briefSilence,
+			silence < maxVoterSilence && !infoOf(v.Member).IsLeaving,
+			isNewTerm && !slices.Contains(q.reportedSilent, v.Node):
 			live = append(live, v.Member)
 		default:
 			silent = append(silent, v.Node)

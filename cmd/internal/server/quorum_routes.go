@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -15,15 +14,23 @@ import (
 // So a change of the leader moves no broker, and a dead gateway affects only its share of them. If each gateway named its own
 // ports, clients would reconnect whenever they ask another one for Metadata.
 
-// ownPorts returns this gateway's addresses by listener and broker, or nil for a sidecar.
+// ownPorts returns this gateway's addresses by listener and broker. It returns nil for a sidecar, and if the settings do not say
+// at which host clients reach a port.
 func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 	if !q.s.isGateway() {
 		return nil
 	}
 	ports := map[string]map[int32]proxy.Address{}
 	for _, l := range q.s.clientListeners {
-		if l.Gateway != nil {
-			ports[l.Name] = l.Gateway.Advertised(q.addresses[l.Name].Host)
+		if l.Gateway == nil {
+			continue
+		}
+		own, _ := clientAddress(l.address(), "") // join has checked it
+		ports[l.Name] = l.Gateway.Advertised(own.Host)
+		for _, at := range ports[l.Name] {
+			if at.Host == "" {
+				return nil
+			}
 		}
 	}
 	return ports
@@ -32,17 +39,34 @@ func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 // AgreesOnAddresses tells package kafka whether all voters divide the brokers. Older releases do not.
 func (q *quorumNode) AgreesOnAddresses() bool { return q.agreesOnAddresses.Load() }
 
-// updateRoutes keeps the routes during an election. Without a leader for longer, this gateway names its own ports, because it
-// cannot tell which others run.
-func (q *quorumNode) updateRoutes() {
+// rosterAge tracks since when this node may have missed changes of the voters.
+type rosterAge struct {
+	applied   uint64
+	currentAt time.Time
+}
+
+// update returns 0 while the node follows a leader's log. A node with a full disk has a leader, but applies nothing.
+func (r *rosterAge) update(s quorum.Status, now time.Time) time.Duration {
+	if s.HasLeader && (s.Lag == 0 || s.Applied != r.applied) {
+		r.applied, r.currentAt = s.Applied, now
+	}
+	return now.Sub(r.currentAt)
+}
+
+// updateRoutes keeps the routes for the time of an election. With an older roster this gateway names its own ports, because it
+// cannot tell which others run. It still lists the other voters, or its clients could never find them.
+func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	if !q.s.isGateway() {
 		return
 	}
 	s := q.replica.Status()
-	if !s.HasLeader && time.Since(*q.roles.ended.Load()) < maxElection+2*q.s.config.Quorum.FetchTimeout {
+	voters, agrees := votersToRoute(s)
+	switch age := roster.update(s, time.Now()); {
+	case age >= maxElection+2*q.s.config.Quorum.FetchTimeout:
+		voters = nil
+	case age > 0:
 		return
 	}
-	voters, agrees := votersToRoute(s)
 	q.agreesOnAddresses.Store(agrees)
 	for _, l := range q.s.clientListeners {
 		if l.Gateway != nil {
@@ -51,15 +75,15 @@ func (q *quorumNode) updateRoutes() {
 	}
 }
 
-// votersToRoute returns the voters in the order of their ids. Those that must get no clients have no ports.
+// votersToRoute returns the voters in the order of their ids. It clears the ports of those that cannot serve.
 func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	silent := infoOf(s.Leader).Silent
-	for _, v := range slices.SortedFunc(slices.Values(s.Voters), func(a, b quorum.Member) int { return cmp.Compare(a.Node, b.Node) }) {
+	for _, v := range s.Voters {
 		i := infoOf(v)
 		if i.Port != 0 && i.Ports == nil {
 			return nil, false
 		}
-		if !s.HasLeader || !i.HasBroker || i.IsLeaving || slices.Contains(silent, v.Node) {
+		if !i.HasBroker || i.IsLeaving || slices.Contains(silent, v.Node) {
 			i.Ports = nil
 		}
 		voters = append(voters, i)

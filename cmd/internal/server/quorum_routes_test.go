@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"testing"
+	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/storage/quorum"
@@ -10,9 +11,8 @@ import (
 
 func TestRoutes(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change   func(leader, b *info)
-		noLeader bool
-		want     string // the gateway of each broker, or "-" for the one that is asked
+		change func(leader, b *info)
+		want   string // the gateway of each broker, or "-" for the one that is asked
 	}{
 		"healthy":          {change: func(_, _ *info) {}, want: "abcabc"},
 		"silent":           {change: func(leader, _ *info) { leader.Silent = []int32{1} }, want: "aacacc"},
@@ -21,7 +21,6 @@ func TestRoutes(t *testing.T) {
 		"not registered":   {change: func(_, b *info) { *b = info{} }, want: "aacacc"},
 		"without one port": {change: func(_, b *info) { delete(b.Ports["L"], 4) }, want: "abcacc"},
 		"older release":    {change: func(_, b *info) { b.Ports = nil }, want: "------"},
-		"no leader":        {change: func(_, _ *info) {}, noLeader: true, want: "------"},
 	} {
 		var infos []info
 		for _, host := range []string{"a", "b", "c"} {
@@ -32,11 +31,11 @@ func TestRoutes(t *testing.T) {
 			infos = append(infos, info{Port: 1, HasBroker: true, Ports: map[string]map[int32]proxy.Address{"L": ports}})
 		}
 		tc.change(&infos[0], &infos[1])
-		s := quorum.Status{HasLeader: !tc.noLeader}
-		for _, node := range []int32{2, 0, 1} {
+		var s quorum.Status
+		for node := range int32(3) {
 			s.Voters = append(s.Voters, quorum.Member{Node: node, Info: infos[node].encode()})
 		}
-		s.Leader = s.Voters[1]
+		s.Leader = s.Voters[0]
 		voters, agrees := votersToRoute(s)
 		got := ""
 		for broker := range int32(6) {
@@ -44,6 +43,27 @@ func TestRoutes(t *testing.T) {
 		}
 		if got != tc.want || agrees == (name == "older release") {
 			t.Errorf("%s: got %s, want %s; the voters agree: %t", name, got, tc.want, agrees)
+		}
+	}
+}
+
+func TestRosterAge(t *testing.T) {
+	var r rosterAge
+	now := time.Now()
+	for _, step := range []struct {
+		name   string
+		status quorum.Status
+		want   time.Duration
+	}{
+		{"idle", quorum.Status{HasLeader: true, Applied: 5}, 0},
+		{"in an election", quorum.Status{Applied: 5}, time.Second},
+		{"busy", quorum.Status{HasLeader: true, Applied: 6, Lag: 1}, 0},
+		{"with a full disk", quorum.Status{HasLeader: true, Applied: 6, Lag: 1}, time.Second},
+		{"still full", quorum.Status{HasLeader: true, Applied: 6, Lag: 2}, 2 * time.Second},
+	} {
+		now = now.Add(time.Second)
+		if got := r.update(step.status, now); got != step.want {
+			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 		}
 	}
 }
