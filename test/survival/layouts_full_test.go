@@ -3,6 +3,7 @@
 package survival
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"maps"
@@ -57,13 +58,17 @@ func securedGateways(s *site) {
 	secured.Grant(s.t, "kcoord", rig.OnGroup("*", kmsg.ACLOperationAll), rig.OnTransaction("*", kmsg.ACLOperationAll),
 		rig.OnCluster(kmsg.ACLOperationDescribeConfigs))
 	s.useBrokers(secured.Brokers)
+	certificate, err := tls.LoadX509KeyPair(rig.SecuredFile("kcoord.pem"), rig.SecuredFile("kcoord.pem"))
+	rig.Check(s.t, err)
 	quorum := rig.NewQuorum(s.brokers[0], kcoordSettings())
 	for _, n := range quorum.Nodes {
 		delete(n.Settings, "listen")
 		maps.Copy(n.Settings, rig.Settings{
 			"listeners": "SASL_PLAINTEXT://" + string(n.Address), "upstream.security.protocol": "SASL_PLAINTEXT",
 			"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
+			"quorum.ssl.keystore.location": rig.SecuredFile("kcoord.pem"), "quorum.ssl.truststore.location": rig.SecuredFile("ca.crt"),
 		})
+		n.QuorumTLS = &tls.Config{Certificates: []tls.Certificate{certificate}, InsecureSkipVerify: true}
 	}
 	s.form(quorum)
 	s.user = "alice"

@@ -3,9 +3,11 @@
 package survival
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -60,16 +62,16 @@ func (s *site) electOthers() {
 // cutOffLimit is how long clients may wait for a node that is cut off from its quorum.
 const cutOffLimit = 45 * time.Second
 
-// cutOff restarts a node with TLS on its quorum port, which the other nodes do not speak. Clients still reach it.
+// cutOff restarts a node with settings for TLS that trust no other node. Clients still reach it.
 func (s *site) cutOff() {
 	n := s.node()
 	before := maps.Clone(n.Settings)
 	n.Settings["quorum.ssl.keystore.location"] = rig.SecuredFile("server.pem")
-	n.Settings["quorum.ssl.truststore.location"] = rig.SecuredFile("ca.crt")
+	n.Settings["quorum.ssl.truststore.location"] = rig.SecuredFile("issuer.crt")
 	n.Stop()
 	n.Start()
 	if s.hasSidecars {
-		rig.Await(s.t, "the sidecar to make room", func() bool { return n.Probe("/livez") != nil })
+		rig.Await(s.t, "the sidecar to make room", func() bool { return strings.Contains(fmt.Sprint(n.Probe("/livez")), "cut off") })
 		s.logf("  stop %s", s.broker())
 		s.broker().Stop()
 	}

@@ -25,6 +25,9 @@ var (
 // margin is how much longer than with Kafka alone an application may pause.
 const margin = 5 * time.Second
 
+// failsWithKafka is the only application that a failure with Kafka alone excuses. It does not survive a new coordinator.
+const failsWithKafka = "kafkajs.copy"
+
 // table has the results by operation and application.
 type table map[string]map[string]result
 
@@ -36,6 +39,9 @@ func TestTable(t *testing.T) {
 	matching := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool {
 		return !slices.ContainsFunc(selected, func(s operation) bool { return s.like == op.name })
 	})
+	if len(selected) == 0 || !slices.ContainsFunc(appNames, regexp.MustCompile(*appPattern).MatchString) {
+		t.Fatal("-operations or -apps selects nothing")
+	}
 	var control table
 	t.Run("kafka", func(t *testing.T) { control = measure(t, kafkaAlone, seed, matching) })
 	for _, name := range slices.Sorted(maps.Keys(layouts)) {
@@ -73,7 +79,9 @@ func compare(t *testing.T, op operation, results, control map[string]result) {
 		if op.name == "cut-off" {
 			limit = max(limit, cutOffLimit)
 		}
-		if alone.fate == survived && (got.fate != survived || got.pause > limit) {
+		hasFailed := got.fate != survived && !(name == failsWithKafka && alone.fate != survived)
+		isSlow := alone.fate == survived && got.pause > limit
+		if hasFailed || isSlow {
 			t.Errorf("%s, %s: %s, but %s with Kafka alone", op.name, name, got, alone)
 		}
 	}
