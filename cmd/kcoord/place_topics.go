@@ -119,12 +119,15 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin s
 
 // checkOwnsNothing fails if a data broker would take over with the mirror's older offsets, or without kcoord's transactions.
 func checkOwnsNothing(ctx context.Context, api cli.API) error {
-	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
+	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true})
 	if err != nil {
 		return err
 	}
 	if owned := groups.GetGroups(); len(owned) > 0 {
 		return fmt.Errorf("kcoord still owns %s, such as %q: run kcoord groups give-back '.*'", table.Count(int64(len(owned)), "group"), owned[0].GetGroup())
+	}
+	if deleted := groups.GetDeletedGroups(); len(deleted) > 0 {
+		return fmt.Errorf("the brokers still have copies of deleted groups, such as %q: run kcoord groups give-back '.*'", deleted[0])
 	}
 	txns, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{})
 	if err != nil {

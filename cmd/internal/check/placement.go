@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 )
 
-// PlaceTopics is the Command of a finding to which the caller must add the flags with the sidecar's settings.
+// PlaceTopics is the command that findings print. The caller adds the sidecar's flags.
 const PlaceTopics = "kcoord place-topics"
 
 // placement checks that only coordinator brokers have replicas of the internal topics. It prints the command only if the

@@ -85,11 +85,11 @@ func (site *Site) UseAccount(conn *upstream.Conn, a upstream.Account) error {
 	return nil
 }
 
-// CoordinatorBrokers returns these brokers as a goal, if their sidecars are ready for the topics.
+// CoordinatorBrokers returns the goal that puts the topics on the coordinator brokers. It fails unless their sidecars are ready.
 func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error) {
 	c, s := site.c, site.s
 	if s.brokers.except(hasSidecar) == nil || !s.brokers.any(isDataBroker) && !c.hasCoordinatorBrokers(s) {
-		return placement.Goal{}, errors.New("no running broker lacks a sidecar: this command is only for coordinator brokers beside data brokers")
+		return placement.Goal{}, errors.New("all running brokers have a sidecar: this command is only for coordinator brokers beside data brokers")
 	}
 	if !c.sidecarsAreReady(ctx, s) {
 		return placement.Goal{}, fmt.Errorf("the sidecars are not ready (see kcoord check): %w", c.problem())
@@ -100,7 +100,7 @@ func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error
 	return g, nil
 }
 
-// DataBrokers returns those that accept partitions as a goal.
+// DataBrokers returns the goal that puts the topics on the data brokers that accept partitions.
 func (site *Site) DataBrokers() (placement.Goal, error) {
 	others := site.s.brokers.except(hasSidecar)
 	targets, absent := others.where(isDataBroker).except(isCordoned), others.except(isDataBroker).where(hasUserPartitions)
