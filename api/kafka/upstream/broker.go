@@ -36,6 +36,7 @@ type Broker struct {
 	tried  chan struct{} // closed when a refresh has succeeded, or has failed once for each seed
 
 	questions chan *question
+	hedges    chan *question // see askHedged
 	intervals chan intervals
 	changed   chan struct{} // signals that clients have changed topics through kcoord
 	versions  atomic.Pointer[kmsg.ApiVersionsResponse]
@@ -51,12 +52,12 @@ type Broker struct {
 	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID
 
 	// Only Broker.run uses these fields.
-	second      *link  // link to a second broker, which may know more topics; see moveToBetter
-	isReady     bool   // whether the channel ready is closed
-	hasCompared bool   // whether the first list of topics was compared with that of a second broker
-	tries       int    // number of refreshes until the channel tried was closed
-	refusals    int    // number of responses in a row that came from another cluster
-	bypassAddr  string // the address that the last bypass warning named, or unknownBroker; empty: no warning
+	second      *secondLink // link to a second broker, which may know more topics; see moveToBetter
+	isReady     bool        // whether the channel ready is closed
+	hasCompared bool        // whether the first list of topics was compared with that of a second broker
+	tries       int         // number of refreshes until the channel tried was closed
+	refusals    int         // number of responses in a row that came from another cluster
+	bypassAddr  string      // the address that the last bypass warning named, or unknownBroker; empty: no warning
 }
 
 // Open starts to watch the broker, which need not be running yet.
@@ -66,7 +67,8 @@ func Open(o Options) *Broker {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{
 		o: o, cancel: cancel, done: make(chan struct{}), ready: make(chan struct{}), tried: make(chan struct{}),
-		questions: make(chan *question), intervals: make(chan intervals, 1), changed: make(chan struct{}, 1),
+		questions: make(chan *question), hedges: make(chan *question),
+		intervals: make(chan intervals, 1), changed: make(chan struct{}, 1),
 	}
 	b.topics.init(b)
 	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
@@ -157,6 +159,7 @@ func (b *Broker) run(ctx context.Context) {
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { b.groupSettings.Run(ctx) })
+	others.Go(func() { b.answerHedges(ctx) })
 	l := b.anyLink()
 	l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 		if !reflect.DeepEqual(b.Versions(), resp) { // callers compare the pointers
@@ -165,8 +168,7 @@ func (b *Broker) run(ctx context.Context) {
 	}
 	l.onConnect = b.o.OnConnect
 	defer l.close()
-	b.second = b.anyLink()
-	b.second.isEssential = false
+	b.second = b.newSecondLink()
 	defer b.second.close()
 	// Clients wait for the first refresh, so try it more often.
 	tick := time.NewTicker(min(fastRefresh, b.o.Refresh))
@@ -184,8 +186,8 @@ func (b *Broker) run(ctx context.Context) {
 			return
 		case <-tick.C:
 			refresh = true
-			b.second.moveOn()                                   // use each broker in turn
-			if waiting := b.takeQuestions(); len(waiting) > 0 { // answer them first: a refresh can take long if the broker hangs
+			b.second.moveOn()                                            // use each broker in turn
+			if waiting := takeQuestions(b.questions); len(waiting) > 0 { // answer them first: a refresh can take long if the broker hangs
 				b.answer(ctx, l, waiting)
 			}
 			if fastLeft--; fastLeft == 0 {
@@ -201,7 +203,7 @@ func (b *Broker) run(ctx context.Context) {
 			tick.Reset(b.o.Refresh)
 		case q := <-b.questions:
 			refresh = false
-			b.answer(ctx, l, append(b.takeQuestions(), q))
+			b.answer(ctx, l, append(takeQuestions(b.questions), q))
 		}
 	}
 }
@@ -221,10 +223,10 @@ func (b *Broker) countTry(err error) {
 }
 
 // takeQuestions returns the questions that are waiting now.
-func (b *Broker) takeQuestions() (waiting []*question) {
+func takeQuestions(from <-chan *question) (waiting []*question) {
 	for {
 		select {
-		case q := <-b.questions:
+		case q := <-from:
 			waiting = append(waiting, q)
 		default:
 			return waiting

@@ -53,7 +53,7 @@ func (t *Topics) askForCatalog(ctx context.Context, q *question) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, catalogWait)
 	defer cancel()
-	_ = t.await(ctx, q) // the next refresh tries again
+	_ = t.await(ctx, t.b.questions, q) // the next refresh tries again
 }
 
 // noteForCatalog records a topic that is new or has grown. A lower number of partitions comes from a broker that lags.

@@ -27,7 +27,8 @@
 // offsets are written after the old ones have been deleted.
 //
 // A topic can be created again between two refreshes. So the coordinator calls Verify before it returns an offset by name,
-// and before a commit by name that does not continue from the committed offset.
+// and before a commit by name that does not continue from the committed offset. If the answer is late, a gateway also
+// asks another broker. That broker can only confirm the view.
 //
 // If a topic is deleted while kcoord is down, the view never sees it. The coordinator stores topic ids for this case.
 // It deletes the offsets when a new topic has the name, and Confirm shows that the brokers agree on the new id.

@@ -36,10 +36,11 @@ type broker struct {
 	markers int16 // the highest version of WriteTxnMarkers
 	// producers is the answer to DescribeProducers by topic and partition, as "t-0"; nil: the broker does not know the
 	// request.
-	producers map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
-	nodes     []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
-	throttle  time.Duration // how long a connection is not read after each response; set it before the first one
-	password  string        // empty: no SASL
+	producers  map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+	nodes      []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
+	throttle   time.Duration // how long a connection is not read after each response; set it before the first one
+	dropsDials bool          // a dial waits until its context ends
+	password   string        // empty: no SASL
 }
 
 func newBroker(topics ...Topic) *broker {
@@ -71,7 +72,13 @@ func (b *broker) open(t *testing.T, o Options) *Broker {
 	return up
 }
 
-func (b *broker) dial(context.Context) (net.Conn, error) {
+func (b *broker) dial(ctx context.Context) (net.Conn, error) {
+	var isDropped bool
+	b.with(func() { isDropped = b.dropsDials })
+	if isDropped {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.down {

@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -35,14 +34,14 @@ type question struct {
 func (t *Topics) Ask(ctx context.Context, names []string, ids [][16]byte) error {
 	ctx, cancel := context.WithTimeout(ctx, t.b.o.Timeout)
 	defer cancel()
-	return t.await(ctx, &question{names: names, ids: ids})
+	return t.await(ctx, t.b.questions, &question{names: names, ids: ids})
 }
 
-// await passes a question to Broker.run, and waits for the answer.
-func (t *Topics) await(ctx context.Context, q *question) error {
+// await passes a question to Broker.run or Broker.answerHedges, and waits for the answer.
+func (t *Topics) await(ctx context.Context, to chan<- *question, q *question) error {
 	q.done = make(chan error, 1)
 	select {
-	case t.b.questions <- q:
+	case to <- q:
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
 	case <-t.b.done:
@@ -60,21 +59,17 @@ func (t *Topics) await(ctx context.Context, q *question) error {
 
 // answer answers several questions with as few requests as possible.
 func (b *Broker) answer(ctx context.Context, l *link, questions []*question) {
-	var batch []*question
-	named := 0
+	var small []*question
 	for _, q := range questions {
-		n := len(q.names) + len(q.ids)
-		if n > maxNamed || q.wantsAll {
+		if len(q.names)+len(q.ids) > maxNamed || q.wantsAll {
 			q.done <- b.answerFromList(ctx, l, q)
-			continue
+		} else {
+			small = append(small, q)
 		}
-		if named+n > maxNamed {
-			b.answerBatch(ctx, l, batch)
-			batch, named = nil, 0
-		}
-		batch, named = append(batch, q), named+n
 	}
-	b.answerBatch(ctx, l, batch)
+	for _, batch := range inBatches(small) {
+		batch.reply(b.askBrokers(ctx, l, batch.sortedNames(), slices.Collect(maps.Keys(batch.ids))))
+	}
 }
 
 // answerFromList answers a question about many topics from the list of all topics. It reads the list again if it is too
@@ -93,32 +88,12 @@ func (b *Broker) answerFromList(ctx context.Context, l *link, q *question) error
 	return unknown.errorFor(q)
 }
 
-// answerBatch answers several questions with one request.
-func (b *Broker) answerBatch(ctx context.Context, l *link, questions []*question) {
-	names, ids := map[string]bool{}, map[[16]byte]bool{}
-	for _, q := range questions {
-		for _, n := range q.names {
-			names[n] = true
-		}
-		for _, id := range q.ids {
-			if id != ([16]byte{}) { // no topic has the zero id
-				ids[id] = true
-			}
-		}
-	}
-	var unknown unknownTopics
-	var err error
-	if len(names)+len(ids) > 0 {
-		unknown, err = b.askBrokers(ctx, l, slices.Sorted(maps.Keys(names)), slices.Collect(maps.Keys(ids)))
-	}
-	for _, q := range questions {
-		q.done <- cmp.Or(err, unknown.errorFor(q))
-	}
-}
-
 // askBrokers asks for topics and updates the view. In gateway mode, it also asks another broker if the response
 // contains nothing new.
 func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
+	if len(names)+len(ids) == 0 {
+		return unknown, nil
+	}
 	before := b.topics.all(names, ids)
 	unknown, err = b.ask(ctx, l, names, ids)
 	if err != nil || !b.gateway() || allNew(before, b.topics.all(names, ids)) || !b.moveToBetter(ctx, l, names, ids, &unknown) {

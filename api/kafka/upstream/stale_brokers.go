@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,9 +30,6 @@ func isUnconfirmed(err error, names []string) bool {
 	return slices.ContainsFunc(u.names, func(name string) bool { return slices.Contains(names, name) })
 }
 
-// secondTimeout limits how long another broker is asked about topics that the first one does not know.
-const secondTimeout = 500 * time.Millisecond
-
 // hasMoved reports whether the link is connected to another broker than the one that answered the last refresh.
 func (b *Broker) hasMoved(l *link) bool {
 	at := b.current.Load()
@@ -44,22 +40,12 @@ func (b *Broker) hasMoved(l *link) bool {
 // moved the link. A broker that has lost the cluster still answers, but never learns about new topics. If two live
 // brokers show different ids for a name, either may lag, so the topic is added to the argument unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
-	ctx, cancel := context.WithTimeout(ctx, secondTimeout)
-	defer cancel()
-	if b.second.addr == "" || b.second.addr == l.addr {
-		ring := startingWith(l.addr, b.liveAddresses())
-		if len(ring) < 2 {
-			return false
-		}
-		b.second.close()
-		b.second.addr = ring[1]
-	}
-	resp, err := b.second.topics(ctx, names, ids)
+	resp, err := b.second.topics(ctx, l.addr, names, ids)
 	if err != nil {
 		return false
 	}
 	var disputed []string
-	if slices.Contains(b.liveAddresses(), b.second.addr) && !b.topics.fromOtherCluster(resp) {
+	if !b.topics.fromOtherCluster(resp) {
 		disputed = b.topics.replacedIn(resp)
 	}
 	if b.topics.hasNewTopics(resp) || len(disputed) > 0 && !listsBroker(resp, l.addr) {

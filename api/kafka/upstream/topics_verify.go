@@ -52,12 +52,12 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	err := t.Ask(ctx, names, nil)
+	err := t.askHedged(ctx, names)
 	if errors.Is(err, errDeleting) || isUnconfirmed(err, names) {
 		return err
 	}
 	if err != nil && ctx.Err() == nil { // a new connection may help
-		err = t.Ask(ctx, names, nil)
+		err = t.askHedged(ctx, names)
 	}
 	switch {
 	case t.deletingAmong(names).names != nil:

@@ -3,6 +3,9 @@ package upstream
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -241,4 +244,89 @@ func TestMetadataRequestsForOffsets(t *testing.T) {
 			w.Errorf("%d Metadata requests, want 50", got)
 		}
 	})
+}
+
+func TestSecondBrokerIsUnreachable(t *testing.T) {
+	for name, c := range map[string]struct {
+		listed []int32
+		delay  time.Duration
+	}{"listed": {[]int32{1, 2, 3}, secondTimeout}, "no longer listed": {[]int32{1, 3}, 0}} {
+		runWithOffsets(t, name, 3, func(w *offsetsWorld) {
+			w.fleet[2].with(func() { w.fleet[2].hangs, w.fleet[2].dropsDials = true, true })
+			w.fleet.each(func(b *broker) { b.nodes = c.listed })
+			w.topics.Changed(false)
+			var waited time.Duration
+			for range 20 {
+				synctest.Wait()
+				began := time.Now()
+				if err := w.topics.Ask(w.Context(), []string{"a"}, nil); err != nil {
+					w.Fatal(err)
+				}
+				waited += time.Since(began)
+				time.Sleep(fastRefresh)
+			}
+			if waited > c.delay || w.fleet[3].requests() < 19 {
+				w.Errorf("20 questions took %v, and broker 3 got %d of them", waited, w.fleet[3].requests())
+			}
+		})
+	}
+}
+
+func TestFirstBrokerPauses(t *testing.T) {
+	pause := func(b *broker) { b.with(func() { b.hangs = true }) }
+	runWithOffsets(t, "the topic is unchanged", 3, func(w *offsetsWorld) {
+		pause(w.fleet[1])
+		for range 30 {
+			began := time.Now()
+			w.expect(0, 10)
+			if took := time.Since(began); took > 200*time.Millisecond {
+				w.Fatalf("a fetch took %v", took)
+			}
+			time.Sleep(300 * time.Millisecond)
+		}
+	})
+	runWithOffsets(t, "the second one pauses too", 3, func(w *offsetsWorld) {
+		pause(w.fleet[1])
+		pause(w.fleet[2])
+		w.expect(0, 10)
+	})
+	runWithOffsets(t, "the topic was deleted", 3, func(w *offsetsWorld) {
+		pause(w.fleet[1])
+		w.fleet.each(func(b *broker) { clear(b.topics) })
+		w.expectRetry(w.fetch(0))
+	})
+}
+
+func TestManyConsumersShareSlowAnswers(t *testing.T) {
+	for name, isPaused := range map[string]bool{"all brokers answer": false, "the first broker pauses": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				topics := make([]Topic, 500)
+				for i := range topics {
+					topics[i] = Topic{fmt.Sprint("t", i), [16]byte{1, byte(i), byte(i >> 8)}, 1}
+				}
+				f := newFleet(2, topics...)
+				f.each(func(b *broker) { b.throttle = 50 * time.Millisecond })
+				up := f.open(t, &deletions{})
+				f[1].with(func() { f[1].hangs = isPaused })
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				var consumers sync.WaitGroup
+				var failed atomic.Int32
+				for i := range 10_000 {
+					consumers.Go(func() {
+						if up.Topics().Verify(ctx, []string{topics[i%len(topics)].Name}) != nil {
+							failed.Add(1)
+						}
+					})
+				}
+				consumers.Wait()
+				if requests := f[1].requests() + f[2].requests(); failed.Load() > 0 || requests > 30 {
+					t.Errorf("%d consumers failed, after %d Metadata requests", failed.Load(), requests)
+				}
+				up.Close()
+				time.Sleep(time.Second) // the fake brokers end their throttling
+			})
+		})
+	}
 }

@@ -1,0 +1,72 @@
+package upstream
+
+import (
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	secondTimeout = 500 * time.Millisecond // limits one call of secondLink.topics
+	skipFailedFor = 10 * time.Second       // by default, Kafka lists a dead broker for 9 s
+)
+
+// secondLink asks a live broker other than the one that refreshes the view. It is only used in gateway mode, and is not
+// safe for concurrent use.
+type secondLink struct {
+	link     *link
+	addr     string // the current broker, or the one to try first
+	live     func() []string
+	failedAt map[string]time.Time // by address
+}
+
+func (b *Broker) newSecondLink() *secondLink {
+	s := &secondLink{live: b.liveAddresses, failedAt: map[string]time.Time{}}
+	s.link = b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialTo(ctx, s.addr, b.o.Account.TLS) })
+	return s
+}
+
+// topics requests topics from any live broker but one. It skips brokers that have failed recently.
+func (s *secondLink) topics(ctx context.Context, except string, names []string, ids [][16]byte) (*kmsg.MetadataResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, secondTimeout)
+	defer cancel()
+	maps.DeleteFunc(s.failedAt, func(_ string, at time.Time) bool { return time.Since(at) >= skipFailedFor })
+	deadline, _ := ctx.Deadline()
+	live := s.live()
+	for _, addr := range startingWith(s.addr, live) {
+		_, hasFailed := s.failedAt[addr]
+		if hasFailed || addr == except || !slices.Contains(live, addr) {
+			continue
+		}
+		if addr != s.addr {
+			s.close()
+			s.addr = addr
+		}
+		resp, err := s.link.topics(ctx, names, ids)
+		if err == nil {
+			return resp, nil
+		}
+		s.failedAt[addr] = time.Now()
+		if time.Until(deadline) <= 0 { // a dial can time out just before its context
+			break
+		}
+	}
+	return nil, ErrUnavailable
+}
+
+// moveOn disconnects, so that the next request goes to the next live broker.
+func (s *secondLink) moveOn() {
+	if s.link.nc == nil {
+		return
+	}
+	s.close()
+	if ring := startingWith(s.addr, s.live()); len(ring) > 1 {
+		s.addr = ring[1]
+	}
+}
+
+func (s *secondLink) close() { s.link.close() }
