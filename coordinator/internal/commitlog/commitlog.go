@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,12 @@ import (
 // keepFor is how long a partition's commits stay in memory after their latest use. They include all groups of the broker.
 const keepFor = time.Minute
 
+// maxStall is how long after its latest progress an interrupted read still counts as advancing.
+const maxStall = 30 * time.Second
+
+// ErrStillReading means that the context has ended while the reading advances. Call again.
+var ErrStillReading = errors.New("the broker's " + txn.OffsetsTopic + " is not read to its end yet")
+
 // ErrNoCommit means that the log has no commit of a group.
 var ErrNoCommit = errors.New("the broker's " + txn.OffsetsTopic + " has no commit of the group")
 
@@ -34,6 +41,9 @@ type Log struct {
 	brokers    topiclog.Brokers
 	topic      atomic.Pointer[topiclog.Topic]
 	partitions sync.Map // by number: a *partition
+	// advancedAt is when an interrupted read last made progress. It covers all partitions, because a caller may spend all
+	// its time on some of them before it gets to the others.
+	advancedAt atomic.Pointer[time.Time]
 }
 
 type partition struct {
@@ -53,12 +63,21 @@ func New(brokers topiclog.Brokers) *Log { return &Log{brokers: brokers} }
 
 // Latest returns the latest commit of a group. If the context ends, the next call continues to read.
 func (l *Log) Latest(ctx context.Context, group string) (Commit, error) {
-	return l.find(ctx, group, func(time.Time) bool { return false })
+	c, err := l.find(ctx, group, func(time.Time) bool { return false })
+	if err != nil && hasEnded(ctx) && l.isAdvancing() {
+		return c, fmt.Errorf("%w: %w", ErrStillReading, err)
+	}
+	return c, err
 }
 
-// LatestTime returns when a group last committed. It may return an earlier commit if that is not before the time enough.
-func (l *Log) LatestTime(ctx context.Context, group string, enough time.Time) (time.Time, error) {
-	c, err := l.find(ctx, group, func(at time.Time) bool { return !at.Before(enough) })
+func (l *Log) isAdvancing() bool {
+	at := l.advancedAt.Load()
+	return at != nil && time.Since(*at) < maxStall
+}
+
+// LatestTime returns when a group last committed. To save reading, it may return any commit at or after the argument since.
+func (l *Log) LatestTime(ctx context.Context, group string, since time.Time) (time.Time, error) {
+	c, err := l.find(ctx, group, func(at time.Time) bool { return !at.Before(since) })
 	return c.Time, err
 }
 
@@ -88,10 +107,13 @@ func (l *Log) find(ctx context.Context, group string, isEnough func(time.Time) b
 	if c, err := p.commitOf(group); err == nil && isEnough(c.Time) {
 		return c, nil
 	}
+	from := p.reader.Next()
 	if err := p.catchUp(ctx); err != nil {
 		if !hasEnded(ctx) { // the log may have been truncated, or the topic replaced
 			l.partitions.CompareAndDelete(number, p)
 			l.topic.CompareAndSwap(topic, nil)
+		} else if p.reader.Next() > from {
+			l.advancedAt.Store(new(time.Now()))
 		}
 		return Commit{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -91,4 +92,27 @@ func TestLatest(t *testing.T) {
 	expect(100, true)
 	broker.commit("g", 300)
 	expect(300, false)
+}
+
+func TestStillReadingOnlyWhileTheReaderAdvances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := &leader{}
+		for millis := range int64(10) {
+			broker.commit("g", millis)
+		}
+		log := New(broker)
+		for range 3 {
+			ctx, cancel := context.WithCancel(t.Context())
+			broker.fetched = cancel
+			for _, group := range []string{"g", "gets no time"} {
+				if _, err := log.Latest(ctx, group); !errors.Is(err, ErrStillReading) {
+					t.Fatalf("group %q after a fetch: %v", group, err)
+				}
+			}
+			time.Sleep(maxStall)
+			if _, err := log.Latest(ctx, "g"); err == nil || errors.Is(err, ErrStillReading) {
+				t.Fatalf("without progress: %v", err)
+			}
+		}
+	})
 }

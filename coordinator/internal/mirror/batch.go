@@ -161,6 +161,7 @@ type bypass struct {
 	// mayBeOwnLoss reports that the mirror has not written the group since its start. So the offset may be a copy of a change
 	// that kcoord has lost.
 	mayBeOwnLoss bool
+	hasLower     bool // an import would rewind at least one partition
 }
 
 func (b *bypass) Unwrap() error { return ErrBypassed }
@@ -170,10 +171,14 @@ func (b *bypass) Error() string {
 		return "the group has members at the broker, which bypass kcoord: connect them to kcoord, or stop them"
 	}
 	keepOwn := shell.Command("kcoord groups resume-mirror %s", shell.Pattern(b.group))
-	if !b.mayBeOwnLoss {
-		return b.found + ": a client has bypassed kcoord, or the broker has lost data; to overwrite the broker's offsets, run " + keepOwn
-	}
 	keepBrokers := shell.Command("kcoord offsets import --from BROKER --group %s --overwrite", b.group)
+	usual := b.found + ": a client has bypassed kcoord, or the broker has lost data; to overwrite the broker's offsets, run " + keepOwn
+	if !b.mayBeOwnLoss {
+		return usual
+	}
+	if b.hasLower {
+		return usual + "; only if kcoord has lost a reset of the offsets in a crash or through a snapshot, stop the consumers and run " + keepBrokers
+	}
 	return b.found + ": if kcoord has lost its latest writes in a crash or through a snapshot, the broker's offsets are newer, so stop the consumers and run " +
-		keepBrokers + "; if a client has bypassed kcoord, overwrite them with " + keepOwn
+		keepBrokers + "; if a client has bypassed kcoord or the broker has lost data, overwrite them with " + keepOwn
 }

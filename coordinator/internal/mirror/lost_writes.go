@@ -30,6 +30,12 @@ func (u unexplained) Error() string {
 	return "the broker has other offsets than the mirror wrote, and kcoord is still looking for the reason: " + u.cause.Error()
 }
 
+// isReadingLog reports whether the round has ended in the middle of a long log.
+func (r *round) isReadingLog() bool {
+	u, _ := errors.AsType[unexplained](r.err)
+	return errors.Is(u.cause, commitlog.ErrStillReading)
+}
+
 // findLostWrites lets rounds replace the old offsets that a broker shows after it has lost the end of its log.
 func (m *Mirror) findLostWrites(ctx context.Context, rounds []*round) {
 	ctx, cancel := context.WithTimeout(ctx, logWait)
@@ -67,13 +73,13 @@ func (r *round) findLostWrite(ctx context.Context) error {
 	return nil
 }
 
-// postponeBypass returns an error, unless the log has been unreadable for too long.
+// postponeBypass returns an error, unless the log has been unreadable for too long. A long log may take any time.
 func (r *round) postponeBypass(cause error) error {
 	since := time.Now()
 	if earlier, ok := errors.AsType[unexplained](r.m.queue.latestError(r.id)); ok {
 		since = earlier.since
 	}
-	if time.Since(since) >= maxUnexplained {
+	if time.Since(since) >= maxUnexplained && !errors.Is(cause, commitlog.ErrStillReading) {
 		return nil
 	}
 	return unexplained{since, cause}

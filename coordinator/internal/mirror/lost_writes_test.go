@@ -51,6 +51,16 @@ func TestBrokerLosesWrites(t *testing.T) {
 	})
 	run(t, "the log is long", func(w *world) {
 		w.loseWrites([]int64{11})
+		w.do(func() { w.logErr = commitlog.ErrStillReading })
+		w.commit("g", 12)
+		w.pass(10 * maxUnexplained)
+		w.expect("g", "", 10, 20)
+		w.do(func() { w.logErr = nil })
+		w.pass(soon)
+		w.expect("g", "", 12, 20)
+	})
+	run(t, "the log is unreadable for a moment", func(w *world) {
+		w.loseWrites([]int64{11})
 		w.do(func() { w.logErr = context.DeadlineExceeded })
 		w.commit("g", 12)
 		w.pass(soon)
@@ -101,4 +111,29 @@ func TestKcoordLosesWrites(t *testing.T) {
 		w.expectError(w.Await(w.t.Context(), "g"), "")
 		w.expect("g", "", 0)
 	})
+}
+
+func TestFirstAdviceAfterRestartRewindsNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		atBroker []int64
+		want     string
+	}{
+		"lower":  {[]int64{5, 20}, "groups resume-mirror"},
+		"mixed":  {[]int64{15, 5}, "groups resume-mirror"},
+		"higher": {[]int64{15, 20}, "offsets import"},
+	} {
+		run(t, name, func(w *world) {
+			w.mirrored(10, 20)
+			w.stop()
+			w.isOld["g"], w.logErr = true, topiclog.ErrDenied
+			w.put(w.copy, "g", c.atBroker...)
+			w.restart()
+			w.pass(swept)
+			problem := w.Status("g").Problem
+			_, command, _ := strings.Cut(problem, "run kcoord ")
+			if !strings.HasPrefix(command, c.want) || !strings.Contains(problem, "the broker has lost data") {
+				w.t.Errorf("got %q, want %s first, and the broker's loss as a cause", problem, c.want)
+			}
+		})
+	}
 }

@@ -194,7 +194,7 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 func backoffAfter(r *round, previous time.Duration) time.Duration {
 	limit := maxBackoff
 	switch {
-	case r.hasWritten:
+	case r.hasWritten, r.isReadingLog():
 		limit = minBackoff
 	case isDenied(r.err):
 		limit = maxDeniedBackoff

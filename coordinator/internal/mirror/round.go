@@ -174,7 +174,13 @@ func (r *round) findBypass() error {
 		own = fmt.Sprint(found.Offset)
 	}
 	return &bypass{kind: BypassOffsets, group: r.id, mayBeOwnLoss: r.note.lastInSync() <= r.m.started.UnixMilli() && !r.IsNew,
-		found: fmt.Sprintf("partition %d of %q has offset %d at the broker, and %s in kcoord", o.Partition, o.Topic, o.Offset, own)}
+		hasLower: slices.ContainsFunc(r.atBroker, r.isBelowOwn),
+		found:    fmt.Sprintf("partition %d of %q has offset %d at the broker, and %s in kcoord", o.Partition, o.Topic, o.Offset, own)}
+}
+
+func (r *round) isBelowOwn(o Offset) bool {
+	own, hasOwn := find(r.Offsets, o)
+	return hasOwn && o.Offset < own.Offset
 }
 
 // mirror makes the broker's offsets equal to kcoord's, unless the group is bypassed.
