@@ -36,7 +36,9 @@ func TestMain(m *testing.M) {
 }
 
 // copyOf returns the value that txnworker.Topic.Check expects for a record of the input.
-func copyOf(partition int32, offset int64) []byte { return fmt.Appendf(nil, "%d:%d:", partition, offset) }
+func copyOf(partition int32, offset int64) []byte {
+	return fmt.Appendf(nil, "%d:%d:", partition, offset)
+}
 
 // TestLibrdkafka asserts no times, so it needs no control.
 func TestLibrdkafka(t *testing.T) {
