@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,7 @@ import (
 const resets = 40
 
 // pastCommands show the history. Their output must include the release's output. kcoord thins old samples, so the
-// commands show samples only for the group "sampled", which has just one.
+// commands show samples only for the group "sampled", whose offset never changes.
 var pastCommands = []string{
 	"offsets history solo --no-progress", "offsets history sampled", "groups history returned", "groups deleted", "txns explain fenced",
 }
@@ -159,7 +160,13 @@ func includes(got, want any) bool {
 	case map[string]any:
 		fields, _ := got.(map[string]any)
 		for name, field := range want {
-			if name != "words" && name != "detail" && !includes(fields[name], field) {
+			switch {
+			case name == "words" || name == "detail":
+			case name == "at_ms" && want["kind"] == "progress":
+				if !canReplaceSample(fields[name], field) {
+					return false
+				}
+			case !includes(fields[name], field):
 				return false
 			}
 		}
@@ -174,6 +181,13 @@ func includes(got, want any) bool {
 		return true
 	}
 	return got == want
+}
+
+// canReplaceSample compares the times of two samples. Once a recording is old, kcoord keeps only the last sample of each hour.
+func canReplaceSample(gotMillis, wantMillis any) bool {
+	got, _ := gotMillis.(float64)
+	want, _ := wantMillis.(float64)
+	return got >= want && got-want < float64(time.Hour.Milliseconds())
 }
 
 // expectHandover checks that the producer from before the take gets the id that kcoord has issued for it.
