@@ -33,7 +33,7 @@ func product(t *testing.T) map[string]pkg {
 
 func TestEachPackageHasOneFeature(t *testing.T) {
 	_, table, _ := strings.Cut(pages(t)["docs/architecture.md"], "\n| Feature |")
-	table, _, _ = strings.Cut(table, "\n\n")
+	table, _, _ = strings.Cut(strings.TrimSpace(table), "\n\n")
 	var homes []string
 	for _, row := range strings.Split(table, "\n")[1:] {
 		_, cells, _ := strings.Cut(row[1:], "|")
