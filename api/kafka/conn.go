@@ -55,6 +55,7 @@ type conn struct {
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
+	lookups        lookupSeries      // used by the reader
 	isLibrdkafka   bool              // used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
 	witness        *liveness.Witness // of the connection to the broker; used by the reader

@@ -62,6 +62,9 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		switch p, isPassed := passed[key]; {
 		case isPassed && p.Err == nil:
 			found = *p.Resp.(*foundCoordinator)
+			if c.mayUseOldAddress(found) {
+				found = unavailable(k, key)
+			}
 		case isPassed:
 			found = unavailable(k, key)
 		case denied[key]:

@@ -49,8 +49,19 @@ func TestGroupOfTheBrokerPassesThrough(t *testing.T) {
 func TestGroupOfTheBrokerPassesThroughAFollower(t *testing.T) {
 	broker := sharedBrokers()[0].For(t)
 	quorum := rig.StartQuorum(broker, quickGroups(nil))
-	leader := quorum.Leader()
-	follower := quorum.Others(leader)[0]
+	var usual *rig.Node // serves the port of the group's broker
+	admin := kadm.NewClient(broker.Direct.Franz(t))
+	rig.Retry(t, "the group's broker", func() error {
+		found := admin.FindGroupCoordinators(t.Context(), t.Name())[t.Name()]
+		if found.Err == nil {
+			usual = quorum.Nodes[int(found.NodeID)%len(quorum.Nodes)]
+		}
+		return found.Err
+	})
+	leader, follower := quorum.Others(usual)[0], quorum.Others(usual)[1]
+	if quorum.Leader() != leader {
+		quorum.Admin("quorum", "transfer", fmt.Sprint(leader.ID))
+	}
 	g := beginAtBroker(t, broker, follower, rig.Classic)
 	g.Join(rig.Classic, "librdkafka")
 	g.AwaitProgress()
@@ -64,6 +75,9 @@ func TestGroupOfTheBrokerPassesThroughAFollower(t *testing.T) {
 		t.Errorf("OffsetFetch in version 0: %+v", resp)
 	}
 
+	g.During(usual.Kill) // the broker gets another address, without an election
+	g.AwaitProgress()
+	quorum.Start()
 	g.During(leader.Kill)
 	g.AwaitProgress()
 	g.Leave(rig.Classic, "franz", "librdkafka")
