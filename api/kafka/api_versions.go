@@ -57,7 +57,8 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 		return nil
 	}
 	c.setSoftware(req)
-	c.hasVersions, c.isLibrdkafka = true, isLibrdkafka(req.ClientSoftwareName)
+	c.noteVersions(k)
+	c.isLibrdkafka = isLibrdkafka(req.ClientSoftwareName)
 	c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
 	if err := c.tellSoftware(req); err != nil {
 		return err

@@ -57,6 +57,7 @@ type conn struct {
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	lookups        lookupSeries      // used by the reader
 	isLibrdkafka   bool              // used by the reader
+	kafkaJSSigns   int               // how many requests looked like those of kafkajs; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
 	witness        *liveness.Witness // of the connection to the broker; used by the reader
 	responsesEnded chan error        // gets the result of readResponses

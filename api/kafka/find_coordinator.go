@@ -35,6 +35,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
+	c.noteLookup(k)
 	if req.Version == 0 {
 		req.CoordinatorType = groupCoordinator
 	}

@@ -70,10 +70,8 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 func (c *conn) leavesListToLeader() bool {
 	leader, ok := c.srv.o.Quorum.Leader()
 	if c.port.listener.Gateway != nil {
-		// kafkajs sends ApiVersions only on its first connection, and has learned of this standby there.
-		isKafkaJS := !c.hasVersions && c.handling != nil && c.handling.API.Key == kmsg.ListGroups && c.handling.Version == 2
 		knowsStandbys := c.needsStandbys.Load() || c.hasVersions && c.srv.agreesOnAddresses()
-		return ok && (c.port.node >= 0 || knowsStandbys || isKafkaJS)
+		return ok && (c.port.node >= 0 || knowsStandbys || c.isListOfKafkaJS()) // its first connection has listed this standby
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID

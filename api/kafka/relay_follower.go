@@ -104,13 +104,18 @@ func (c *conn) handlerOf(a *call.API, frame []byte) call.Handler {
 
 // relayRequest completes a call with the leader's response.
 func (c *conn) relayRequest(k *call.Call, frame []byte) error {
+	if c.relaying.role != c.role && c.mayBeKafkaJS() {
+		c.askForNumber()
+		c.awaitNumber()
+	}
 	if c.relaying.role != c.role {
 		return errOtherSession
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	r := relay.Request{
 		Conn: c.relaying.number, Client: c.remote, Principal: c.Sender().Principal, Authorizes: c.Authorizes(), Logins: c.relaying.logins,
-		Broker: cluster.NodeID, Frame: append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...),
+		Broker: cluster.NodeID, KafkaJSSigns: c.kafkaJSSigns,
+		Frame: append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...),
 	}
 	if err := c.closeError(); err != nil { // the principal may be unknown
 		return err

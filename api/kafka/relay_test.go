@@ -52,7 +52,7 @@ func leading(o *Options) {
 
 func newLeadingServer(t *testing.T) *testServer {
 	var o *Options
-	s := newNodeServer(t, func(options *Options, _ *coordinator.Options) { o, options.Quorum = options, &splitQuorum{} })
+	s := newNodeServer(t, func(options *Options, _ *coordinator.Options) { o = options; new(splitQuorum).follows(o) })
 	o.Quorum.(*splitQuorum).role.Store(&Role{Node: o.Coordinator.(Node)})
 	return s
 }

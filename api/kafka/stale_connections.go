@@ -27,7 +27,7 @@ func (c *conn) RefuseStale(k *call.Call, s txn.Stale) {
 
 // TxnClient returns the sender of a transactional request. It does not wait, so the principal may be missing.
 func (c *conn) TxnClient() txn.Client {
-	return txn.Client{ID: c.clientID, Host: c.host, Principal: c.principal, Conn: c.number, PredatesTerm: c.predatesTerm}
+	return c.exemptKafkaJS(txn.Client{ID: c.clientID, Host: c.host, Principal: c.principal, Conn: c.number, PredatesTerm: c.predatesTerm})
 }
 
 // TxnSender implements call.Client.

@@ -13,6 +13,7 @@
 //     response. So a producer's later connection has a higher number. Between two nodes, that needs a client that waits for
 //     a response on each new connection, as those that send ApiVersions do.
 //   - A connection is relayed only in the session that has numbered it. In any other session, the follower closes it.
+//     kafkajs would not survive that, so its connections get a new number instead.
 //   - If the leader's response is lost, the follower closes the connection. An error code would tell the client that its
 //     request is over, although it may still take effect.
 //
@@ -43,6 +44,8 @@ type Request struct {
 	Logins     int    // changes when the client authenticates again, possibly with other rights
 	Broker     int32  // the broker behind the follower
 	Frame      []byte // with its length prefix
+
+	KafkaJSSigns int // see api/kafka/kafkajs.go
 }
 
 // Question is a request for the client's connection to the broker.

@@ -39,13 +39,17 @@ func libraryCommand(t *testing.T, library string) *exec.Cmd {
 	case "aiokafka":
 		return python("aiokafka==0.14.0")
 	case "kafkajs":
-		modules, err := rig.NodeModules("kafkajs@2.2.4")
-		rig.Check(t, err)
-		return exec.Command("env", "NODE_PATH="+modules, "node", "testdata/kafkajs_app.js")
+		return kafkaJSCommand(t, "testdata/kafkajs_app.js")
 	}
 	self, err := os.Executable()
 	rig.Check(t, err)
 	return exec.Command(self, library)
+}
+
+func kafkaJSCommand(t *testing.T, args ...string) *exec.Cmd {
+	modules, err := rig.NodeModules("kafkajs@2.2.4")
+	rig.Check(t, err)
+	return exec.Command("env", append([]string{"NODE_PATH=" + modules, "node"}, args...)...)
 }
 
 // app is an application, across its restarts.
