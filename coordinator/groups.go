@@ -34,6 +34,7 @@ func (n *Node) newGroupShard(i int) *shards.Group {
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
 			m.ShareRestored(func() bool { return n.wasRestored })
+			m.ShareSessionGrace(func() time.Duration { return max(0, time.Until(n.o.SessionsFrom)) })
 			m.ShareTopicIDs(n.topics.StoredID)
 			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)

@@ -68,6 +68,8 @@ type Options struct {
 	RestoredUntil time.Time
 	// Failover is true if the node takes over in a running quorum. Then its log is complete.
 	Failover bool
+	// SessionsFrom is the earliest time at which the sessions of stored members start.
+	SessionsFrom time.Time
 
 	// Cluster opens connections to the brokers' own coordinators. With it, groups and transactional ids that only the
 	// brokers have stay there. If it is nil, the node owns all names. The node calls disconnect when it closes.

@@ -45,6 +45,7 @@ type harness struct {
 	ids     map[string]string        // member id → name
 	seen    func(name string, resp Response)
 
+	grace    time.Duration
 	catalog  *Catalog
 	catalogs int64    // the version of the latest catalog
 	jobs     []Assign // that have not run yet
@@ -69,6 +70,7 @@ func (h *harness) open() {
 	h.Machine = New(h.cfg, &h.rand)
 	h.Machine.ShareCatalog(func() *Catalog { return h.catalog })
 	h.Machine.ShareTopicIDs(func(topic string) [16]byte { return map[string][16]byte{"known": {15: 9}}[topic] })
+	h.Machine.ShareSessionGrace(func() time.Duration { return h.grace })
 	h.Machine.Opened(storage.Offset(len(h.Log)))
 	clear(h.waiting)
 	var load []string

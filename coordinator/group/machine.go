@@ -33,7 +33,8 @@ type Machine struct {
 	mustThaw    bool // consumer groups were turned on after the latest step
 	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
 
-	changed func(id string, isUrgent bool) // see ReportChanges
+	changed      func(id string, isUrgent bool) // see ReportChanges
+	sessionGrace func() time.Duration           // see ShareSessionGrace
 
 	journal    history.Journal
 	sender     *Sender             // of the current request
@@ -86,6 +87,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
 	m.ShareRestored(func() bool { return false })
+	m.ShareSessionGrace(func() time.Duration { return 0 })
 	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
 	m.ShareShortage(func() bool { return false }, func() bool { return false })
 	m.setConfig(cfg)

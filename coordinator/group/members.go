@@ -63,6 +63,8 @@ func (m *Machine) revive(e *entry) {
 	if e.members != nil || e.quarantined || !e.Stored {
 		return
 	}
+	m.setSessionGrace(m.sessionGrace())
+	defer m.setSessionGrace(0)
 	switch hard := m.hard.Group(e.id); e.kind {
 	case kindClassic:
 		if e.members = m.noMembers; hard.Classic() != nil {
@@ -75,6 +77,15 @@ func (m *Machine) revive(e *entry) {
 	if !e.idle() {
 		m.dir.Keep(e)
 	}
+}
+
+// ShareSessionGrace gives the members of a stored group extra time for their first heartbeat after it is loaded. Like the
+// time, the result of grace is an input of the machine.
+func (m *Machine) ShareSessionGrace(grace func() time.Duration) { m.sessionGrace = grace }
+
+func (m *Machine) setSessionGrace(grace time.Duration) {
+	grace = grace.Truncate(time.Millisecond)
+	m.step.SessionGrace, m.consumers.SessionGrace = grace, grace
 }
 
 // Refusal reports a request that would have exceeded Config.MaxMemberBytes.

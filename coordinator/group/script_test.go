@@ -77,7 +77,7 @@ func init() {
 		"observe":     func(s *script) { s.h.do("observe", Observe{s.group()}) },
 		"append":      (*script).append, "stable": (*script).stable,
 		"advance":  func(s *script) { s.h.Advance(s.ParseDuration(s.Options[0])) },
-		"crash":    func(s *script) { s.h.open() },
+		"crash":    func(s *script) { s.h.grace = s.Duration("grace", 0); s.h.open() },
 		"state":    func(s *script) { s.h.Printf("%s", named(s.h, shardtest.Dump(s.h.Machine))) },
 		"timers":   (*script).timers,
 		"memory":   (*script).memory,

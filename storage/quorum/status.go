@@ -31,6 +31,8 @@ type Status struct {
 	// Leader is the current leader if HasLeader is true. Otherwise it is the last known one, or has the node id -1.
 	Leader    Member
 	HasLeader bool
+	// Silence is how long this node has not heard from another node that leads.
+	Silence time.Duration
 	// Voters and Observers are sorted by node id. A node with a new disk can be in both.
 	Voters, Observers []Member
 	// LastIndex, Committed and Applied are positions in this node's log. Lag is the number of entries that the leader
@@ -119,7 +121,7 @@ func (r *Replica) Status() Status {
 	v := r.view.Load()
 	s := Status{
 		Self: r.self, Role: Follower, Static: r.members.Static || r.o.Static, Term: v.term, Leader: v.leader, HasLeader: v.hasLeader,
-		LastIndex: r.log.last, Committed: r.log.committed, Applied: r.log.applied,
+		LastIndex: r.log.last, Committed: r.log.committed, Applied: r.log.applied, Silence: r.now() - r.following.heardAt,
 		Lag: max(r.log.committed, r.following.committed) - r.log.applied, CaughtUp: r.isCaughtUp(), AwaitsVote: r.awaitsVote(),
 		Elections: r.election.total, LeaderChanges: v.leaderChanges, SnapshotsSent: r.snapshots.sent, SnapshotsInstalled: r.snapshots.installed,
 	}

@@ -37,11 +37,13 @@ type roles struct {
 	hasBegun           atomic.Bool                   // this process has had a role
 	began              atomic.Pointer[chan struct{}] // closed when the next role begins
 	ended              atomic.Pointer[time.Time]     // when the latest role ended, or the process started
+	sessionsFrom       atomic.Pointer[time.Time]     // see silentLeaderGrace
 }
 
 func newRoles() *roles {
 	r := &roles{}
 	r.ended.Store(new(time.Now()))
+	r.sessionsFrom.Store(&time.Time{})
 	r.began.Store(new(make(chan struct{})))
 	return r
 }
@@ -104,6 +106,7 @@ func (q *quorumNode) AwaitLeader(ctx context.Context) {
 func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err error) {
 	node, closeNode, err := q.s.openNode(coordinator.Options{
 		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkChange, CheckLevel: q.checkLevel, Failover: q.roles.hasBegun.Load(),
+		SessionsFrom: *q.roles.sessionsFrom.Load(),
 		RaiseEpoch: func() (int32, error) {
 			lowest, err := datafolder.LowestEpoch(q.s.config.Data, time.Now())
 			if err != nil {
@@ -192,6 +195,9 @@ const (
 	sessionBackoff = 50 * time.Millisecond
 	// forwardGrace is how long forwarded admin calls may outlast their term. A transfer is answered after the term.
 	forwardGrace = 3 * time.Second
+	// silentLeaderGrace delays the sessions of members after a leader has gone silent with open connections, because its clients
+	// still wait for it. Kafka gives them the same time: it replaces such a broker only after broker.session.timeout.ms.
+	silentLeaderGrace = 9 * time.Second
 )
 
 func (q *quorumNode) follow(ctx context.Context, address string) {
@@ -225,6 +231,9 @@ func (q *quorumNode) runSession(ctx context.Context, address string) error {
 	}
 	q.roles.begin(&q.roles.following, &role{kafka: kafka.Role{Leader: session}, admin: admin.Route{Leader: conn, Term: ctx}})
 	<-session.Done()
+	if q.replica.Status().Silence >= q.s.config.Quorum.FetchTimeout {
+		q.roles.sessionsFrom.Store(new(time.Now().Add(silentLeaderGrace)))
+	}
 	q.roles.end(&q.roles.following)
 	time.AfterFunc(forwardGrace, func() { _ = conn.Close() })
 	return nil

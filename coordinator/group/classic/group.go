@@ -73,7 +73,7 @@ func Load(s *Step, id string, written *state.Classic) *Group {
 	g.learnTopics()
 	g.noteWritten()
 	for _, mb := range g.sorted {
-		g.renewSession(s, mb)
+		g.setSession(s, mb, mb.sessionTimeout+s.SessionGrace)
 	}
 	switch {
 	case len(g.sorted) > s.Config.MaxSize: // group.max.size was lowered

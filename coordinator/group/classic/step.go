@@ -34,6 +34,8 @@ type Step struct {
 	Out    Output
 	// UsedMemberBytes returns the sum of Group.MemberBytes for the whole node, as it was before the step.
 	UsedMemberBytes func() int
+	// SessionGrace is added to the sessions that Load starts.
+	SessionGrace time.Duration
 
 	// The group sets the following fields, and the state machine resets them.
 

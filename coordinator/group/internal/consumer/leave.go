@@ -104,6 +104,7 @@ func (g *Group) RestartTimers() {
 	for _, mb := range g.sorted() {
 		g.stopTimers(mb)
 		g.renewSession(mb)
+		g.s.Timers.Set(&mb.session, mb.session.When().Add(g.s.SessionGrace))
 		if mb.restored = true; mb.state == unrevoked {
 			g.setDeadline(mb, revocationTimeout)
 		}
