@@ -27,16 +27,14 @@ async function copy({ topic, partition, messages }, offset) {
 
 async function eachBatch({ batch }) {
   for (const m of batch.messages) console.log(`read ${batch.partition} ${m.offset}`)
-  const offset = String(Number(batch.lastOffset()) + 1)
   if (kind === 'copy') {
-    await copy(batch, offset)
-  } else {
-    await consumer.commitOffsets([{ topic: batch.topic, partition: batch.partition, offset }])
+    await copy(batch, String(Number(batch.lastOffset()) + 1))
+    console.log('committed')
   }
-  console.log('committed')
 }
 
 async function main() {
+  consumer.on(consumer.events.COMMIT_OFFSETS, () => console.log('committed'))
   consumer.on(consumer.events.CRASH, ({ payload }) => {
     console.log(`error: ${payload.error}`)
     if (!payload.restart) process.exit(1)
@@ -47,7 +45,7 @@ async function main() {
   }
   await consumer.connect()
   await consumer.subscribe({ topic: 'input', fromBeginning: true })
-  await consumer.run({ autoCommit: false, eachBatch })
+  await consumer.run({ autoCommit: kind !== 'copy', eachBatch })
 }
 
 main()
