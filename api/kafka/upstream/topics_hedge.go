@@ -14,7 +14,10 @@ var errUnchanged = errors.New("upstream: another broker shows the same topic ids
 
 // askHedged is like Ask. If the answer is late, it also succeeds when another live broker shows the ids of the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
-	if !t.b.gateway() {
+	t.mu.RLock()
+	isDisputed := isUnconfirmed(t.down, names) // the other broker may be the one that lags
+	t.mu.RUnlock()
+	if !t.b.gateway() || isDisputed {
 		return t.Ask(ctx, names, nil)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -285,6 +285,14 @@ func TestFirstBrokerPauses(t *testing.T) {
 			time.Sleep(300 * time.Millisecond)
 		}
 	})
+	runWithOffsets(t, "the brokers disagree", 3, func(w *offsetsWorld) {
+		synctest.Wait()
+		pause(w.fleet[1])
+		w.topics.mu.Lock()
+		w.topics.down = unconfirmed{errLags, []string{"a"}}
+		w.topics.mu.Unlock()
+		w.expectRetry(w.fetch(0))
+	})
 	runWithOffsets(t, "the second one pauses too", 3, func(w *offsetsWorld) {
 		pause(w.fleet[1])
 		pause(w.fleet[2])
