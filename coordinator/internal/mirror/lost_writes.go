@@ -76,10 +76,10 @@ func (r *round) findLostWrite(ctx context.Context) error {
 // postponeBypass returns an error, unless the log has been unreadable for too long. A long log may take any time.
 func (r *round) postponeBypass(cause error) error {
 	since := time.Now()
-	if earlier, ok := errors.AsType[unexplained](r.m.queue.latestError(r.id)); ok {
+	if earlier, ok := errors.AsType[unexplained](r.m.queue.latestError(r.id)); ok && !errors.Is(cause, commitlog.ErrStillReading) {
 		since = earlier.since
 	}
-	if time.Since(since) >= maxUnexplained && !errors.Is(cause, commitlog.ErrStillReading) {
+	if time.Since(since) >= maxUnexplained {
 		return nil
 	}
 	return unexplained{since, cause}

@@ -54,9 +54,11 @@ func TestBrokerLosesWrites(t *testing.T) {
 		w.do(func() { w.logErr = commitlog.ErrStillReading })
 		w.commit("g", 12)
 		w.pass(10 * maxUnexplained)
+		w.do(func() { w.logErr = context.DeadlineExceeded }) // the time of reading does not count as unreadable
+		w.pass(maxUnexplained / 2)
 		w.expect("g", "", 10, 20)
 		w.do(func() { w.logErr = nil })
-		w.pass(soon)
+		w.pass(maxUnexplained)
 		w.expect("g", "", 12, 20)
 	})
 	run(t, "the log is unreadable for a moment", func(w *world) {
