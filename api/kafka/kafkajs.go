@@ -12,15 +12,18 @@ import (
 // because kafkajs neither repeats an EndTxn nor requests a new epoch. The guard therefore makes two exceptions:
 //
 //   - A connection of kafkajs may be older than the term.
-//   - Where the coordinator's address follows the brokers, it may also be older than the producer's previous connection.
+//   - With coordinator brokers, or on a gateway's port for a broker, the coordinator's address changes within a term. There, the
+//     connection may also be older than the producer's previous one.
 //
 // A late EndTxn stays harmless, because its producer cannot begin another transaction. But late offsets can join the next one, as in
 // Kafka. kafkajs sends no software name, so kcoord recognizes it by its requests. A client that is mistaken for it is as safe as with Kafka.
 
 const (
-	// kafkaJSVersion is its version of ApiVersions, FindCoordinator and ListGroups.
+	// kafkaJSVersion is the version in which kafkajs sends ApiVersions, FindCoordinator and ListGroups.
 	kafkaJSVersion = 2
-	// manyLookups tells kafkajs from old releases of sarama, which look for each of their two coordinators once.
+	// kafkaJSTxnVersion is the version in which kafkajs sends all transactional requests.
+	kafkaJSTxnVersion = 1
+	// manyLookups tells kafkajs from old releases of sarama, which repeat their two lookups only after errors.
 	manyLookups = 3
 )
 
@@ -35,22 +38,31 @@ func (c *conn) noteVersions(k *call.Call) {
 
 // noteLookup counts a sign of kafkajs in a FindCoordinator request.
 func (c *conn) noteLookup(k *call.Call) {
-	if k.Version == kafkaJSVersion && (!c.hasVersions || c.mayBeKafkaJS()) {
+	if k.Version == kafkaJSVersion && (!c.hasVersions || c.kafkaJSSigns > 0) && c.clientID != "sarama" {
 		c.kafkaJSSigns = min(c.kafkaJSSigns+1, manyLookups)
 	}
 }
 
-func (c *conn) mayBeKafkaJS() bool { return c.kafkaJSSigns > 0 }
+// signsOfKafkaJS returns how strongly the current request looks like a transactional request of kafkajs.
+func (c *conn) signsOfKafkaJS() int {
+	switch {
+	case c.handling == nil || c.handling.Version != kafkaJSTxnVersion:
+		return 0
+	case c.clientID == "kafkajs": // the default
+		return manyLookups
+	}
+	return c.kafkaJSSigns
+}
 
 // exemptKafkaJS applies the two exceptions to the sender of the current request.
 func (c *conn) exemptKafkaJS(client txn.Client) txn.Client {
-	const newestTxnVersion = 1 // of all its transactional requests
-	if !c.mayBeKafkaJS() || c.handling == nil || c.handling.Version != newestTxnVersion {
+	signs := c.signsOfKafkaJS()
+	if signs == 0 {
 		return client
 	}
 	client.PredatesTerm = false
 	followsBrokers := c.srv.hasDataBrokers() || c.port.node >= 0
-	if followsBrokers && c.kafkaJSSigns >= manyLookups {
+	if followsBrokers && signs >= manyLookups {
 		client.Conn = 0
 	}
 	return client

@@ -49,10 +49,12 @@ func TestConnectionOfKafkaJSOutlivesItsSession(t *testing.T) {
 	s := newLeadingServer(t)
 	f, q := newFollowingServer(t)
 	endSession := q.followServer(t, s)
-	c := lookUp(f.client(), 1)
+	c, sarama := lookUp(f.client(), 3), lookUp(f.client(), 2)
 	end := openTransaction(c, "x")
 	endSession()
 	q.followServer(t, s)
+	sarama.send(1, end)
+	sarama.closed()
 	if code := do[*kmsg.EndTxnResponse](c, 1, end).ErrorCode; code != 0 {
 		t.Errorf("error %d", code)
 	}

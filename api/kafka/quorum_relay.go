@@ -71,7 +71,7 @@ func (c *conn) leavesListToLeader() bool {
 	leader, ok := c.srv.o.Quorum.Leader()
 	if c.port.listener.Gateway != nil {
 		knowsStandbys := c.needsStandbys.Load() || c.hasVersions && c.srv.agreesOnAddresses()
-		return ok && (c.port.node >= 0 || knowsStandbys || c.isListOfKafkaJS()) // its first connection has listed this standby
+		return ok && (c.port.node >= 0 || knowsStandbys || c.isListOfKafkaJS()) // kafkajs has learned of this standby on its first connection
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID

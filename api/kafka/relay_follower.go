@@ -104,7 +104,7 @@ func (c *conn) handlerOf(a *call.API, frame []byte) call.Handler {
 
 // relayRequest completes a call with the leader's response.
 func (c *conn) relayRequest(k *call.Call, frame []byte) error {
-	if c.relaying.role != c.role && c.mayBeKafkaJS() {
+	if c.relaying.role != c.role && c.signsOfKafkaJS() >= manyLookups {
 		c.askForNumber()
 		c.awaitNumber()
 	}

@@ -12,8 +12,9 @@ import (
 const (
 	// stuckDelay is how long a client must repeat its lookup. A healthy consumer also repeats it while it connects.
 	stuckDelay = 1500 * time.Millisecond
-	// maxLookupGap ends a series of lookups. A client spreads them over its connections.
-	maxLookupGap = 30 * time.Second
+	// maxLookupGap ends a series of lookups. A client spreads them over its connections, and a producer repeats its lookup only
+	// after a failed connect, which can take 30 s. A healthy consumer repeats it every ten minutes.
+	maxLookupGap = 5 * time.Minute
 )
 
 // lookupSeries is a connection's latest lookups with the same key and the same answer.

@@ -8,6 +8,7 @@ package txn
 //
 // The latest connection is soft state. A restart loses it, but also closes all connections. An election does not close
 // them, so the leader refuses connections from before its term. The producer then repeats the request over a new one.
+// api/kafka/kafkajs.go has the exceptions for a library that cannot repeat it.
 
 // checkControl stores the connection of a control request (AddPartitionsToTxn, AddOffsetsToTxn, EndTxn), unless the
 // request is late. It ignores requests of fenced producers.

@@ -31,7 +31,7 @@ type Status struct {
 	// Leader is the current leader if HasLeader is true. Otherwise it is the last known one, or has the node id -1.
 	Leader    Member
 	HasLeader bool
-	// Silence is how long this node has not heard from another node that leads.
+	// Silence is the time since the latest message from another leader.
 	Silence time.Duration
 	// Voters and Observers are sorted by node id. A node with a new disk can be in both.
 	Voters, Observers []Member

@@ -195,7 +195,7 @@ const (
 	sessionBackoff = 50 * time.Millisecond
 	// forwardGrace is how long forwarded admin calls may outlast their term. A transfer is answered after the term.
 	forwardGrace = 3 * time.Second
-	// silentLeaderGrace delays the sessions of members after a leader has gone silent with open connections, because its clients
+	// silentLeaderGrace extends the members' first sessions after a leader has gone silent with open connections, because its clients
 	// still wait for it. Kafka gives them the same time: it replaces such a broker only after broker.session.timeout.ms.
 	silentLeaderGrace = 9 * time.Second
 )

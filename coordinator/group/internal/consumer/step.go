@@ -31,7 +31,7 @@ type Step struct {
 	UsedMemberBytes func() int
 	// WasRestored reports whether the log has ever been restored or recovered.
 	WasRestored func() bool
-	// SessionGrace is added to the sessions that Load starts.
+	// SessionGrace is added to the sessions that RestartTimers starts.
 	SessionGrace time.Duration
 
 	// IsDraining is true in the steps of a give-back. The group keeps its kind, so that its members keep their epochs.
