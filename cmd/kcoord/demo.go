@@ -32,11 +32,8 @@ func (d demoCommand) Run(ctx context.Context) error {
 	}
 	// By default, a closed pipe or terminal would end the demo before it has cleaned up.
 	signal.Ignore(syscall.SIGPIPE)
-	if !signal.Ignored(syscall.SIGHUP) {
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
-		defer stop()
-	}
+	ctx, stop := untilHangup(ctx)
+	defer stop()
 	part := ""
 	if d.Part != nil {
 		part = *d.Part

@@ -147,3 +147,11 @@ func secondSignal(signals <-chan os.Signal) os.Signal {
 type interrupted struct{ os.Signal }
 
 func (i interrupted) Error() string { return "interrupted (" + i.Signal.String() + ")" }
+
+// untilHangup returns a context that also ends when the terminal closes, unless the command runs under nohup.
+func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return context.WithCancel(ctx)
+	}
+	return signal.NotifyContext(ctx, syscall.SIGHUP)
+}

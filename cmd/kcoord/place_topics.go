@@ -34,6 +34,8 @@ type placeTopicsCommand struct {
 
 // Run prints the plan, and applies it.
 func (p *placeTopicsCommand) Run(ctx context.Context) error {
+	ctx, stop := untilHangup(ctx) // so that the cordon is restored
+	defer stop()
 	flags := cli.ServerFlags{Config: p.Config, Properties: p.Properties, Set: p.Set}
 	sidecar, err := flags.Load(nil)
 	if err != nil {
@@ -73,6 +75,9 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 	if isConfirmed, err := p.Confirm(ctx, &cli.AdminFlags{}, "place the topics"); !isConfirmed {
 		return err
 	}
+	if err := p.checkNoNewNames(ctx, sidecar.Admin); err != nil {
+		return cli.Refuse(err)
+	}
 	progress := cli.NewProgress()
 	err = plan.Apply(ctx, site.Client(), func(placed, total int) {
 		progress.Begin(fmt.Sprintf("%d of %d partitions are in place", placed, total), int64(total))
@@ -83,7 +88,7 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 		return fmt.Errorf("%w; to finish the plan, run this command again", withNeededRights(err))
 	}
 	fmt.Printf("The topics are on %s.\n", where)
-	return nil
+	return p.checkNoNewNames(ctx, sidecar.Admin)
 }
 
 // logIn replaces kcoord's account with the operator's, if the flags name one.
@@ -114,36 +119,51 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin s
 	if admin == "" {
 		return goal, errors.New("--back must ask kcoord whether it still owns groups: set admin in the sidecar's settings, and restart it")
 	}
-	return goal, cli.AdminAt(admin).StreamAPI(ctx, checkOwnsNothing)
+	return goal, cli.AdminAt(admin).StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		warnings, err := checkOwnsNothing(ctx, api)
+		cli.PrintWarnings(warnings)
+		return err
+	})
+}
+
+// checkNoNewNames repeats the check of --back, because the running nodes may not have read their settings again.
+func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin string) error {
+	if !p.Back {
+		return nil
+	}
+	return cli.AdminAt(admin).StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		_, err := checkOwnsNothing(ctx, api)
+		return err
+	})
 }
 
 // checkOwnsNothing fails if a data broker would take over with the mirror's older offsets, or without kcoord's transactions.
-func checkOwnsNothing(ctx context.Context, api cli.API) error {
+func checkOwnsNothing(ctx context.Context, api cli.API) (warnings []string, err error) {
 	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if owned := groups.GetGroups(); len(owned) > 0 {
-		return fmt.Errorf("kcoord still owns %s, such as %q: run kcoord groups give-back '.*'", table.Count(int64(len(owned)), "group"), owned[0].GetGroup())
+		return nil, fmt.Errorf("kcoord still owns %s, such as %q: run kcoord groups give-back '.*'", table.Count(int64(len(owned)), "group"), owned[0].GetGroup())
 	}
 	if deleted := groups.GetDeletedGroups(); len(deleted) > 0 {
-		return fmt.Errorf("the brokers still have copies of deleted groups, such as %q: run kcoord groups give-back '.*'", deleted[0])
+		return nil, fmt.Errorf("the brokers still have copies of deleted groups, such as %q: run kcoord groups give-back '.*'", deleted[0])
 	}
 	txns, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	listed := txns.GetTransactions()
 	for _, t := range listed {
 		if t.GetOwner() != "broker" {
-			return fmt.Errorf("kcoord still owns transactional ids, such as %q: run kcoord txns give-back '.*'", t.GetTransactionalId())
+			return nil, fmt.Errorf("kcoord still owns transactional ids, such as %q: run kcoord txns give-back '.*'", t.GetTransactionalId())
 		}
 	}
 	if len(listed) > 0 { // kcoord cannot tell whether these producers have stopped for good
-		cli.PrintWarnings([]string{fmt.Sprintf("the producers of %s, such as %q, still need kcoord: if they run, first let them commit, or restart them",
-			table.Count(int64(len(listed)), "transactional id"), listed[0].GetTransactionalId())})
+		warnings = append(warnings, fmt.Sprintf("the producers of %s, such as %q, still need kcoord: if they run, first let them commit, or restart them",
+			table.Count(int64(len(listed)), "transactional id"), listed[0].GetTransactionalId()))
 	}
-	return nil
+	return warnings, nil
 }
 
 func withNeededRights(err error) error {
@@ -168,10 +188,10 @@ func printPlacement(plan placement.Plan, where string) error {
 	}
 	fmt.Println()
 	if len(plan.Uncordon) > 0 {
-		fmt.Printf("Lift the cordon until Kafka has accepted the replicas: %s.\n", formatBrokers(plan.Uncordon))
+		fmt.Printf("The cordon of some brokers (%s) will be lifted until Kafka has accepted the replicas.\n", formatBrokers(plan.Uncordon))
 	}
 	if len(plan.Cordon) > 0 {
-		fmt.Printf("Cordon these brokers, so that they get no other partitions: %s.\n", formatBrokers(plan.Cordon))
+		fmt.Printf("The coordinator brokers (%s) will be cordoned, so that they get no other partitions.\n", formatBrokers(plan.Cordon))
 	}
 	if slices.ContainsFunc(plan.Topics, func(t placement.Topic) bool { return t.Factor < t.OldFactor }) {
 		fmt.Println("The number of replicas shrinks, unless you first add brokers.")

@@ -42,7 +42,7 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	rig.Expect(t, fmt.Sprint(out, err), "exit status 3", "broker 1 has a replica of __consumer_offsets, but no sidecar")
 	out, err = s.placeTopics("--dry-run")
 	rig.Check(t, err)
-	rig.Expect(t, out, "Lift the cordon", "pause briefly", "Nothing was changed")
+	rig.Expect(t, out, "will be lifted", "pause briefly", "Nothing was changed")
 	rig.Expect(t, s.followCheck(), "__consumer_offsets +move 6 of 6 +from 1 to 2", "__transaction_state +create 4")
 	s.expectPreferredLeaders(offsetsTopic, map[int32]int{2: 3, 3: 3})
 	s.expectPreferredLeaders(transactionsTopic, map[int32]int{2: 2, 3: 2})
