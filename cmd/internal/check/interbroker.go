@@ -29,7 +29,7 @@ func (c *checker) brokerListeners(ctx context.Context, s *survey) {
 	coordinators := s.brokers.where(hasSidecar)
 	if unknown := coordinators.except(hasSettings); unknown != nil {
 		c.add(Fail, "The settings of some coordinator brokers (%s) cannot be read, so kcoord cannot tell whether their inter-broker listener leads through the sidecar. "+
-			"This check needs DescribeConfigs on the cluster.", unknown)
+			"Run kcoord check there too. With ACLs, this check needs DescribeConfigs on the cluster.", unknown)
 	}
 	for _, b := range coordinators.where(hasSettings) {
 		listeners := b.listeners()

@@ -265,7 +265,7 @@ func TestBrokerWithOtherListenersIsNotDown(t *testing.T) {
 			arrange(f)
 			delete(f.brokers, 1)
 			f.unlisted = 1
-		}}.run(t, `FAIL Some running brokers \(1\) have no listener .* It has BROKERS, PLAINTEXT`, "are down|Set it to false|"+anyCommand)
+		}}.run(t, `FAIL Some running brokers \(1\) have no listener .* So far it has BROKERS, PLAINTEXT`, "are down|Set it to false|"+anyCommand)
 	}
 }
 

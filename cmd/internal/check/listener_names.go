@@ -46,10 +46,10 @@ func (c *checker) allBrokersListed(s *survey) bool {
 	}
 	names := ""
 	if hasSettings(s.own) {
-		names = " It has " + strings.Join(s.own.listenerNames(), ", ") + "."
+		names = " So far it has " + strings.Join(s.own.listenerNames(), ", ") + "."
 	}
 	c.add(Fail, "Some running brokers (%s) have no listener with the name that broker %d uses on %s, so kcoord and its clients cannot find them. "+
-		"Give broker %[2]d and its sidecar the listener names in their advertised.listeners.%[4]s A broker with Kafka's defaults has only PLAINTEXT.",
+		"Give broker %[2]d and its sidecar the same listener names as those brokers.%[4]s A broker with Kafka's defaults has only PLAINTEXT.",
 		firstNames(numbers(s.unlisted)), s.own.id, c.conn.Addr, names)
 	return false
 }

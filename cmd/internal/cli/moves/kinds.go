@@ -30,6 +30,9 @@ func (Groups) request(to string, names []string) *adminpb.MovesRequest {
 func (Groups) columns() []string { return []string{"GROUP", "STATE", ">MEMBERS", ">OFFSETS", "TYPE"} }
 
 func (Groups) row(r *adminpb.MoveReport) []string {
+	if r.GetState() == "" { // the group was not read, so its counts are unknown
+		return []string{r.GetName(), "", "", "", r.GetType()}
+	}
 	return []string{r.GetName(), r.GetState(), strconv.Itoa(int(r.GetMembers())), strconv.Itoa(int(r.GetOffsets())), r.GetType()}
 }
 
