@@ -21,8 +21,8 @@
 // # Results
 //
 // A pause is the time between two commits for one partition. An application fails an operation if it exits or hangs, or if
-// its longest pause is more than 5 s longer than with Kafka alone. The exception is failsWithKafka. It always fails if it
-// skips a record, or if its output is not an exact copy.
+// its longest pause is more than 5 s longer than with Kafka alone. The constants in table_full_test.go explain the exceptions.
+// Every application fails if it skips a record, or if its output is not an exact copy.
 //
 // kcoord's leader coordinates all applications. For a fair comparison one broker does too, because each of the two
 // internal topics has a single partition.

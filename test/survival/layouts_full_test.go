@@ -29,6 +29,13 @@ func kafkaAlone(s *site) {
 	}
 }
 
+// passingGateways leave the applications' groups and transactional ids to the brokers.
+func passingGateways(s *site) {
+	s.useBrokers(rig.StartBrokers(s.t, 3, brokerSettings()))
+	const apps = ".*[.](classic|consumer|copy)"
+	s.form(rig.NewQuorum(s.brokers[0], rig.Settings{"broker.groups": apps, "broker.transactional.ids": apps, "offsets.topic.num.partitions": "1"}))
+}
+
 func sidecars(s *site) {
 	s.useBrokers(rig.NewBrokers(s.t, 3, brokerSettings()))
 	quorum := rig.NewSidecars(s.brokers, kcoordSettings())

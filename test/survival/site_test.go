@@ -176,15 +176,22 @@ const hangLimit = 50 * time.Second
 
 // run carries out an operation, and returns the results by application.
 func (s *site) run(op operation) map[string]result {
+	return s.observe(func() {
+		s.logf("%s", op.name)
+		op.run(s)
+		s.lead(s.victim)
+	})
+}
+
+// observe returns how each application fares from the start of an action until it has continued afterwards.
+func (s *site) observe(action func()) map[string]result {
 	s.revive(s.fed.Load() + 1)
 	s.revive(s.fed.Load() + 3) // the first call may have waited for a restart, and left a backlog
 	for _, a := range s.apps {
 		a.takeResult(0)
 	}
 	time.Sleep(time.Duration(s.random.IntN(1000)) * time.Millisecond)
-	s.logf("%s", op.name)
-	op.run(s)
-	s.lead(s.victim)
+	action()
 	offset := s.awaitApps(hangLimit)
 	results := map[string]result{}
 	for _, a := range s.apps {

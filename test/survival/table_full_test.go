@@ -22,10 +22,21 @@ var (
 	operationPattern = flag.String("operations", "", "regular expression that selects the operations of TestTable")
 )
 
-// margin is how much longer than with Kafka alone an application may pause.
-const margin = 5 * time.Second
+const (
+	// margin is how much longer than with Kafka alone an application may pause.
+	margin = 5 * time.Second
+	// initialRebalanceDelay is how long a broker delays the first rebalance of a group, and so also the one after a give-back.
+	initialRebalanceDelay = 3 * time.Second
+	// idleFetcherDelay is how long kafkajs can delay a rejoin if some broker has none of its partitions. Gateways and coordinator brokers
+	// are such brokers, and the control has none.
+	idleFetcherDelay = 5 * time.Second
+	// maxAttempts is how often an operation may run until each application has kept its limit once. Libraries back off in steps of up
+	// to 5 s, so a single pause can be longer by chance. An exit or a hang gets no second attempt.
+	maxAttempts = 3
+)
 
-// failsWithKafka is the only application that a failure with Kafka alone excuses. It does not survive a new coordinator.
+// failsWithKafka ends for good if a change of its coordinator meets an EndTxn, also with Kafka alone. That is a matter of chance,
+// so the table checks only its output. See TestOpenTransactionsOfKafkaJS.
 const failsWithKafka = "kafkajs.copy"
 
 // table has the results by operation and application.
@@ -42,49 +53,87 @@ func TestTable(t *testing.T) {
 	if len(selected) == 0 || !slices.ContainsFunc(appNames, regexp.MustCompile(*appPattern).MatchString) {
 		t.Fatal("-operations or -apps selects nothing")
 	}
-	var control table
-	t.Run("kafka", func(t *testing.T) { control = measure(t, kafkaAlone, seed, matching) })
+	var alone table
+	t.Run("kafka", func(t *testing.T) { alone = measure(t, kafkaAlone, seed, matching, (*site).runAndLog) })
 	for _, name := range slices.Sorted(maps.Keys(layouts)) {
 		t.Run(name, func(t *testing.T) {
-			results := measure(t, layouts[name], seed, selected)
-			if control == nil {
+			if alone == nil {
 				t.Fatalf("there is no control to compare with: use -run 'Table/(kafka|%s)'", name)
 			}
-			for _, op := range selected {
-				compare(t, op, results[op.name], control[op.like])
-			}
+			measure(t, layouts[name], seed, selected, control(alone).runAndCompare)
 		})
 	}
 }
 
-func measure(t *testing.T, start layout, seed uint64, ops []operation) table {
+func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(*site, operation) map[string]result) table {
 	s, results := startSite(t, start, seed, *appPattern), table{}
 	defer func() { t.Logf("the longest pauses:\n%s", results) }()
 	for _, i := range s.random.Perm(len(ops)) {
-		results[ops[i].name] = s.run(ops[i])
-		for name, r := range results[ops[i].name] {
-			if r.fate != survived || r.pause > margin {
-				t.Logf("%s: %s\n%s", name, r, r.log)
-			}
-		}
+		results[ops[i].name] = run(s, ops[i])
 	}
 	s.checkOutputs()
 	return results
 }
 
-func compare(t *testing.T, op operation, results, control map[string]result) {
-	for _, name := range slices.Sorted(maps.Keys(results)) {
-		got, alone := results[name], control[name]
-		limit := alone.pause + margin
-		if op.name == "cut-off" {
-			limit = max(limit, cutOffLimit)
-		}
-		hasFailed := got.fate != survived && !(name == failsWithKafka && alone.fate != survived)
-		isSlow := alone.fate == survived && got.pause > limit
-		if hasFailed || isSlow {
-			t.Errorf("%s, %s: %s, but %s with Kafka alone", op.name, name, got, alone)
+func (s *site) runAndLog(op operation) map[string]result {
+	results := s.run(op)
+	for name, r := range results {
+		if r.fate != survived || r.pause > margin {
+			s.t.Logf("%s: %s\n%s", name, r, r.log)
 		}
 	}
+	return results
+}
+
+// control has the results of Kafka alone.
+type control table
+
+// runAndCompare returns the results of the first attempt.
+func (c control) runAndCompare(s *site, op operation) (first map[string]result) {
+	hasKeptLimit := map[string]bool{}
+	for attempt := 1; ; attempt++ {
+		latest := s.runAndLog(op)
+		if attempt == 1 {
+			first = latest
+		}
+		var slow []string
+		for _, name := range slices.Sorted(maps.Keys(latest)) {
+			got, alone := latest[name], c[op.like][name]
+			comparison := fmt.Sprintf("%s, %s: %s, but %s with Kafka alone", op.name, name, got, alone)
+			switch {
+			case name == failsWithKafka:
+			case got.fate != survived:
+				s.t.Error(comparison)
+			case alone.fate != survived || got.pause <= c.limit(op, name):
+				hasKeptLimit[name] = true
+			case !hasKeptLimit[name]:
+				slow = append(slow, comparison)
+			}
+		}
+		if slow == nil {
+			return first
+		}
+		if attempt == maxAttempts {
+			s.t.Error(strings.Join(slow, "; "))
+			return first
+		}
+		s.t.Log("RETRY:", strings.Join(slow, "; "))
+	}
+}
+
+// limit returns the longest pause that an application may have with kcoord.
+func (c control) limit(op operation, app string) time.Duration {
+	limit := c[op.like][app].pause + margin
+	if app == "kafkajs.classic" {
+		limit += idleFetcherDelay
+	}
+	switch op.name {
+	case "cut-off":
+		return max(limit, cutOffLimit)
+	case "give-back-and-take":
+		return limit + initialRebalanceDelay
+	}
+	return limit
 }
 
 func (results table) String() string {

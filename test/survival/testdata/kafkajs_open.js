@@ -2,7 +2,7 @@
 const readline = require('node:readline')
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
 
-const kafka = new Kafka({ brokers: process.argv[2].split(','), logLevel: logLevel.NOTHING })
+const kafka = new Kafka({ brokers: process.argv[2].split(','), clientId: 'open', logLevel: logLevel.NOTHING })
 
 // begin returns a function that commits. Half of the producers add offsets first.
 async function begin(producer, index) {
@@ -25,7 +25,7 @@ async function start(index) {
     createPartitioner: Partitioners.DefaultPartitioner,
   })
   await producer.connect()
-  for (let i = 0; i < 40; i++) await (await begin(producer, index))() // so that it has a connection to every node
+  for (let i = 0; i < 40; i++) await (await begin(producer, index))() // so that it has asked every node for the coordinator
   return producer
 }
 
