@@ -38,7 +38,7 @@ func (c *conn) noteVersions(k *call.Call) {
 
 // noteLookup counts a sign of kafkajs in a FindCoordinator request.
 func (c *conn) noteLookup(k *call.Call) {
-	if k.Version == kafkaJSVersion && (!c.hasVersions || c.kafkaJSSigns > 0) && c.clientID != "sarama" {
+	if k.Version == kafkaJSVersion && c.greetsLikeKafkaJS() && c.clientID != "sarama" {
 		c.kafkaJSSigns = min(c.kafkaJSSigns+1, manyLookups)
 	}
 }
@@ -67,6 +67,18 @@ func (c *conn) exemptKafkaJS(client txn.Client) txn.Client {
 	}
 	return client
 }
+
+// outlivesSession reports whether a follower relays the current request, although its connection is older than the session with the
+// leader. After a closed connection, a consumer of kafkajs pauses, and does not look for its coordinator again. Its requests need no
+// guard, so any client that might be kafkajs may send them.
+func (c *conn) outlivesSession(a *call.API) bool {
+	if a.IsForTxn || a.Key == kmsg.TxnOffsetCommit {
+		return c.signsOfKafkaJS() >= manyLookups
+	}
+	return c.greetsLikeKafkaJS()
+}
+
+func (c *conn) greetsLikeKafkaJS() bool { return !c.hasVersions || c.kafkaJSSigns > 0 }
 
 // isListOfKafkaJS reports whether the current request is a ListGroups on a later connection of kafkajs.
 func (c *conn) isListOfKafkaJS() bool {

@@ -53,6 +53,7 @@ func TestConnectionOfKafkaJSOutlivesItsSession(t *testing.T) {
 	end := openTransaction(c, "x")
 	endSession()
 	q.followServer(t, s)
+	do[*kmsg.HeartbeatResponse](sarama, 3, heartbeatOf("g")) // this gives it the highest number
 	sarama.send(1, end)
 	sarama.closed()
 	if code := do[*kmsg.EndTxnResponse](c, 1, end).ErrorCode; code != 0 {

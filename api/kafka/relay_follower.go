@@ -34,6 +34,8 @@ type relaying struct {
 	logins int
 	queued time.Duration // how long the next request may have waited behind slow ones
 
+	isRenumbered bool // so its number does not tell its age
+
 	awaitNumber func(context.Context) (uint64, error)
 }
 
@@ -102,14 +104,29 @@ func (c *conn) handlerOf(a *call.API, frame []byte) call.Handler {
 	return func(k *call.Call, _ []byte) error { return c.relayRequest(k, frame) }
 }
 
-// relayRequest completes a call with the leader's response.
-func (c *conn) relayRequest(k *call.Call, frame []byte) error {
-	if c.relaying.role != c.role && c.signsOfKafkaJS() >= manyLookups {
+// joinSession fails if the connection is older than the session with the leader, unless kafkajs needs it.
+func (c *conn) joinSession(a *call.API) error {
+	if c.relaying.role == c.role && !c.relaying.isRenumbered {
+		return nil
+	}
+	if !c.outlivesSession(a) {
+		return errOtherSession
+	}
+	if c.relaying.role != c.role {
 		c.askForNumber()
 		c.awaitNumber()
+		c.relaying.isRenumbered = true
 	}
 	if c.relaying.role != c.role {
 		return errOtherSession
+	}
+	return nil
+}
+
+// relayRequest completes a call with the leader's response.
+func (c *conn) relayRequest(k *call.Call, frame []byte) error {
+	if err := c.joinSession(k.API); err != nil {
+		return err
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	r := relay.Request{
