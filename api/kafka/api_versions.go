@@ -59,6 +59,9 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 	c.setSoftware(req)
 	c.noteVersions(k)
 	c.isLibrdkafka = isLibrdkafka(req.ClientSoftwareName)
+	if c.isLibrdkafka {
+		c.unused.Store(&unusedConn{time.Now(), c.role})
+	}
 	c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
 	if err := c.tellSoftware(req); err != nil {
 		return err

@@ -63,6 +63,8 @@ type conn struct {
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
+	unused atomic.Pointer[unusedConn] // set from librdkafka's ApiVersions request until noteUse
+
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
 	rights      access.Cache        // used by the reader
@@ -202,6 +204,7 @@ func (c *conn) request(n int) error {
 		return err
 	}
 	key := kmsg.Key(h.Key)
+	c.noteUse(key)
 	a := c.srv.table[key]
 	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
 		a = saslAPIs[key]

@@ -20,6 +20,9 @@ import (
 //
 // The TxnOffsetCommit may have gone to another node, so a silent producer may merely be slow. Reconnecting does not harm its
 // transaction, but librdkafka logs it. So this happens at most once for each producer after each change of the cluster.
+//
+// A waiting producer can also reconnect to a node without a leader, and send nothing there. That connection would outlive the node's
+// place in Metadata. So such a node keeps closing the connections that librdkafka has not used.
 
 var errWake = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
 
@@ -77,6 +80,35 @@ func (s *Server) noteCluster(now time.Time) {
 	}
 	slices.Sort(ids)
 	s.wakeups.noteCluster(now, role, ids)
+	if role != nil && role.Node == nil && role.Leader == nil {
+		s.wakeUnused(now, role)
+	}
+}
+
+// unusedConn describes a connection that librdkafka has opened, but not used.
+type unusedConn struct {
+	since time.Time
+	role  *Role
+}
+
+// wakeUnused closes the unused connections that were opened in a role.
+func (s *Server) wakeUnused(now time.Time, role *Role) {
+	for _, c := range s.connections() {
+		if u := c.unused.Load(); u != nil && u.role == role && now.Sub(u.since) >= wakeDelay {
+			c.close(errWake)
+		}
+	}
+}
+
+// noteUse ignores the requests that librdkafka sends over any connection.
+func (c *conn) noteUse(key kmsg.Key) {
+	switch key {
+	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator:
+	default:
+		if c.unused.Load() != nil {
+			c.unused.Store(nil)
+		}
+	}
 }
 
 func isLibrdkafka(software string) bool {

@@ -55,3 +55,20 @@ func TestProducerIsWokenOnceForEachChange(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWithoutLeaderClosesUnusedConnectionsOfLibrdkafka(t *testing.T) {
+	s, q := newQuorumServer(t)
+	connect := func(software string) *client {
+		c := s.client()
+		do[*kmsg.ApiVersionsResponse](c, 3, &kmsg.ApiVersionsRequest{ClientSoftwareName: software, ClientSoftwareVersion: "1"})
+		return c
+	}
+	q.follow()
+	earlier := connect("librdkafka")
+	q.role.Store(&Role{})
+	unused, java := connect("librdkafka"), connect("apache-kafka-java")
+	s.srv.noteCluster(time.Now().Add(wakeDelay))
+	unused.closed()
+	lookUp(earlier, 1)
+	lookUp(java, 1)
+}
