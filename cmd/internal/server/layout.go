@@ -37,7 +37,7 @@ type layout struct {
 
 const (
 	layoutInterval = time.Second
-	// leaderInterval replaces it on the leader of coordinator brokers. Clients must leave a stopping broker before it leaves Metadata.
+	// leaderInterval replaces it on the leader. Clients must leave a stopping broker before it leaves Metadata.
 	leaderInterval = 250 * time.Millisecond
 	// maxLeadersAge is how long the leaders of the internal topics count as known.
 	maxLeadersAge = 2 * time.Second
@@ -73,7 +73,7 @@ func (s *server) watchLayout() {
 }
 
 func (l *layout) interval() time.Duration {
-	if l.quorum != nil && l.quorum.Role().Node != nil && l.hasDataBrokers.Load() {
+	if l.quorum != nil && l.quorum.Role().Node != nil {
 		return leaderInterval
 	}
 	return layoutInterval
@@ -182,6 +182,12 @@ func (l *layout) HasDataBrokers() bool {
 func (l *layout) HasSidecar(broker int32) bool {
 	f := l.facts.Load()
 	return f != nil && f.HasSidecar(broker)
+}
+
+// isInSync reports whether a broker is known to have a replica of an internal topic in sync.
+func (l *layout) isInSync(broker int32) bool {
+	f := l.facts.Load()
+	return f != nil && slices.Contains(f.InSync, broker)
 }
 
 // NamesOtherSidecar tells package kafka whether to send a client on. It first looks again, because the client may know of an

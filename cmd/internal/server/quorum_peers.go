@@ -176,6 +176,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	defer tick.Stop()
 	var published info
 	var roster rosterAge
+	var wasInSync bool
 	for hadBroker := time.Now(); ; {
 		select {
 		case <-tick.C:
@@ -196,10 +197,15 @@ func (q *quorumNode) watch(ctx context.Context) {
 		if err := checkCluster(published.Cluster, q.replica.Status()); err != nil {
 			q.s.fail(err)
 		}
+		isInSync := q.s.layout.isInSync(published.Broker)
+		if wasInSync && !isInSync {
+			q.leaveStoppingBroker(ctx, live)
+		}
+		wasInSync = isInSync
 		if published.HasBroker {
 			hadBroker = time.Now()
 		} else if time.Since(hadBroker) > maxWithoutBroker {
-			q.transferToBroker(ctx, live)
+			q.transferToBroker(ctx, live, "the broker does not respond")
 			hadBroker = time.Now()
 		}
 	}
@@ -246,13 +252,24 @@ func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
 	return live, silent
 }
 
+// leaveStoppingBroker hands the leadership over after this sidecar's broker has left the in-sync replicas, which is how a clean stop
+// begins. As in Kafka, clients then learn of their new coordinator before the old one leaves Metadata. Beside data brokers, they
+// follow the leaders of the partitions instead.
+func (q *quorumNode) leaveStoppingBroker(ctx context.Context, voters []quorum.Member) {
+	if q.s.layout.hasDataBrokers.Load() {
+		return
+	}
+	mayStop := func(v quorum.Member) bool { return !q.s.layout.isInSync(infoOf(v).Broker) }
+	q.transferToBroker(ctx, slices.DeleteFunc(slices.Clone(voters), mayStop), "the broker stops, or its replicas lag")
+}
+
 // transferToBroker hands the leadership to a voter whose broker responds. A leader without a broker cannot end
 // transactions, and many clients cannot find a sidecar whose broker is missing in Metadata.
-func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Member) {
+func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Member, reason string) {
 	for _, v := range voters {
 		if infoOf(v).HasBroker {
 			err := q.replica.Transfer(ctx, v.Node)
-			q.s.log.Warn().Err(err).Msgf("the broker does not respond: asked node %d to take over the leadership", v.Node)
+			q.s.log.Warn().Err(err).Msgf("%s: asked node %d to take over the leadership", reason, v.Node)
 			if err == nil {
 				return
 			}

@@ -30,6 +30,8 @@ type Placement struct {
 	Live []int32
 	// Replicas has the brokers with any replica, also those that are down. It lacks a topic that does not exist.
 	Replicas map[string][]int32
+	// InSync has the brokers with a replica in sync.
+	InSync []int32
 	// Leaders has the leader of each partition, or -1.
 	Leaders map[string]map[int32]int32
 	// Err tells why Replicas is incomplete, or is nil.
@@ -64,11 +66,13 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 			p.Leaders[*t.Topic] = map[int32]int32{}
 			for _, partition := range t.Partitions {
 				ids = append(ids, partition.Replicas...)
+				p.InSync = append(p.InSync, partition.ISR...)
 				p.Leaders[*t.Topic][partition.Partition] = partition.Leader
 			}
 			p.Replicas[*t.Topic] = distinct(ids)
 		}
 	}
+	p.InSync = distinct(p.InSync)
 	return p, nil
 }
 
