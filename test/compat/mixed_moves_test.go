@@ -30,6 +30,8 @@ func TestMixedMoves(t *testing.T) {
 	c := rig.NewSidecars(brokers, rig.Settings{"broker.groups": "copier-.*", "broker.transactional.ids": "copier-.*"})
 	upgraded, old := c.Nodes[0], c.Nodes[1]
 	old.Executable = release
+	// The release does not report whether a commit names its member, so the take needs this exemption.
+	upgraded.Settings["transaction.offset.commit.legacy"] = "warn"
 	brokers.Start()
 	c.Form()
 	direct := kadm.NewClient(brokers[0].Direct.Franz(t))

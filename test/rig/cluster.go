@@ -215,8 +215,9 @@ func (c *Cluster) coordinatorOf(leader *Node, group string) *Node {
 		return leader
 	}
 	resp, _ := Ask[*kmsg.FindCoordinatorResponse](leader.Address, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: group})
+	named := net.JoinHostPort(resp.Host, fmt.Sprint(resp.Port))
 	for _, n := range c.Nodes {
-		if string(n.Address) == net.JoinHostPort(resp.Host, fmt.Sprint(resp.Port)) {
+		if string(n.Address) == named || strings.HasSuffix(n.Settings["advertised.listeners"], "://"+named) {
 			return n
 		}
 	}
