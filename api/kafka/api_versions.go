@@ -57,10 +57,13 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 		return nil
 	}
 	c.setSoftware(req)
+	if !c.hasVersions {
+		c.needsReset.Store(mayBeFranz(req.ClientSoftwareName))
+	}
 	c.noteVersions(k)
 	c.isLibrdkafka = isLibrdkafka(req.ClientSoftwareName)
 	if c.isLibrdkafka {
-		c.unused.Store(&unusedConn{time.Now(), c.role})
+		c.unusedSince.Store(new(time.Now()))
 	}
 	c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
 	if err := c.tellSoftware(req); err != nil {

@@ -147,14 +147,6 @@ func (c *conn) checkBrokerIsUp() error {
 	return err
 }
 
-// reset ends the client's connection with a TCP reset. After an orderly close, franz-go assumes that TLS is missing, and
-// does not retry.
-func (c *conn) reset() {
-	if c.socket != nil && c.socket.SetLinger(0) == nil {
-		_ = c.socket.Close() // fails only if the connection is closed
-	}
-}
-
 // followInterval is how often a gateway's port adopts the result of the latest check of its broker.
 const followInterval = 100 * time.Millisecond
 

@@ -63,7 +63,8 @@ type conn struct {
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
-	unused atomic.Pointer[unusedConn] // set from librdkafka's ApiVersions request until noteUse
+	unusedSince atomic.Pointer[time.Time] // set from librdkafka's ApiVersions request until noteUse
+	needsReset  atomic.Bool               // set from the first ApiVersions request until noteResponse
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
@@ -427,6 +428,7 @@ func (c *conn) close(err error) {
 	if c.broker != nil {
 		defer c.broker.Close()
 	}
+	c.resetIfNeeded(err)
 	c.nc.Close()
 }
 

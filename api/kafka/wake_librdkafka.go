@@ -21,8 +21,9 @@ import (
 // The TxnOffsetCommit may have gone to another node, so a silent producer may merely be slow. Reconnecting does not harm its
 // transaction, but librdkafka logs it. So this happens at most once for each producer after each change of the cluster.
 //
-// A waiting producer can also reconnect to a node without a leader, and send nothing there. That connection would outlive the node's
-// place in Metadata. So such a node keeps closing the connections that librdkafka has not used.
+// The connection of the AddOffsetsToTxn may also end too early. The producer then opens another one, but sends nothing there. So kcoord
+// closes new connections that librdkafka has not used: once after an id has left Metadata, and repeatedly on a node without a leader,
+// which may not learn of that.
 
 var errWake = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
 
@@ -31,6 +32,8 @@ const (
 	wakeDelay = 2 * time.Second
 	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
 	wakePeriod = 15 * time.Minute
+	// maxUnusedAge tells the connections that a change has caused from those of idle clients.
+	maxUnusedAge = 15 * time.Second
 	// maxWoken limits the memory for transactional ids.
 	maxWoken = 100_000
 	// clusterInterval is how often the server looks for a change of the cluster.
@@ -43,6 +46,7 @@ type wakeups struct {
 	role      *Role
 	brokers   []int32
 	changedAt time.Time
+	leftAt    time.Time       // when an id has left Metadata; zero once takeDeparture has reported it
 	woken     map[uint64]bool // by the hash of the transactional id
 }
 
@@ -51,6 +55,9 @@ var wakeSeed = maphash.MakeSeed()
 func (w *wakeups) noteCluster(now time.Time, role *Role, brokers []int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if slices.ContainsFunc(w.brokers, func(id int32) bool { return !slices.Contains(brokers, id) }) {
+		w.leftAt = now
+	}
 	if w.woken == nil || role != w.role || !slices.Equal(brokers, w.brokers) {
 		w.role, w.brokers, w.changedAt, w.woken = role, brokers, now, map[uint64]bool{}
 	}
@@ -68,33 +75,43 @@ func (w *wakeups) take(now time.Time, id string) bool {
 	return true
 }
 
+// takeDeparture reports once that an id has left Metadata, after the producers have had time to connect elsewhere.
+func (w *wakeups) takeDeparture(now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.leftAt.IsZero() || now.Sub(w.leftAt) < 2*wakeDelay {
+		return false
+	}
+	w.leftAt = time.Time{}
+	return true
+}
+
 // noteCluster compares the role and the ids in Metadata with the previous ones.
 func (s *Server) noteCluster(now time.Time) {
 	var role *Role
 	ids := slices.Clone(s.o.Upstream.Live())
 	if q := s.o.Quorum; q != nil {
 		role = q.Role()
+		if leader, ok := q.Leader(); ok {
+			ids = append(ids, leader.asBroker().ID)
+		}
 		for _, p := range q.Standbys() {
 			ids = append(ids, p.asBroker().ID)
 		}
 	}
 	slices.Sort(ids)
-	s.wakeups.noteCluster(now, role, ids)
-	if role != nil && role.Node == nil && role.Leader == nil {
-		s.wakeUnused(now, role)
+	s.wakeups.noteCluster(now, role, slices.Compact(ids))
+	switch {
+	case s.wakeups.takeDeparture(now):
+		s.wakeUnused(now, 0)
+	case role != nil && role.Node == nil && role.Leader == nil:
+		s.wakeUnused(now, wakeDelay)
 	}
 }
 
-// unusedConn describes a connection that librdkafka has opened, but not used.
-type unusedConn struct {
-	since time.Time
-	role  *Role
-}
-
-// wakeUnused closes the unused connections that were opened in a role.
-func (s *Server) wakeUnused(now time.Time, role *Role) {
+func (s *Server) wakeUnused(now time.Time, minAge time.Duration) {
 	for _, c := range s.connections() {
-		if u := c.unused.Load(); u != nil && u.role == role && now.Sub(u.since) >= wakeDelay {
+		if since := c.unusedSince.Load(); since != nil && now.Sub(*since) >= minAge && now.Sub(*since) < maxUnusedAge {
 			c.close(errWake)
 		}
 	}
@@ -105,8 +122,8 @@ func (c *conn) noteUse(key kmsg.Key) {
 	switch key {
 	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator:
 	default:
-		if c.unused.Load() != nil {
-			c.unused.Store(nil)
+		if c.unusedSince.Load() != nil {
+			c.unusedSince.Store(nil)
 		}
 	}
 }

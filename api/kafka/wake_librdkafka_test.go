@@ -64,11 +64,28 @@ func TestNodeWithoutLeaderClosesUnusedConnectionsOfLibrdkafka(t *testing.T) {
 		return c
 	}
 	q.follow()
-	earlier := connect("librdkafka")
+	unused, used, java := connect("librdkafka"), connect("librdkafka"), connect("apache-kafka-java")
+	do[*kmsg.HeartbeatResponse](used, 3, heartbeatOf("g"))
+	s.srv.wakeUnused(time.Now().Add(maxUnusedAge), 0) // an older connection stays
+	lookUp(unused, 1)
 	q.role.Store(&Role{})
-	unused, java := connect("librdkafka"), connect("apache-kafka-java")
 	s.srv.noteCluster(time.Now().Add(wakeDelay))
 	unused.closed()
-	lookUp(earlier, 1)
+	lookUp(used, 1)
 	lookUp(java, 1)
+}
+
+func TestDepartureIsReportedOnce(t *testing.T) {
+	var w wakeups
+	now := time.Now()
+	for i, step := range []struct {
+		brokers []int32
+		want    bool
+	}{{[]int32{1}, false}, {[]int32{1, 2}, false}, {[]int32{1, 2}, false}, {[]int32{2}, false}, {[]int32{2}, true}, {[]int32{2}, false}} {
+		now = now.Add(2 * wakeDelay)
+		w.noteCluster(now, nil, step.brokers)
+		if got := w.takeDeparture(now); got != step.want {
+			t.Errorf("step %d: %t", i, got)
+		}
+	}
 }

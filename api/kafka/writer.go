@@ -84,6 +84,7 @@ func (c *conn) expectsResponse() bool {
 
 // writeTo appends the response of the first call to buf, and removes the call.
 func (c *conn) writeTo(buf *[]byte, k *slot) {
+	c.noteResponse(k)
 	start := len(*buf)
 	*buf = k.appendResponse(*buf)
 	c.srv.m.response(k.API.Key, len(*buf)-start)
@@ -116,6 +117,7 @@ func (c *conn) write() {
 			c.writeTo(buf, k)
 			continue
 		}
+		c.noteResponse(k)
 		if !c.relay(k, buf) {
 			return // the connection is closed
 		}
