@@ -23,7 +23,7 @@ const (
 	kafkaJSVersion = 2
 	// kafkaJSTxnVersion is the version in which kafkajs sends all transactional requests.
 	kafkaJSTxnVersion = 1
-	// manyLookups tells kafkajs from old releases of sarama, which repeat their two lookups only after errors.
+	// manyLookups distinguishes kafkajs from old releases of sarama, which repeat their two lookups only after errors.
 	manyLookups = 3
 )
 
@@ -69,8 +69,8 @@ func (c *conn) exemptKafkaJS(client txn.Client) txn.Client {
 }
 
 // outlivesSession reports whether a follower relays the current request, although its connection is older than the session with the
-// leader. After a closed connection, a consumer of kafkajs pauses, and does not look for its coordinator again. Its requests need no
-// guard, so any client that might be kafkajs may send them.
+// leader. After a closed connection, a consumer of kafkajs pauses, and does not look for its coordinator again. Any client that might be
+// kafkajs may send a consumer's requests. A commit that the network has delayed can then overwrite a newer one, as at the leader and in Kafka.
 func (c *conn) outlivesSession(a *call.API) bool {
 	if a.IsForTxn || a.Key == kmsg.TxnOffsetCommit {
 		return c.signsOfKafkaJS() >= manyLookups

@@ -34,7 +34,7 @@ type relaying struct {
 	logins int
 	queued time.Duration // how long the next request may have waited behind slow ones
 
-	isRenumbered bool // so its number does not tell its age
+	isRenumbered bool // the connection is older than its number suggests
 
 	awaitNumber func(context.Context) (uint64, error)
 }

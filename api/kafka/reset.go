@@ -22,12 +22,13 @@ func (c *conn) reset() {
 	}
 }
 
-// mayBeFranz also matches unknown software names, because applications of franz-go can choose their own.
+// mayBeFranz also matches unknown software names, because applications of franz-go can choose their own. sarama's admin client
+// retries only after an orderly close.
 func mayBeFranz(software string) bool {
-	return software != "" && software != "apache-kafka-java" && !isLibrdkafka(software)
+	return !slices.Contains([]string{"", "apache-kafka-java", "sarama"}, software) && !isLibrdkafka(software)
 }
 
-// noteResponse ends the time for resets, because a reset can discard responses that the client has not read yet.
+// noteResponse disables the reset after the first response, because a reset can discard responses that the client has not read yet.
 func (c *conn) noteResponse(k *slot) {
 	if k.API.Key != kmsg.ApiVersions && c.needsReset.Load() {
 		c.needsReset.Store(false)

@@ -22,8 +22,8 @@ import (
 // transaction, but librdkafka logs it. So this happens at most once for each producer after each change of the cluster.
 //
 // The connection of the AddOffsetsToTxn may also end too early. The producer then opens another one, but sends nothing there. So kcoord
-// closes new connections that librdkafka has not used: once after an id has left Metadata, and repeatedly on a node without a leader,
-// which may not learn of that.
+// closes new connections that librdkafka has not used: once after an id has left Metadata, and repeatedly on a node without a leader.
+// Such a node may not see that the id has left.
 
 var errWake = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
 
@@ -101,26 +101,34 @@ func (s *Server) noteCluster(now time.Time) {
 	}
 	slices.Sort(ids)
 	s.wakeups.noteCluster(now, role, slices.Compact(ids))
-	switch {
-	case s.wakeups.takeDeparture(now):
-		s.wakeUnused(now, 0)
-	case role != nil && role.Node == nil && role.Leader == nil:
-		s.wakeUnused(now, wakeDelay)
+	lacksLeader := role != nil && role.Node == nil && role.Leader == nil
+	if s.wakeups.takeDeparture(now) || lacksLeader {
+		s.wakeUnused(now)
 	}
 }
 
-func (s *Server) wakeUnused(now time.Time, minAge time.Duration) {
+func (s *Server) wakeUnused(now time.Time) {
 	for _, c := range s.connections() {
-		if since := c.unusedSince.Load(); since != nil && now.Sub(*since) >= minAge && now.Sub(*since) < maxUnusedAge {
+		if c.isNewAndUnused(now) {
 			c.close(errWake)
 		}
 	}
 }
 
+func (c *conn) isNewAndUnused(now time.Time) bool {
+	since := c.unusedSince.Load()
+	if since == nil || now.Sub(*since) < wakeDelay || now.Sub(*since) >= maxUnusedAge {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.calls) == 0
+}
+
 // noteUse ignores the requests that librdkafka sends over any connection.
 func (c *conn) noteUse(key kmsg.Key) {
 	switch key {
-	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator:
+	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
 	default:
 		if c.unusedSince.Load() != nil {
 			c.unusedSince.Store(nil)

@@ -66,7 +66,7 @@ func TestNodeWithoutLeaderClosesUnusedConnectionsOfLibrdkafka(t *testing.T) {
 	q.follow()
 	unused, used, java := connect("librdkafka"), connect("librdkafka"), connect("apache-kafka-java")
 	do[*kmsg.HeartbeatResponse](used, 3, heartbeatOf("g"))
-	s.srv.wakeUnused(time.Now().Add(maxUnusedAge), 0) // an older connection stays
+	s.srv.wakeUnused(time.Now().Add(maxUnusedAge)) // an older connection stays
 	lookUp(unused, 1)
 	q.role.Store(&Role{})
 	s.srv.noteCluster(time.Now().Add(wakeDelay))

@@ -132,8 +132,10 @@ func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin string) 
 		return nil
 	}
 	return cli.AdminAt(admin).StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
-		_, err := checkOwnsNothing(ctx, api)
-		return err
+		if _, err := checkOwnsNothing(ctx, api); err != nil {
+			return fmt.Errorf("%w; first send SIGHUP to each kcoord, so that it leaves new names to the brokers", err)
+		}
+		return nil
 	})
 }
 

@@ -176,7 +176,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	defer tick.Stop()
 	var published info
 	var roster rosterAge
-	var wasInSync bool
+	var inSyncAt time.Time
 	for hadBroker := time.Now(); ; {
 		select {
 		case <-tick.C:
@@ -197,11 +197,11 @@ func (q *quorumNode) watch(ctx context.Context) {
 		if err := checkCluster(published.Cluster, q.replica.Status()); err != nil {
 			q.s.fail(err)
 		}
-		isInSync := q.s.layout.isInSync(published.Broker)
-		if wasInSync && !isInSync {
+		if q.s.layout.isInSync(published.Broker) {
+			inSyncAt = time.Now()
+		} else if time.Since(inSyncAt) < maxWithoutBroker { // later, a broker that still responds merely lags
 			q.leaveStoppingBroker(ctx, live)
 		}
-		wasInSync = isInSync
 		if published.HasBroker {
 			hadBroker = time.Now()
 		} else if time.Since(hadBroker) > maxWithoutBroker {
