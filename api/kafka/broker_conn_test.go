@@ -164,7 +164,8 @@ func TestSidecarOfDeadBroker(t *testing.T) {
 
 		q := &fakeQuorum{}
 		q.follow()
-		s.srv.o.Quorum = q
+		s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log), Quorum: q})
+		defer s.srv.Shutdown(t.Context())
 		c := sidecar.connect()
 		c.send(4, apiVersionsRequest())
 		c.closed()
