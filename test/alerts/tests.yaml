@@ -14,6 +14,9 @@ tests:
       - {series: 'kcoord_replicas_without_sidecar{instance="ReplicasWithoutSidecar"}', values: 1+0x60}
       - {series: 'kcoord_cluster_feature_too_low{instance="ClusterFeatureTooLow",feature="group.version"}', values: 1+0x60}
       - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: 300+0x60}
+      - {series: 'kcoord_mirror_stalled_seconds{instance="MirrorOld"}', values: 100+0x60}
+      - {series: 'kcoord_mirror_age_seconds{instance="large and healthy"}', values: 400+0x60}
+      - {series: 'kcoord_mirror_stalled_seconds{instance="large and healthy"}', values: 0+0x60}
       - {series: 'kcoord_moves_age_seconds{instance="MoveStuck"}', values: 300+0x60}
       - {series: 'kafka_consumergroup_lag_sum{instance="GroupLags",consumergroup="g",topic="t"}', values: 20000+0x60}
       - {series: 'kcoord_group_lag_seconds{instance="GroupIsLate",consumergroup="g"}', values: 1200+0x60}

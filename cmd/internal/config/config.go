@@ -186,7 +186,6 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 		}
 	}
 	c.setPrefixes()
-	c.Mirror.RateMayRise = c.IsDefault(mirrorRateKey)
 	if watchesOnly {
 		return c, cmp.Or(c.checkPorts(), c.checkAdminSSL())
 	}
@@ -292,13 +291,11 @@ func mustNumber(s Setting) int64 {
 	return n
 }
 
-// Mirror contains the settings offsets.mirror.*. It converts to a coordinator.MirrorConfig.
+// Mirror contains the settings offsets.mirror.*.
 type Mirror struct {
 	Enabled  bool
 	Interval time.Duration
 	Rate     int // groups per second
-
-	RateMayRise bool // the rate is not set
 }
 
 // History contains the settings history.*. It converts to a coordinator.HistoryConfig.

@@ -29,7 +29,6 @@ type Key struct {
 	Secret         bool // the value is never shown
 
 	isPattern bool
-	adapts    bool  // if the key is not set, kcoord chooses its value; so setting it to its default is a change
 	limit     limit // zero if no value is more generous than another
 	parse     func(*Config, string) error
 }

@@ -12,7 +12,7 @@ type Change struct {
 	Source    string // where the new value was set; "" if it is the default
 	Effective bool   // false if the change needs a restart
 
-	adapted, adapts bool // before and after the change: see Key.adapts
+	adapted, adapts bool // it follows the brokers, before and after the change
 }
 
 // String describes the change for the log.
@@ -48,7 +48,7 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	for _, key := range keys {
 		k, _ := findKey(key)
 		was, is := c.setting(key), next.setting(key)
-		adapted, adapts := k.adapts && c.IsDefault(key), k.adapts && next.IsDefault(key)
+		adapted, adapts := k.canFollow() && c.IsDefault(key), k.canFollow() && next.IsDefault(key)
 		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && adapted != adapts {
 			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, adapted, adapts})
 		}

@@ -65,10 +65,10 @@ func TestExplain(t *testing.T) {
 }
 
 func TestReloadNamesNoValueThatWasNotInEffect(t *testing.T) {
-	file := write(t, t.TempDir(), "a.properties", "offsets.mirror.groups.per.second=10\n")
+	file := write(t, t.TempDir(), "a.properties", "offsets.retention.minutes=10\n")
 	current, changes := load(t, Sources{}).Reload(load(t, Sources{Properties: file}))
 	_, back := current.Reload(load(t, Sources{}))
-	if got := fmt.Sprint(changes, back); !strings.Contains(got, "line 1, was not set") || !strings.Contains(got, `second is no longer set, was "10"`) {
+	if got := fmt.Sprint(changes, back); !strings.Contains(got, "line 1, was not set") || !strings.Contains(got, `minutes is no longer set, was "10"`) {
 		t.Errorf("got %s", got)
 	}
 }
@@ -76,11 +76,11 @@ func TestReloadNamesNoValueThatWasNotInEffect(t *testing.T) {
 func TestReloadReportsFixedDefaults(t *testing.T) {
 	file := write(t, t.TempDir(), "a.properties", "offsets.mirror.groups.per.second=250\noffsets.retention.minutes=10080\nlog.level=info\n")
 	current, changes := load(t, Sources{}).Reload(load(t, Sources{Properties: file}))
-	if len(changes) != 2 || changes[0].Key != mirrorRateKey || changes[1].Key != "offsets.retention.minutes" || current.Mirror.RateMayRise {
-		t.Errorf("got %v, want the two settings that no longer adapt", changes)
+	if len(changes) != 1 || changes[0].Key != "offsets.retention.minutes" {
+		t.Errorf("got %v, want the setting that no longer follows the brokers", changes)
 	}
 	_, back := current.Reload(load(t, Sources{}))
-	if got := fmt.Sprint(changes, back); !strings.Contains(got, "line 1, was not set") || !strings.Contains(got, `second is no longer set, was "250"`) {
+	if got := fmt.Sprint(changes, back); !strings.Contains(got, "line 2, was not set") || !strings.Contains(got, `minutes is no longer set, was "10080"`) {
 		t.Errorf("got %s", got)
 	}
 }

@@ -13,12 +13,9 @@ var table = func() []Key {
 	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), securityKeys(), sslKeys(), quorumKeys(), kafkaKeys())
 	for i := range all {
 		all[i].Reloads, all[i].limit = slices.Contains(reloadable, all[i].Name), limits[all[i].Name]
-		all[i].adapts = all[i].canFollow() || all[i].Name == mirrorRateKey
 	}
 	return all
 }()
-
-const mirrorRateKey = "offsets.mirror.groups.per.second"
 
 // reloadable lists the keys that SIGHUP can change.
 var reloadable = []string{
@@ -29,7 +26,7 @@ var reloadable = []string{
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
 	"broker.groups", "broker.transactional.ids",
-	"quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", mirrorRateKey,
+	"quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
 	"history.retention.ms", "history.max.bytes", "history.sample.interval.ms",
 	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",
@@ -150,9 +147,8 @@ func ownKeys() []Key {
 				"a kcoord that replaces a lost one. With false, the copy becomes stale. `dev` has no mirror."),
 		duration("offsets.mirror.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.Mirror.Interval },
 			"How long the mirror collects the changes of a group before it sends them to the broker."),
-		integer(mirrorRateKey, 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
-			"The most groups that the mirror writes in a second. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older. "+
-				"If it is not set, the rate rises with the need, unless the broker is slow or throttles."),
+		integer("offsets.mirror.groups.per.second", 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
+			"The most groups that the mirror writes in a second. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
 		boolean("history.enable", true, func(c *Config) *bool { return &c.History.Enabled },
 			"Records the history of offsets, rebalances and fences. With false, kcoord adds nothing, and the existing history expires."),
 		duration("history.retention.ms", 2_592_000_000, 1_000, 100*365*86_400_000, func(c *Config) *time.Duration { return &c.History.Retention },

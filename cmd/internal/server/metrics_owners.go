@@ -18,6 +18,7 @@ type ownerMetrics struct {
 var (
 	descMirrorOn      = desc("kcoord_mirror_enabled", "1 if this node mirrors offsets to the broker, otherwise 0.")
 	descMirrorAge     = desc("kcoord_mirror_age_seconds", "Age of the oldest change of offsets that has not reached the broker, or 0. After a start or a failover, it grows until all groups are compared with the broker. Bypassed groups do not count.")
+	descMirrorStalled = desc("kcoord_mirror_stalled_seconds", "How long errors or slowness have held the mirror back. Waiting for its rate limit does not count.")
 	descMirrorBacklog = desc("kcoord_mirror_waiting_groups", "Groups with changes that have not reached the broker.")
 	descMirrorBypass  = desc("kcoord_mirror_bypassed_groups", "Groups of kcoord that another client uses directly at the broker. They are not mirrored.")
 	descMirrorWrites  = desc("kcoord_mirror_writes_total", "Times that the mirror has changed a group at the broker.")
@@ -28,7 +29,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (m *ownerMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descMirrorOn, descMirrorAge, descMirrorBacklog, descMirrorBypass, descMirrorWrites, descMirrorErrors, descMoves, descMoveAge} {
+	for _, d := range []*prometheus.Desc{descMirrorOn, descMirrorAge, descMirrorStalled, descMirrorBacklog, descMirrorBypass, descMirrorWrites, descMirrorErrors, descMoves, descMoveAge} {
 		ch <- d
 	}
 }
@@ -45,6 +46,7 @@ func (m *ownerMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(descMirrorOn, enabled)
 	gauge(descMirrorAge, mirror.Age.Seconds())
+	gauge(descMirrorStalled, mirror.Stalled.Seconds())
 	gauge(descMirrorBacklog, float64(mirror.Backlog))
 	gauge(descMirrorBypass, float64(mirror.Bypassed))
 	ch <- prometheus.MustNewConstMetric(descMirrorWrites, prometheus.CounterValue, float64(mirror.Writes))

@@ -170,10 +170,10 @@ func TestOwnerMetricsAreCollected(t *testing.T) {
 		return ownership.Moving{Move: ownership.Move{To: ownership.Broker, Began: now.Add(-age)}}
 	}
 	got := gather(t, &ownerMetrics{func() (coordinator.MirrorStats, []ownership.Moving) {
-		return coordinator.MirrorStats{Enabled: true, Age: 3 * time.Second, Bypassed: 4}, []ownership.Moving{giveBack(time.Minute), giveBack(time.Second)}
+		return coordinator.MirrorStats{Enabled: true, Age: 3 * time.Second, Stalled: 2 * time.Second, Bypassed: 4}, []ownership.Moving{giveBack(time.Minute), giveBack(time.Second)}
 	}, func() time.Time { return now }})
 	for name, want := range map[string]float64{
-		"kcoord_mirror_enabled": 1, "kcoord_mirror_age_seconds": 3, "kcoord_mirror_bypassed_groups": 4,
+		"kcoord_mirror_enabled": 1, "kcoord_mirror_age_seconds": 3, "kcoord_mirror_stalled_seconds": 2, "kcoord_mirror_bypassed_groups": 4,
 		"kcoord_moves_running broker": 2, "kcoord_moves_running kcoord": 0, "kcoord_moves_age_seconds": 60,
 	} {
 		if value, ok := got[name]; !ok || value != want {

@@ -40,7 +40,7 @@ func (s *server) reload() {
 	if node := s.nodes.open.Load(); node != nil {
 		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
 		node.ConfigureHistory(s.historyConfig(current))
-		node.ConfigureMirror(coordinator.MirrorConfig(current.Mirror))
+		node.ConfigureMirror(mirrorConfig(current.Mirror))
 	}
 	if s.quorum != nil {
 		s.quorum.port.SetNodes(current.Quorum.NodePrincipals)
@@ -164,4 +164,8 @@ func (s *server) resolveOverrides(ofHost map[string]int) map[netip.Addr]int {
 		ofIP[addr.WithZone("")] = ofHost[host]
 	}
 	return ofIP
+}
+
+func mirrorConfig(c config.Mirror) coordinator.MirrorConfig {
+	return coordinator.MirrorConfig{Enabled: c.Enabled, Interval: c.Interval, Rate: c.Rate}
 }

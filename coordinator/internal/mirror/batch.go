@@ -103,9 +103,6 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 
 func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 	each(rounds, func(r *round) {
-		if len(rounds) > maxRunning && r.purpose < command && r.broker != nil && r.broker.isSlow() {
-			r.broker = nil // leaves the group to the retries; otherwise the timeouts of its rounds would add up
-		}
 		r.finish(ctx)
 		m.report(ctx, r, m.queue.end(r, m.config.Load().Interval))
 	})

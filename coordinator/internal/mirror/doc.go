@@ -57,7 +57,7 @@
 //
 // # The rate
 //
-// All rounds share the configured rate. With Config.RateMayRise, each list exceeds it as far as needed to serve its groups
-// within 20 s. A batch halves the raised rate if a broker answers it slowly, throttles it, or fails most of it. Except for
-// resets, the mirror also pauses for the broker's throttle time. Sweeps keep the configured rate.
+// A round costs about as much as ten commits. So the lists and the sweep share the configured rate, however many groups wait.
+// Only commands are exempt. Except for resets, the mirror also pauses for the broker's throttle time. With many busy groups
+// a high age is normal, so Stats.Stalled tells whether anything but the rate holds the mirror back.
 package mirror

@@ -38,9 +38,9 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 	return o
 }
 
-// pauseAfter returns the pause until the caller's next batch. For the deadline, see pacer.pay.
-func (m *Mirror) pauseAfter(o outcome, p purpose, deadline time.Time) time.Duration {
-	pause := time.Until(m.pacer.pay(o, m.config.Load().Rate, deadline))
+// pauseAfter returns the pause until the caller's next batch.
+func (m *Mirror) pauseAfter(o outcome, p purpose) time.Duration {
+	pause := time.Until(m.pacer.pay(o, m.config.Load().Rate))
 	if p != reset {
 		pause = max(pause, min(o.throttle, maxThrottle))
 	}
@@ -52,27 +52,18 @@ func (m *Mirror) pauseAfter(o outcome, p purpose, deadline time.Time) time.Durat
 
 // drain runs the rounds of a list until the context ends.
 func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
-	var d demand
 	for pause := poll; wait.Sleep(ctx, pause) == nil; {
 		c := m.config.Load()
 		if !m.isOn() {
 			m.queue.clear()
 			m.missed.Store(time.Now().UnixMilli())
-			d, pause = demand{}, time.Second
+			pause = time.Second
 			continue
 		}
-		if !c.RateMayRise {
-			d = demand{}
-		}
-		size := batchSize(c.Rate, d.rate())
-		groups, waiting := m.queue.take(l, size)
-		o := m.runBatch(ctx, groups, p, 1)
-		var deadline time.Time
-		if c.RateMayRise {
-			deadline = d.update(o, waiting)
-		}
-		if pause = m.pauseAfter(o, p, deadline); len(groups) < size {
-			d.need, pause = 0, max(pause, min(poll, c.Interval))
+		size := batchSize(c.Rate)
+		groups := m.queue.take(l, size)
+		if pause = m.pauseAfter(m.runBatch(ctx, groups, p, 1), p); len(groups) < size {
+			pause = max(pause, min(poll, c.Interval))
 		}
 	}
 }
@@ -118,11 +109,11 @@ func (m *Mirror) sweepPart(ctx context.Context, part []string, isOn, isUrgent bo
 	if !isOn {
 		p = expire
 	}
-	for groups := range slices.Chunk(part, batchSize(m.config.Load().Rate, 0)) {
+	for groups := range slices.Chunk(part, batchSize(m.config.Load().Rate)) {
 		if m.isOn() != isOn {
 			return false
 		}
-		pause := m.pauseAfter(m.runBatch(ctx, m.queue.takeQuiet(groups), p, sweepCost), p, time.Time{})
+		pause := m.pauseAfter(m.runBatch(ctx, m.queue.takeQuiet(groups), p, sweepCost), p)
 		if !isUrgent {
 			pause = max(pause, time.Duration(len(groups))*time.Second/sweepRate)
 		}

@@ -27,7 +27,7 @@ type Config struct {
 	Interval time.Duration // how long a change waits for later changes of its group
 	Rate     int           // groups per second; a large group counts once for each 100 offsets
 
-	// RateMayRise lets the mirror exceed Rate if groups would otherwise wait for long.
+	// Deprecated: RateMayRise has no effect. Set a higher Rate instead.
 	RateMayRise bool
 }
 
@@ -93,7 +93,7 @@ type Status struct {
 	Problem string        // describes the bypass or the latest error
 }
 
-// Stats describes the mirror of all groups. Age and Backlog do not include bypassed groups.
+// Stats describes the mirror of all groups. Age, Backlog and Stalled do not include bypassed groups.
 type Stats struct {
 	Enabled  bool
 	Age      time.Duration // of the oldest change that may be missing at the broker
@@ -101,6 +101,8 @@ type Stats struct {
 	Bypassed int           // groups
 	Writes   int64         // rounds that changed a group at the broker
 	Errors   int64         // rounds that failed
+	// Stalled is how long a group has failed, or how long changes have waited while the mirror was below its rate.
+	Stalled time.Duration
 }
 
 // Mirror is the mirror of one node. Its methods are safe for concurrent use.
@@ -255,6 +257,7 @@ func (m *Mirror) Stats() Stats {
 				s.Age = max(s.Age, time.Since(*since))
 			}
 		}
+		s.Stalled = max(s.Stalled, min(s.Age, m.pacer.sinceLimited()))
 	}
 	s.Writes, s.Errors = m.writes.Load(), m.errors.Load()
 	return s

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	maxEntries = 200_000 // about 30 MB; the sweep finds the changes of further groups
+	maxEntries = 200_000 // about 35 MB; the sweep finds the changes of further groups
 	minBackoff = time.Second
 	maxBackoff = 10 * time.Second
 
@@ -25,8 +25,9 @@ type entry struct {
 	hasReset bool      // an earlier change was urgent, and no round has committed since
 	due      time.Time
 	backoff  time.Duration
-	err      error // of the latest round
-	list     *list // nil during a round
+	failedAt time.Time // of the first of the rounds that have left the group unfinished; valid if backoff is set
+	err      error     // of the latest round
+	list     *list     // nil during a round
 }
 
 // list contains entries in the order of their arrival. It may contain entries that have left it: see entry.list.
@@ -100,8 +101,8 @@ func (q *queue) latestError(group string) error {
 	return nil
 }
 
-// take starts the rounds of the first groups of a list that are due. It also returns the list's new length.
-func (q *queue) take(l *list, most int) (groups []string, waiting int) {
+// take starts the rounds of the first groups of a list that are due.
+func (q *queue) take(l *list, most int) (groups []string) {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,7 +121,7 @@ func (q *queue) take(l *list, most int) (groups []string, waiting int) {
 	copy(all[seen-kept:], all[:kept])
 	clear(all[:seen-kept])
 	*l = all[seen-kept:]
-	return groups, len(*l)
+	return groups
 }
 
 // takeQuiet starts the rounds of those groups that do not wait for one.
@@ -174,6 +175,9 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 	}
 	switch {
 	case !isDone:
+		if e.backoff == 0 {
+			e.failedAt = now
+		}
 		e.backoff = backoffAfter(r, e.backoff)
 		q.retries.push(e, now.Add(e.backoff))
 	case e.again.IsZero():
@@ -233,9 +237,12 @@ func (q *queue) stats() (s Stats) {
 	for _, e := range q.entries {
 		if errors.Is(e.err, ErrBypassed) {
 			s.Bypassed++
-		} else {
-			s.Backlog++
-			s.Age = max(s.Age, now.Sub(e.since))
+			continue
+		}
+		s.Backlog++
+		s.Age = max(s.Age, now.Sub(e.since))
+		if e.backoff > 0 {
+			s.Stalled = max(s.Stalled, now.Sub(e.failedAt))
 		}
 	}
 	return s

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// rising has a low rate, so that few groups need more.
-var rising = Config{Enabled: true, Interval: time.Second, Rate: 10, RateMayRise: true}
+// lowRate lets few groups exceed the rate.
+var lowRate = Config{Enabled: true, Interval: time.Second, Rate: 10}
 
 // keepBusy lets groups commit the time once a second. It returns the broker's commits per second and the highest reported
 // age. That age must cover the age of the copies.
@@ -40,111 +40,60 @@ func (w *world) keepBusy(groups int, d time.Duration) (rate float64, age time.Du
 	return float64(after-before) / d.Seconds(), age
 }
 
-func TestRateFollowsTheNeed(t *testing.T) {
-	for _, groups := range []int{500, 3000} {
+func TestAgeFollowsFromTheRate(t *testing.T) {
+	for _, groups := range []int{200, 1000} {
 		run(t, fmt.Sprint(groups, " busy groups"), func(w *world) {
 			w.pass(swept)
-			w.Configure(rising)
-			need := float64(groups) / targetWait.Seconds()
-			if rate, age := w.keepBusy(groups, time.Minute); age > targetWait+3*time.Second || rate > 1.1*need {
-				w.t.Errorf("the age is %s at %.0f groups a second, and %.0f are enough", age, rate, need)
+			w.Configure(lowRate)
+			want := time.Duration(groups/lowRate.Rate) * time.Second
+			if rate, age := w.keepBusy(groups, 2*want); (age-want).Abs() > want/10 || rate > 10.5 {
+				w.t.Errorf("the age is %s at %.1f groups a second, want %s", age, rate, want)
 			}
 		})
 	}
-	run(t, "a burst", func(w *world) {
-		w.pass(swept)
-		w.Configure(rising)
-		w.keepBusy(3000, time.Second)
-		w.pass(targetWait + time.Second)
-		w.expectCommits(3000)
-		if rate, _ := w.keepBusy(100, 20*time.Second); rate > 11 {
-			w.t.Errorf("the rate stays at %.0f", rate)
-		}
-	})
-	run(t, "a rate that the user sets is a limit", func(w *world) {
-		w.Configure(rising)
-		w.keepBusy(3000, 5*time.Second)
-		w.Configure(Config{Enabled: true, Interval: time.Second, Rate: 10})
-		if rate, age := w.keepBusy(3000, 40*time.Second); rate > 11 || age < 40*time.Second {
-			w.t.Errorf("the age is %s at %.0f groups a second", age, rate)
-		}
-	})
 }
 
-func TestConnectionsFollowTheRate(t *testing.T) {
-	for groups, want := range map[int]int{500: 8, 20_000: 12} {
-		run(t, fmt.Sprint(groups, " changed groups"), func(w *world) {
-			w.pass(swept)
-			w.Configure(rising)
-			w.do(func() { w.latency = 10 * time.Millisecond }) // the broker waits for its replicas
-			w.keepBusy(groups, time.Second)
-			w.pass(targetWait + time.Second)
-			w.expectCommits(groups)
-			w.do(func() {
-				if w.mostInFlight != want {
-					w.t.Errorf("%d commits were in flight, want %d", w.mostInFlight, want)
-				}
-			})
-		})
-	}
-}
-
-func TestLargeBatchAtSlowBroker(t *testing.T) {
-	run(t, "leaves the rest to the retries", func(w *world) {
-		w.pass(swept)
-		w.do(func() { w.latency = slowBatch + time.Second })
-		var groups []string
-		for i := range maxBatch {
-			groups = append(groups, fmt.Sprint("g", i))
-			w.put(w.kcoord, groups[i], 1)
-		}
-		began := time.Now()
-		w.run(w.t.Context(), w.queue.takeQuiet(groups), update)
-		if took := time.Since(began); took > requestTimeout {
-			w.t.Errorf("the batch has taken %s", took)
-		}
-		w.do(func() { w.latency = 0 })
-		w.pass(later)
-		w.expect(groups[maxBatch-1], "", 1)
-	})
-}
-
-func TestFailuresBackOff(t *testing.T) {
-	var d demand
-	o := outcome{groups: 100, done: 40, failed: 60}
-	d.update(o, 1900)
-	if d.rate() != d.need/2 || d.need != 100 {
-		t.Errorf("after a batch that mostly fails, the rate is %.0f, and the need %.0f", d.rate(), d.need)
-	}
-}
-
-func TestRateBacksOff(t *testing.T) {
-	const groups, need = 3000, 150
-	for name, strain := range map[string]func(*world){
-		"slow":      func(w *world) { w.latency = slowResponse + 100*time.Millisecond },
-		"throttled": func(w *world) { w.throttle = 10 * time.Millisecond },
+func TestStalled(t *testing.T) {
+	const groups, alertAt = 1000, time.Minute
+	for name, fault := range map[string]func(*world){
+		"slow":      func(w *world) { w.latency = 1500 * time.Millisecond },
+		"throttled": func(w *world) { w.throttle = 2 * time.Second },
 		"failing":   func(w *world) { w.refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code },
 	} {
 		run(t, name, func(w *world) {
-			w.pass(swept)
-			w.Configure(rising)
-			w.keepBusy(groups, 5*time.Second)
-			w.do(func() { strain(w) })
-			w.keepBusy(groups, 10*time.Second)
-			if rate, _ := w.keepBusy(groups, 20*time.Second); rate > 12 {
-				w.t.Errorf("a strained broker gets %.0f commits a second", rate)
+			w.Configure(lowRate)
+			expect := func(when string, after time.Duration, isStalled bool) {
+				w.keepBusy(groups, after)
+				if s := w.Stats(); s.Age < alertAt || (s.Stalled > alertAt) != isStalled {
+					w.t.Errorf("%s the fault: %+v", when, s)
+				}
 			}
+			expect("before", 2*alertAt, false)
+			w.do(func() { fault(w) })
+			expect("during", 2*alertAt, true)
 			w.do(func() { w.latency, w.throttle, w.refusals[kmsg.OffsetCommit] = 0, 0, 0 })
-			w.keepBusy(groups, maxHalvings*recovery+targetWait)
-			if rate, age := w.keepBusy(groups, 10*time.Second); rate < 0.9*need || age > targetWait+3*time.Second {
-				w.t.Errorf("afterwards the age is %s at %.0f groups a second", age, rate)
-			}
+			expect("after", 4*alertAt, false)
 		})
 	}
+}
+
+func TestBrokerIsSpared(t *testing.T) {
+	run(t, "few connections", func(w *world) {
+		w.pass(swept)
+		w.do(func() { w.latency = 10 * time.Millisecond }) // the broker waits for its replicas
+		w.keepBusy(500, time.Second)
+		w.pass(later)
+		w.expectCommits(500)
+		w.do(func() {
+			if w.mostInFlight != 8 {
+				w.t.Errorf("%d commits were in flight", w.mostInFlight)
+			}
+		})
+	})
 	run(t, "the throttle time is a pause", func(w *world) {
 		w.pass(swept)
 		w.do(func() { w.throttle = time.Second })
-		if rate, _ := w.keepBusy(1000, 10*time.Second); rate == 0 || rate > normalBatch {
+		if rate, _ := w.keepBusy(1000, 10*time.Second); rate == 0 || rate > maxBatch {
 			w.t.Errorf("the broker gets %.0f commits a second", rate)
 		}
 	})

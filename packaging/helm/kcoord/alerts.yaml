@@ -66,13 +66,13 @@ groups:
           description: kcoord still serves them, but the brokers could not take them over. Raise the feature. `kcoord downgrade status` prints the names and the command. See https://github.com/kcoord/kcoord/blob/main/docs/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord
 
       - alert: KcoordMirrorOld
-        expr: kcoord_mirror_age_seconds > 60
+        expr: kcoord_mirror_age_seconds > 60 unless kcoord_mirror_stalled_seconds < 60
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "Offsets of {{ $labels.instance }} have not reached the broker for {{ $value | humanizeDuration }}."
-          description: Tools at the broker show false lag, and losing kcoord would repeat more records. `kcoord groups list` shows the mirror's errors. If there are none, check the broker's load and quotas, and unset offsets.mirror.groups.per.second.
+          description: Tools at the broker show false lag, and losing kcoord would repeat more records. `kcoord groups list` shows the mirror's errors. If there are none, check the broker's load and quotas, and kcoord's CPU.
 
       - alert: KcoordMoveStuck
         expr: kcoord_moves_age_seconds > 120
