@@ -44,13 +44,15 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 // CheckPlans returns an error if kcoord would refuse one of the plans that it has just made. In a dry run, consumers may
 // be running, so members and their newer offsets only get warnings.
 func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, isDryRun bool) error {
+	var warnings groupWarnings
+	defer warnings.print()
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		return eachPlan(plans, func(plan *adminpb.OffsetsPlan) (*adminpb.CheckOffsetsResponse, error) {
 			return api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: isDryRun, AllowDifferences: isDryRun}, isDryRun)
 		}, func(plan *adminpb.OffsetsPlan, resp *adminpb.CheckOffsetsResponse, err error) error {
 			if err == nil {
-				PrintWarnings(resp.GetWarnings())
-				warnOfNewGroup(plan)
+				warnings.add(plan.GetGroup(), resp.GetWarnings()...)
+				warnings.add(plan.GetGroup(), newGroupWarning(plan)...)
 			}
 			return err
 		})
@@ -84,7 +86,7 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 		return err
 	}
 	PrintWarnings(warnings)
-	warnOfNewGroup(plan)
+	PrintWarnings(newGroupWarning(plan))
 	return applyChecked(ctx, a, f, plan)
 }
 
@@ -106,10 +108,11 @@ func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns 
 	return resp, nil
 }
 
-func warnOfNewGroup(plan *adminpb.OffsetsPlan) {
-	if plan.GetCreatesGroup() {
-		PrintWarnings([]string{fmt.Sprintf("group %q does not exist, so the plan creates a new group: check its name", plan.GetGroup())})
+func newGroupWarning(plan *adminpb.OffsetsPlan) []string {
+	if !plan.GetCreatesGroup() {
+		return nil
 	}
+	return []string{fmt.Sprintf("group %q does not exist, so the plan creates a new group: check its name", plan.GetGroup())}
 }
 
 func applyChecked(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans ...*adminpb.OffsetsPlan) error {
@@ -148,6 +151,8 @@ var errNotSent = errors.New("the command was interrupted: before you repeat --sh
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		defer warnAtInterrupt(ctx, "waiting for the plans in flight: a second interrupt leaves their outcomes unknown")()
+		var warnings groupWarnings
+		defer warnings.print()
 		var failed *adminpb.OffsetsPlan
 		applied := 0
 		err := eachPlan(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
@@ -164,7 +169,7 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 				return err
 			}
 			applied++
-			WarnOfMirror(plan.GetGroup(), mirrorProblem)
+			warnings.add(plan.GetGroup(), mirrorWarning(plan.GetGroup(), mirrorProblem)...)
 			return report(describeApplied(plan))
 		})
 		switch {
@@ -231,10 +236,13 @@ func (a API) apply(ctx context.Context, plan *adminpb.OffsetsPlan) (mirrorProble
 }
 
 // WarnOfMirror prints a warning unless the problem is empty.
-func WarnOfMirror(group, problem string) {
-	if problem != "" {
-		PrintWarnings([]string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)})
+func WarnOfMirror(group, problem string) { PrintWarnings(mirrorWarning(group, problem)) }
+
+func mirrorWarning(group, problem string) []string {
+	if problem == "" {
+		return nil
 	}
+	return []string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)}
 }
 
 // PrintPlan prints a plan as a table, or as the data that kcoord offsets apply reads.
