@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -203,6 +204,38 @@ func TestMirrorSendsResetsFirst(t *testing.T) {
 			if got := offset(t, broker, id, "t"); got != want {
 				t.Errorf("%s has %d at the broker, want %d", id, got, want)
 			}
+		}
+	})
+}
+
+// TestMirrorLoadsNoExpiredGroup has too little memory to keep an expired group until the mirror deletes its copy.
+func TestMirrorLoadsNoExpiredGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups = 100
+		broker, disk := openTest(t, newDisk(t)), newDisk(t)
+		defer broker.Close()
+		n := openMirrored(t, disk, broker, true)
+		for i := range groups {
+			do[any](t, n, commit(fmt.Sprint("g", i), "t", 1))
+		}
+		<-time.After(5 * time.Second)
+		n.Close()
+		<-time.After(20 * time.Minute)
+
+		var loads atomic.Int64
+		disk.(*memlog.Backend).OnLoad(func(_ string, read int) error {
+			if read == 0 {
+				loads.Add(1)
+			}
+			return nil
+		})
+		n = openMirrored(t, disk, broker, false)
+		defer n.Close()
+		<-time.After(time.Minute + time.Second)
+		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: 250})
+		<-time.After(time.Minute)
+		if left := offset(t, broker, "g0", "t"); left != -1 || loads.Load() != groups {
+			t.Errorf("%d groups were loaded %d times, and the broker has the offset %d", groups, loads.Load(), left)
 		}
 	})
 }

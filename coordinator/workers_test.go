@@ -18,6 +18,9 @@ func TestSlowLoadDelaysOnlyItsGroup(t *testing.T) {
 		b := memlog.New(Index)
 		c := &fakeCluster{given: map[txn.ProducerID]bool{}}
 		n := openTxns(t, b, c)
+		do[any](t, n, commit("cold", "t", 0))
+		n.Close()
+		n = openTxns(t, b, c)
 		defer func() { n.Close(); b.Close() }()
 		other := ""
 		for i := 0; other == ""; i++ {

@@ -44,7 +44,7 @@ func TestAdmitDuringMove(t *testing.T) {
 			t.Error("kcoord does not own the group before the move")
 		}
 		own := &s.h.Machine.dir.Find("g").own
-		own.Handle(s.h.Now, true, ownership.Log{Move: ownership.Move{Phase: "test", Serves: tc.serves}}, own.Apply)
+		own.Handle(s.h.Now, true, ownership.Log{Move: ownership.Move{Phase: "test", Serves: tc.serves}}, func(key, value []byte) { own.Apply(0, key, value) })
 		expect := func(req Request, want error) {
 			err := s.h.Machine.Admit(s.h.Now, req)
 			if !errors.Is(err, want) {

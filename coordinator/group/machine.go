@@ -59,6 +59,7 @@ var (
 	_ machine.Admitter[Request]                                = (*Machine)(nil)
 	_ machine.Cache                                            = (*Machine)(nil)
 	_ machine.Historian                                        = (*Machine)(nil)
+	_ machine.Replacer[state.Record]                           = (*Machine)(nil)
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
@@ -232,6 +233,17 @@ func (m *Machine) Fire(now time.Time, out *output) {
 	if at, fire := m.firstTimer(); fire != nil && !at.After(m.now) {
 		fire(m, out)
 	}
+}
+
+// Replaced implements machine.Replacer.
+func (m *Machine) Replaced(rec *state.Record) storage.Offset {
+	if rec.Kind != state.KindOrphan {
+		return m.hard.Replaced(rec)
+	}
+	if id, _, ok := ownership.ParseKey(rec.Key); ok && m.dir.Has(id) {
+		return storage.Offset(m.dir.Find(id).own.At(rec.Key))
+	}
+	return -1
 }
 
 // Apply implements machine.Machine.

@@ -113,7 +113,7 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	}
 	e := m.residentEntry(id)
 	wasIdle := e.idle()
-	e.own.Apply(rec.Key, rec.Value)
+	e.own.Apply(int64(offset), rec.Key, rec.Value)
 	m.dir.Applied(e, offset)
 	m.resize(e, m.hard.Group(id))
 	if e.idle() != wasIdle {

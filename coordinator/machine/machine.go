@@ -143,6 +143,14 @@ type Cache interface {
 	Evictions() int64
 }
 
+// Replacer is a Machine that knows where its records are in the log. The log can then skip superseded ones: see
+// storage.Record.Replaces.
+type Replacer[Rec any] interface {
+	// Replaced returns the offset of the current record with the same key as rec, or -1 if it knows none. It is called
+	// just before Apply.
+	Replaced(rec *Rec) storage.Offset
+}
+
 // Shifter is a Machine with timers that measure the time that has passed, and not the time of day.
 type Shifter interface {
 	// Shift moves these timers after the clock has jumped by the given time.

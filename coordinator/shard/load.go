@@ -78,6 +78,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 	s.m, s.log, s.progress, s.required, s.loads = m, log, p, first, map[string]*load{}
 	s.admitter, _ = m.(machine.Admitter[Req])
 	s.cache, _ = m.(machine.Cache)
+	s.replacer, _ = m.(machine.Replacer[Rec])
 	s.end = position{offset: log.End()}
 	s.durable = s.end
 	if h, ok := m.(machine.Historian); ok {
@@ -148,11 +149,12 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 // load reads an entity into the machine. If the shard fails meanwhile, load returns nil, and ensureLoaded tries again.
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log := s.epoch, s.log
+	isStored := s.admitter == nil || s.admitter.Owns(entity) // a move is only known in memory, so it hides nothing here
 	s.pause()
 	if s.o.Memory != nil {
 		s.o.Memory.misses.Add(1)
 	}
-	recs, pending, err := s.read(epoch, log, entity)
+	recs, pending, err := s.read(epoch, log, entity, isStored)
 	s.mu.Lock()
 	if s.epoch != epoch {
 		return nil
@@ -188,8 +190,8 @@ type located[Rec any] struct {
 // read reads an entity without the shard's lock. It regularly takes the lock for a short time and applies the records
 // that it has read, so that steps of other entities can run in between. It returns the records that are still to be
 // applied. Reading a large entity uses half of a core. More would delay the requests of all shards on machines with few
-// cores.
-func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string) (recs []located[Rec], pending bool, err error) {
+// cores. An entity that is not stored can only have private records.
+func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool) (recs []located[Rec], pending bool, err error) {
 	const batch, pauseAfter = 64, 1024
 	read := 0
 	visit := func(at storage.Offset, r storage.Record) error {
@@ -217,7 +219,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity 
 		pending = pending || r.Txn.Kind == storage.Pending
 		return nil
 	}
-	err = log.Load([]byte(entity), visit)
+	if isStored {
+		err = log.Load([]byte(entity), visit)
+	}
 	if orphans, ok := log.(storage.OrphanLoader); ok && err == nil {
 		err = orphans.LoadOrphans(ownership.Prefixes(entity), visit)
 	}

@@ -64,6 +64,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	log      storage.Log
 	admitter machine.Admitter[Req] // m, if it is one
 	cache    machine.Cache         // m, if it is one
+	replacer machine.Replacer[Rec] // m, if it is one
 	// end is the log's end after the shard's own appends. It differs from the log's End after a failed append, until
 	// the log has reported the failure. Replies of steps that saw the failed records must stay gated.
 	end     position
@@ -343,7 +344,13 @@ func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 		return nil
 	}
 	for i := range recs {
-		s.m.Apply(s.end.offset+storage.Offset(i), &s.out.Records[i])
+		at, rec := s.end.offset+storage.Offset(i), &s.out.Records[i]
+		if s.replacer != nil {
+			if replaced := s.replacer.Replaced(rec); replaced >= 0 {
+				recs[i].Replaces = int64(at - replaced)
+			}
+		}
+		s.m.Apply(at, rec)
 	}
 	if err := s.log.Append(recs); err != nil {
 		return err
@@ -373,7 +380,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) drop() {
 		s.released = append(s.released, delivery[Resp, Eff]{kind: failure, reply: fn})
 	}
 	clear(s.parked)
-	s.m, s.admitter, s.cache, s.log, s.progress, s.required, s.loads = nil, nil, nil, nil, nil, nil, nil
+	s.m, s.admitter, s.cache, s.replacer = nil, nil, nil, nil
+	s.log, s.progress, s.required, s.loads = nil, nil, nil, nil
 	s.epoch++
 	s.setTimer(s.o.Now().Add(reopenAfter), !s.closed)
 	s.stepped()

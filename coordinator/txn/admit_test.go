@@ -32,7 +32,7 @@ func TestAdmitDuringMove(t *testing.T) {
 			t.Error("kcoord does not own the id before the move")
 		}
 		own := &h.Machine.dir.Find("x").own
-		own.Handle(h.Now, true, ownership.Log{Move: ownership.Move{Phase: "test", Serves: serves}}, own.Apply)
+		own.Handle(h.Now, true, ownership.Log{Move: ownership.Move{Phase: "test", Serves: serves}}, func(key, value []byte) { own.Apply(0, key, value) })
 		expect := func(req Request, want error) {
 			err := h.Machine.Admit(h.Now, req)
 			if !errors.Is(err, want) {

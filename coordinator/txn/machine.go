@@ -270,6 +270,20 @@ func (m *Machine) Fire(now time.Time, out *output) {
 	}
 }
 
+var _ machine.Replacer[state.Record] = (*Machine)(nil)
+
+// Replaced is part of machine.Replacer.
+func (m *Machine) Replaced(rec *state.Record) storage.Offset {
+	if rec.Kind != state.KindOther {
+		if at, has := m.hard.At(rec.ID); has {
+			return at
+		}
+	} else if id, _, ok := ownership.ParseKey(rec.Key); ok && m.dir.Has(id) {
+		return storage.Offset(m.dir.Find(id).own.At(rec.Key))
+	}
+	return -1
+}
+
 // Apply is part of machine.Machine.
 func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	if rec.Kind == state.KindOther {

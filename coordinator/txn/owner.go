@@ -51,7 +51,7 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 		return
 	}
 	e := m.dir.Entry(id)
-	e.own.Apply(rec.Key, rec.Value)
+	e.own.Apply(int64(offset), rec.Key, rec.Value)
 	m.dir.Applied(e, offset)
 	m.resize(e)
 	m.dir.Changed(e, m.now, e.idle())

@@ -57,7 +57,7 @@ func TestAskersAreBounded(t *testing.T) {
 
 func TestUnreadableMoveHoldsItsName(t *testing.T) {
 	var s State
-	s.Apply(Prefixes("g")[0], []byte("{"))
+	s.Apply(0, Prefixes("g")[0], []byte("{"))
 	if err := s.Admit(time.Unix(1, 0), true); err != ErrHeld { //nolint:errorlint // it is not wrapped
 		t.Fatalf("got %v", err)
 	}

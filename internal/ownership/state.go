@@ -44,6 +44,7 @@ type State struct {
 type record struct {
 	label string
 	value []byte
+	at    int64 // its offset in the log
 	next  *record
 }
 
@@ -119,8 +120,17 @@ func (s *State) Size() (size int) {
 	return size
 }
 
-// Apply applies a private record of the name.
-func (s *State) Apply(key, value []byte) {
+// At returns the log offset of the private record with a key, or -1. It does not know that of a move, which rarely changes.
+func (s *State) At(key []byte) int64 {
+	_, label, _ := ParseKey(key)
+	if r := *s.find(label); r != nil && bytes.HasPrefix(key, []byte(RecordPrefix)) {
+		return r.at
+	}
+	return -1
+}
+
+// Apply applies a private record of the name, with its offset in the log.
+func (s *State) Apply(at int64, key, value []byte) {
 	if bytes.HasPrefix(key, []byte(MovePrefix)) {
 		if s.move = nil; value != nil {
 			s.move = new(Move)
@@ -136,7 +146,7 @@ func (s *State) Apply(key, value []byte) {
 		*link = (*link).next
 	}
 	if value != nil {
-		*link = &record{label, bytes.Clone(value), *link}
+		*link = &record{label, bytes.Clone(value), at, *link}
 	}
 }
 

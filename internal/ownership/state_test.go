@@ -22,7 +22,9 @@ func newName(requests ...Request) *testName {
 	return n
 }
 
-func (n *testName) do(req Request) any { return n.Handle(n.now, n.has, req, n.Apply) }
+func (n *testName) do(req Request) any {
+	return n.Handle(n.now, n.has, req, func(key, value []byte) { n.Apply(0, key, value) })
+}
 
 func (n *testName) after(d time.Duration) *testName {
 	n.now = n.now.Add(d)
@@ -32,7 +34,7 @@ func (n *testName) after(d time.Duration) *testName {
 func withRecords(labels ...string) *testName {
 	n := newName()
 	for _, label := range labels {
-		n.Apply(Key("", label), []byte("{}"))
+		n.Apply(0, Key("", label), []byte("{}"))
 	}
 	return n
 }
@@ -179,7 +181,7 @@ func TestNewOwnerDropsAskers(t *testing.T) {
 func TestPartlyReadableMoveHoldsItsName(t *testing.T) {
 	n := newName()
 	n.Handle(n.now, false, phase(Kcoord), func(key, value []byte) {
-		n.Apply(key, append(value[:len(value)-1], `,"phase":1}`...))
+		n.Apply(0, key, append(value[:len(value)-1], `,"phase":1}`...))
 	})
 	err := n.Admit(n.now, true)
 	if !errors.Is(err, ErrHeld) {

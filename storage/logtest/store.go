@@ -1,6 +1,7 @@
 package logtest
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -58,17 +59,21 @@ func Key(class storage.Class, entity, rest string) []byte {
 
 // A Durable stores the calls of a log's durable callback and checks them.
 type Durable struct {
-	mu      sync.Mutex
-	changed sync.Cond
-	end     storage.Offset
-	err     error
-	calls   int
-	broken  string
+	mu       sync.Mutex
+	changed  sync.Cond
+	end      storage.Offset
+	err      error
+	calls    int
+	broken   string
+	appended *appended
 }
+
+// appended has the offset of the latest record with a value, by key.
+type appended struct{ values map[string]storage.Offset }
 
 // NewDurable returns a Durable for a log that is durable up to end.
 func NewDurable(end storage.Offset) *Durable {
-	d := &Durable{end: end}
+	d := &Durable{end: end, appended: &appended{map[string]storage.Offset{}}}
 	d.changed.L = &d.mu
 	return d
 }
@@ -92,12 +97,28 @@ func (d *Durable) Call(end storage.Offset, err error) {
 	d.changed.Broadcast()
 }
 
-// Append appends a step to a log.
+// Append appends a step to a log. Its records name those that they replace, if these were also appended through d.
 func (d *Durable) Append(t TB, log storage.Log, recs []storage.Record) {
 	t.Helper()
-	if err := log.Append(recs); err != nil {
+	if err := log.Append(d.withReplaces(recs, log.End())); err != nil {
 		t.Fatalf("append at %d: %v", log.End(), err)
 	}
+}
+
+func (d *Durable) withReplaces(recs []storage.Record, first storage.Offset) []storage.Record {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	recs = slices.Clone(recs)
+	for i := range recs {
+		r, at := &recs[i], first+storage.Offset(i)
+		if replaced, has := d.appended.values[string(r.Key)]; has {
+			r.Replaces = int64(at - replaced)
+		}
+		if r.Value != nil && !r.Txn.Kind.Control() {
+			d.appended.values[string(r.Key)] = at
+		}
+	}
+	return recs
 }
 
 // Wait waits until the log is durable up to an offset. It fails the test if the callback reports an error or breaks its

@@ -160,6 +160,7 @@ func (l *Log) Append(recs []storage.Record) error {
 		return nil
 	}
 	for _, r := range recs {
+		s.checkReplaces(r)
 		s.recs = append(s.recs, storage.Located{Offset: s.end, Record: clone(r)})
 		s.end++
 	}
@@ -168,6 +169,21 @@ func (l *Log) Append(recs []storage.Record) error {
 	b.queue = append(b.queue, st)
 	b.work.Signal()
 	return nil
+}
+
+// checkReplaces panics if the next record names a record that it does not replace.
+func (s *shard) checkReplaces(r storage.Record) {
+	if r.Replaces == 0 {
+		return
+	}
+	at := s.end - storage.Offset(r.Replaces)
+	if at < 0 || at >= s.end {
+		panic(fmt.Sprintf("memlog: shard %d: the record at offset %d cannot replace one at %d", s.id, s.end, at))
+	}
+	// Clean may have removed a record that was already superseded.
+	if i, found := s.search(at); found && (s.recs[i].Value == nil || !bytes.Equal(s.recs[i].Key, r.Key)) {
+		panic(fmt.Sprintf("memlog: shard %d: key %q at offset %d does not replace %q = %q at %d", s.id, r.Key, s.end, s.recs[i].Key, s.recs[i].Value, at))
+	}
 }
 
 // Current implements storage.Log. It is true unless a test has called SetCurrent.
@@ -213,8 +229,11 @@ func (b *Backend) Clean(id storage.ShardID, tombstonesBefore time.Time) {
 
 // durableRecs returns the durable records, in order.
 func (s *shard) durableRecs() []storage.Located {
-	n, _ := slices.BinarySearchFunc(s.recs, s.durable, func(r storage.Located, o storage.Offset) int {
-		return cmp.Compare(r.Offset, o)
-	})
+	n, _ := s.search(s.durable)
 	return s.recs[:n]
+}
+
+// search returns the index of the first record from an offset on, and whether it has exactly this offset.
+func (s *shard) search(at storage.Offset) (int, bool) {
+	return slices.BinarySearchFunc(s.recs, at, func(r storage.Located, o storage.Offset) int { return cmp.Compare(r.Offset, o) })
 }

@@ -32,13 +32,13 @@ type Backend struct {
 	// behind is nil unless the disk was full at the start. A write is durable only after its Wait.
 	behind *writebehind.FS
 
-	commitQueue  queue[*shard]        // shards with a write set
-	reportQueue  queue[durableReport] // calls of the durable callbacks that are due
-	foldQueue    queue[*shard]        // shards with a long tail
-	cleanQueue   queue[*shard]        // shards with many superseded records
-	allTailBytes atomic.Int64         // sum of the shards' tailBytes
-	deferrals    deferrals
-	foldSlots    chan struct{} // has an element for each running fold
+	commitQueue   queue[*shard]        // shards with a write set
+	reportQueue   queue[durableReport] // calls of the durable callbacks that are due
+	foldQueue     queue[*shard]        // shards with a long tail
+	cleanQueue    queue[*shard]        // shards with many superseded records
+	tails         totalWeight
+	deferralTimer *time.Timer   // calls foldOld
+	foldSlots     chan struct{} // has an element for each running fold
 
 	leader  atomic.Pointer[Leader] // the latest leader, until its uncommitted records are dropped
 	decoded decodedEntry           // memory that Apply reuses
@@ -112,7 +112,7 @@ func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, i
 	b.reportQueue.init(b.err)
 	b.foldQueue.init(b.err)
 	b.cleanQueue.init(b.err)
-	b.startDeferrals()
+	b.deferralTimer = time.AfterFunc(deferralTime, b.foldOld)
 	b.commits.Go(b.commitLoop)
 	b.reports.Go(b.reportLoop)
 	b.folds.Go(b.foldLoop)
@@ -153,9 +153,6 @@ func (b *Backend) shard(id storage.ShardID) *shard {
 	s := b.shards[id]
 	if s == nil {
 		s = newShard(b, id)
-		if b.deferrals.limit > 0 {
-			s.tail.deferrals = &b.deferrals
-		}
 		b.shards[id] = s
 	}
 	return s
@@ -220,7 +217,7 @@ func (b *Backend) close(unlock func() error) error {
 	b.stopping.Store(true)
 	b.endWaiting()
 	b.compactionTimer.Stop()
-	b.deferrals.timer.Stop()
+	b.deferralTimer.Stop()
 	shards := b.allShards()
 	for _, s := range shards {
 		s.mu.Lock()

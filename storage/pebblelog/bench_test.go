@@ -80,7 +80,7 @@ func benchCommit(b *testing.B, distinct int) {
 
 func benchClient(s *benchShard, c, distinct int, left *atomic.Int64) {
 	recs := make([]storage.Record, 10)
-	keys := make([][]byte, distinct)
+	keys, offsets := make([][]byte, distinct), make([]storage.Offset, distinct)
 	for i := range keys {
 		keys[i] = logtest.Key(storage.Body, fmt.Sprintf("group-%d", c), fmt.Sprintf("topic-name-%06d", i))
 	}
@@ -92,6 +92,14 @@ func benchClient(s *benchShard, c, distinct int, left *atomic.Int64) {
 			recs[j] = storage.Record{Key: keys[(i*10+j)%distinct], Value: value, Time: now}
 		}
 		s.mu.Lock()
+		end := s.log.End()
+		for j := range recs {
+			at, key := end+storage.Offset(j), (i*10+j)%distinct
+			if i*10+j >= distinct {
+				recs[j].Replaces = int64(at - offsets[key])
+			}
+			offsets[key] = at
+		}
 		if err := s.log.Append(recs); err != nil {
 			panic(err)
 		}
@@ -270,7 +278,7 @@ func BenchmarkCrashStart(b *testing.B) {
 	backend, logs := openAll(b, dir)
 	value := make([]byte, 64)
 	recs := make([]storage.Record, 10)
-	for i := 0; backend.allTailBytes.Load() < backend.opts.FoldTotalBytes*3/4; i++ {
+	for i := 0; backend.tails.due.Load() < backend.opts.FoldTotalBytes*3/4; i++ {
 		for j := range recs {
 			recs[j] = storage.Record{Key: logtest.Key(storage.Body, entityName(i%1000), fmt.Sprintf("topic-name-%04d", (i+j)%100)), Value: value}
 		}
@@ -287,7 +295,7 @@ func BenchmarkCrashStart(b *testing.B) {
 	if err := os.CopyFS(crashed, os.DirFS(dir)); err != nil { // like the disk after a crash: nothing is in flight
 		b.Fatal(err)
 	}
-	tails := backend.allTailBytes.Load()
+	tails := backend.tails.due.Load()
 	backend.Close()
 	for i := 0; b.Loop(); i++ {
 		b.StopTimer()

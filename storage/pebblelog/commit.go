@@ -12,18 +12,18 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// maxTailFactor limits all tails together to a multiple of Options.FoldTotalBytes. Above that, commits wait for folds.
-const maxTailFactor = 4
+// maxExcess is how far the tails may exceed their limits, as a multiple of Options.FoldTotalBytes. Above that, commits wait
+// for folds.
+const maxExcess = 3
 
 // writeSet contains the records of one shard in a commit.
 type writeSet struct {
-	shard       *shard
-	log         *Log
-	batches     []*recordbatch.Builder
-	tailBatches []*tailBatch     // the same batches in the shard's tail index
-	superseded  []storage.Offset // see tailIndex.superseded
-	end         storage.Offset
-	began       time.Time // when its first record was appended
+	shard      *shard
+	log        *Log
+	batches    []*recordbatch.Builder
+	superseded []storage.Offset // see tailIndex.superseded
+	end        storage.Offset
+	began      time.Time // when its first record was appended
 }
 
 // commitLoop writes and syncs the write sets of all shards together. Records that are appended meanwhile go into the
@@ -64,7 +64,7 @@ func (b *Backend) commitLoop() {
 
 // limitTails slows the caller down to the speed of the folds.
 func (b *Backend) limitTails() {
-	if b.allTailBytes.Load() > maxTailFactor*b.opts.FoldTotalBytes {
+	if b.tailsExceed(maxExcess * b.opts.FoldTotalBytes) {
 		b.foldLongest()
 	}
 }
@@ -85,11 +85,7 @@ func (s *shard) takeWriteSet() writeSet {
 //
 // REQUIRES: shard.mu held.
 func (s *shard) cutWriteSet() writeSet {
-	all := s.tail.batches
-	w := writeSet{
-		shard: s, log: s.writeSetLog, batches: s.writeSet, tailBatches: all[len(all)-len(s.writeSet):], end: s.end, began: s.writeSetBegan,
-		superseded: s.tail.superseded,
-	}
+	w := writeSet{shard: s, log: s.writeSetLog, batches: s.writeSet, superseded: s.tail.superseded, end: s.end, began: s.writeSetBegan}
 	s.writeSet, s.tail.superseded = nil, nil
 	return w
 }
@@ -97,13 +93,13 @@ func (s *shard) cutWriteSet() writeSet {
 // put adds the write set to a pebble batch. It returns the buffer scratch, which may have grown, so that the caller can
 // use it again.
 func (w *writeSet) put(batch *pebble.Batch, scratch []byte) []byte {
-	for i, b := range w.batches {
-		scratch = w.putBatch(batch, b, w.tailBatches[i], scratch)
+	for _, b := range w.batches {
+		scratch = w.putBatch(batch, b, scratch)
 	}
 	return scratch
 }
 
-func (w *writeSet) putBatch(batch *pebble.Batch, b *recordbatch.Builder, tail *tailBatch, scratch []byte) []byte {
+func (w *writeSet) putBatch(batch *pebble.Batch, b *recordbatch.Builder, scratch []byte) []byte {
 	data := b.Compress(scratch[:0])
 	op := batch.SetDeferred(logKeySize, len(data))
 	logKey(op.Key[:0], w.shard.id, storage.Offset(b.Base()))
@@ -113,8 +109,7 @@ func (w *writeSet) putBatch(batch *pebble.Batch, b *recordbatch.Builder, tail *t
 	}
 	w.shard.mu.Lock()
 	defer w.shard.mu.Unlock()
-	tail.records, tail.size, tail.stored = int32(b.Count()), int32(b.Len()), int32(len(data))
-	w.shard.addTailBytes(tail.weight())
+	w.shard.tail.committed(storage.Offset(b.Base()), int32(b.Count()), int32(b.Len()), int32(len(data)), w.shard.b.opts.DeferredBytes)
 	return data
 }
 

@@ -58,8 +58,7 @@ func (b *Backend) latest(id storage.ShardID, skipped []byte, visit func(storage.
 		return err
 	}
 	defer done()
-	prefix := shardKey(nil, spaceKeys, id)
-	iter, err := b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(bytes.Clone(prefix))})
+	iter, err := s.foldedRows()
 	if err != nil {
 		return fmt.Errorf("read shard %d: %w", id, err)
 	}

@@ -8,84 +8,77 @@ import (
 )
 
 const (
-	// maxDeferred is the most that one step defers, in bytes. So the tail grows with the number of entities, which a start
-	// has to list anyway, and not with their size.
-	maxDeferred = 2 << 10
-	// minCharge is the least that a deferred step counts against Options.DeferredBytes. This limits the memory of the tail
-	// indexes: an entity takes about a third of minCharge there.
+	// maxFollowerDeferred is the most that a follower defers of one batch, in bytes. It must fold its tail before it can lead.
+	maxFollowerDeferred = 2 << 10
+	// maxDeferredOrphans limits the time to insert a key into tailIndex.orphans.
+	maxDeferredOrphans = 10_000
+	// minCharge is the least that a deferred step or orphan counts against Options.DeferredBytes. This limits the memory of
+	// the tail indexes: each takes about a quarter of minCharge there.
 	minCharge = 700
-	// A step is deferred for one to two times deferralTime. After that its entity is unlikely to supersede it.
+	// A batch is deferred for one to two times deferralTime. After that it is unlikely to be superseded.
 	deferralTime = 30 * time.Second
 )
 
-// deferrals counts the deferred steps of all shards.
-type deferrals struct {
-	limit   int64
-	charged atomic.Int64 // against limit
-	bytes   atomic.Int64
-	timer   *time.Timer // calls foldOld
+// weight is the size of batches in a tail, in bytes.
+type weight struct {
+	due      int64 // counts against Options.FoldBytes and Options.FoldTotalBytes
+	deferred int64 // the rest
+	charged  int64 // what the rest counts against Options.DeferredBytes
 }
 
-// deferStep defers the fold of an entity's latest step, if there is room. It returns by how much the weight of the tail
-// has decreased. Steps with headers are not deferred, because they are rarely superseded soon.
-func (x *tailIndex) deferStep(t *tailEntity, recs []storage.Record) (lighter int64) {
-	if x.deferrals == nil {
-		return 0
+// totalWeight is the weight of the tails of all shards.
+type totalWeight struct{ due, deferred, charged atomic.Int64 }
+
+// weight counts the uncompressed size if a fold has to read the batch, and the size in the log if a fold only deletes it.
+func (b *tailBatch) weight() weight {
+	switch {
+	case b.isSuperseded:
+		return weight{due: int64(min(b.size, b.stored))}
+	case b.deferred == 0:
+		return weight{due: int64(b.size)}
 	}
-	lighter = -x.endDeferral(&t.deferred)
-	if _, class := x.index(recs[0].Key); class != storage.Body {
-		return lighter
-	}
-	const batchHeader, recordHeader = 61, 8
-	size := batchHeader
-	for i := range recs {
-		size += recordHeader + len(recs[i].Key) + len(recs[i].Value)
-	}
-	return lighter + x.beginDeferral(&t.deferred, size)
+	return weight{due: int64(b.size - b.deferred), deferred: int64(b.deferred), charged: max(int64(b.deferred), int64(b.names)*minCharge)}
 }
 
-// beginDeferral defers a step or a batch of a size, if there is room. It sets the bytes that are deferred, and returns them.
-func (x *tailIndex) beginDeferral(deferred *int32, size int) (lighter int64) {
-	d := x.deferrals
-	if d == nil || d.charged.Load() >= d.limit {
-		return 0
-	}
-	*deferred = int32(min(size, maxDeferred))
-	lighter = int64(*deferred)
-	x.deferred += lighter
-	d.bytes.Add(lighter)
-	d.charged.Add(max(lighter, minCharge))
-	return lighter
+// reweigh updates the sums after the weight of a batch has changed.
+func (x *tailIndex) reweigh(was, is weight) {
+	x.weight.due += is.due - was.due
+	x.weight.deferred += is.deferred - was.deferred
+	x.weight.charged += is.charged - was.charged
+	x.total.due.Add(is.due - was.due)
+	x.total.deferred.Add(is.deferred - was.deferred)
+	x.total.charged.Add(is.charged - was.charged)
 }
 
-// endDeferral returns by how much the weight of the tail has increased.
-func (x *tailIndex) endDeferral(deferred *int32) (heavier int64) {
-	if heavier, *deferred = int64(*deferred), 0; heavier > 0 {
-		x.deferred -= heavier
-		x.deferrals.bytes.Add(-heavier)
-		x.deferrals.charged.Add(-max(heavier, minCharge))
-	}
-	return heavier
+func (s *shard) tailWeight() weight {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tail.weight
 }
 
-// endOfNextFold returns how far to fold a tail that is too long. If deferred steps make up much of the tail, only its
-// oldest eighth is folded, where most batches are superseded.
+// excess returns by how many bytes all tails together exceed their limits. A result is negative if there is room.
+func (b *Backend) excess() (due, charged int64) {
+	return b.tails.due.Load() - b.opts.FoldTotalBytes, b.tails.charged.Load() - b.opts.DeferredBytes
+}
+
+// tailsExceed reports whether all tails together exceed one of their limits by more than a number of bytes.
+func (b *Backend) tailsExceed(by int64) bool {
+	due, charged := b.excess()
+	return max(due, charged) > by
+}
+
+// endOfNextFold returns how far to fold a tail that is too long. If deferred batches make up much of the tail, only its
+// oldest eighth is folded, where most records are superseded.
 func (s *shard) endOfNextFold() storage.Offset {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x := &s.tail; len(x.batches) > 0 && x.deferred > s.tailBytes.Load()/4 {
+	if x := &s.tail; x.weight.deferred > x.weight.due/4 {
 		return x.batches[len(x.batches)/8].base + 1
 	}
 	return s.end
 }
 
-// startDeferrals starts the timer that ends deferrals.
-func (b *Backend) startDeferrals() {
-	b.deferrals.limit = b.opts.DeferredBytes
-	b.deferrals.timer = time.AfterFunc(deferralTime, b.foldOld)
-}
-
-// foldOld folds the steps that were already durable at its previous call, in the shards with deferred steps or
+// foldOld folds the steps that were already durable at its previous call, in the shards with deferred batches or
 // orphans. Orphans may be tombstones that free much disk space.
 func (b *Backend) foldOld() {
 	if b.opts.DeferredBytes == 0 || !b.beginUse() {
@@ -94,12 +87,12 @@ func (b *Backend) foldOld() {
 	defer b.uses.Done()
 	for _, s := range b.allShards() {
 		s.mu.Lock()
-		old, isDue := s.tail.old, s.tail.deferred > 0 || len(s.tail.orphans) > 0
+		old, isDue := s.tail.old, s.tail.weight.deferred > 0 || len(s.tail.orphans) > 0
 		s.tail.old = storage.Offset(s.durable.Load())
 		s.mu.Unlock()
 		if isDue && (b.stopping.Load() || !b.foldShard(s, old)) {
 			return
 		}
 	}
-	b.deferrals.timer.Reset(deferralTime)
+	b.deferralTimer.Reset(deferralTime)
 }

@@ -22,9 +22,7 @@ func TestDeferral(t *testing.T) {
 		log, durable := openShard(t, b, 0)
 		for i := range entities * rounds {
 			name, value := fmt.Sprint("e", i%entities), fmt.Sprint(i/entities)
-			if err := log.Append([]storage.Record{body(name, "a", value), body(name, "b", value)}); err != nil {
-				t.Fatal(err)
-			}
+			durable.Append(t, log, []storage.Record{body(name, "a", value), body(name, "b", value)})
 			durable.Wait(t, log.End())
 		}
 		s := b.shard(0)
@@ -35,8 +33,8 @@ func TestDeferral(t *testing.T) {
 			}
 			return len(live)
 		}
-		if got := rows(); (got == 0) != (room == entities) || b.deferrals.charged.Load() > o.DeferredBytes {
-			t.Errorf("room for %d: %d rows, %d bytes are charged", room, got, b.deferrals.charged.Load())
+		if got := rows(); (got == 0) != (room == entities) || b.tailsExceed(maxExcess*o.FoldTotalBytes+minCharge) {
+			t.Errorf("room for %d: %d rows, %d bytes are charged", room, got, b.tails.charged.Load())
 		}
 		check := func(log storage.Log, entity int) {
 			t.Helper()
@@ -62,8 +60,8 @@ func TestDeferral(t *testing.T) {
 
 		b.foldOld()
 		b.foldOld()
-		if room == entities && (rows() != 2*entities || b.Stats().Tail != 0 || b.deferrals.charged.Load() != 0) {
-			t.Errorf("when idle: %d rows, %d bytes in the tail, %d are charged", rows(), b.Stats().Tail, b.deferrals.charged.Load())
+		if room == entities && (rows() != 2*entities || b.Stats().Tail != 0 || b.tails.charged.Load() != 0) {
+			t.Errorf("when idle: %d rows, %d bytes in the tail, %d are charged", rows(), b.Stats().Tail, b.tails.charged.Load())
 		}
 		for _, b := range []*Backend{b, crashed} {
 			if err := b.Close(); err != nil {
@@ -73,38 +71,34 @@ func TestDeferral(t *testing.T) {
 	}
 }
 
-// TestFoldIgnoresLaterSteps lets a step supersede another one while a fold of the whole tail waits. The fold must keep the
-// first step, because it ends before the second. Otherwise a downgrade or a backup would miss both.
+// TestFoldIgnoresLaterSteps lets a step replace records while a fold of the whole tail waits. The fold must keep the
+// old records, because it ends before the new ones. Otherwise a downgrade or a backup would miss both.
 func TestFoldIgnoresLaterSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
 		defer b.Close()
 		log, durable := openShard(t, b, 0)
-		commit := func(value string) {
-			if err := log.Append([]storage.Record{body("e", "a", value)}); err != nil {
-				t.Fatal(err)
-			}
+		commit := func(recs ...storage.Record) {
+			durable.Append(t, log, recs)
 			durable.Wait(t, log.End())
 		}
-		commit("first")
+		commit(body("e", "a", "first"))
+		commit(body("e", "b", "first"), body("e", "c", "first"))
 		for range maxFolds {
 			b.foldSlots <- struct{}{}
 		}
-		var latest []string
 		done := make(chan error)
-		go func() {
-			done <- b.Latest(0, func(_ storage.Offset, r storage.Record) error {
-				latest = append(latest, string(r.Value))
-				return nil
-			})
-		}()
+		go func() { done <- b.shard(0).fold() }()
 		synctest.Wait()
-		commit("second")
+		commit(body("e", "a", "second"), body("e", "b", "second"))
 		for range maxFolds {
 			<-b.foldSlots
 		}
-		if err := <-done; err != nil || len(latest) != 1 {
-			t.Errorf("the latest records are %q, error %v", latest, err)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		if rows, _, err := b.shard(0).liveOffsets(log.End(), 0, nil); err != nil || len(rows) != 3 {
+			t.Errorf("the rows have the offsets %v, error %v", rows, err)
 		}
 	})
 }

@@ -28,16 +28,17 @@
 // Load and Entities read only the key table. They fold first if the tail has records that they need. Options.FoldBytes
 // and Options.DeferredBytes limit the tail, and so the time to open a shard after a crash.
 //
-// Most steps are superseded by the next step of the same entity, because groups commit the same partitions over and
-// over. The tail index notices this during Append. A fold deletes such batches without reading them. A long tail is
-// folded in chunks, so the superseding step may be in a later chunk. This is safe: the step is durable, and Load folds
-// it before it reads the entity.
+// Most records are superseded soon, because groups commit their partitions over and over. A record names the one that it
+// replaces (storage.Record.Replaces), and the tail index marks that one. A fold skips a marked record once its replacement
+// is durable. It deletes a batch with only such records without reading it. The replacement may lie behind the end of the
+// fold, so the key table can have one record of a step and lack another. This is safe, because Load folds all durable records
+// of an entity before it reads them. Records of transactions are never marked, and mark no others.
 //
 // With many groups, a tail of Options.FoldBytes would be folded before their next steps arrive. Each commit would then
-// write a row for each partition, and pebble would compact these rows again and again. So the latest step of an entity is
-// deferred: it does not count against the limits. Such a tail is folded from its old end, a little at a time. A follower
-// knows no entities, so it defers whole batches until the leader reports them as superseded. It folds them when it becomes
-// the leader.
+// write a row for each partition, and pebble would compact these rows again and again. So a plain batch is deferred until it
+// is superseded: it counts against Options.DeferredBytes instead. Such a tail is folded from its old end, a little at a
+// time. A follower has no marks, and only learns from the leader when a whole batch is superseded. It folds its tail when it
+// becomes the leader.
 //
 // # Transactions
 //
@@ -58,7 +59,7 @@
 //   - Only Apply writes records. So the log and the key table never contain uncommitted records.
 //   - Apply needs no sync: after a crash, the entry is applied again. "Durable" means committed and applied.
 //   - A Leader and its Logs end with their term. Their uncommitted steps are only in memory: in the write sets and in
-//     the tail index. The next Apply or Lead drops them, together with their marks on superseded batches. Otherwise a
+//     the tail index. The next Apply or Lead drops them, together with their marks on replaced records. Otherwise a
 //     fold would delete acknowledged records once other records had reached the same offsets.
 //   - Each replica folds and cleans by itself. An entry names the batches that it supersedes, so followers skip them
 //     too. A follower's tail index has no entities, so a Leader folds a shard when it opens it.

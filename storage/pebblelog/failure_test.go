@@ -163,7 +163,7 @@ func TestShardIDs(t *testing.T) {
 }
 
 // TestUnreadableTail repeatedly opens a shard whose tail cannot be folded. The size of this tail must not be added to
-// Backend.allTailBytes. Otherwise the fold loop would try to fold the tail, and end the process.
+// Backend.tails.due. Otherwise the fold loop would try to fold the tail, and end the process.
 func TestUnreadableTail(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	b := mustOpen(t, "data", noFoldOptions(disk))

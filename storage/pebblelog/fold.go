@@ -1,9 +1,12 @@
 package pebblelog
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/kcoord/kcoord/storage"
 )
@@ -16,7 +19,7 @@ const maxFolds = 4
 
 // queueFold queues a shard if its tail, or all tails together, are too long.
 func (b *Backend) queueFold(s *shard) {
-	long := s.tailBytes.Load() >= b.opts.FoldBytes || b.allTailBytes.Load() >= b.opts.FoldTotalBytes
+	long := b.tailsExceed(0) || s.tailWeight().due >= b.opts.FoldBytes
 	if long && s.foldQueued.CompareAndSwap(false, true) {
 		b.foldQueue.add(s)
 	}
@@ -32,11 +35,11 @@ func (b *Backend) foldLoop() {
 		}
 		for _, s := range shards {
 			s.foldQueued.Store(false)
-			if s.tailBytes.Load() >= b.opts.FoldBytes && !b.foldShard(s, s.endOfNextFold()) {
+			if s.tailWeight().due >= b.opts.FoldBytes && !b.foldShard(s, s.endOfNextFold()) {
 				return
 			}
 		}
-		for b.allTailBytes.Load() >= b.opts.FoldTotalBytes {
+		for b.tailsExceed(0) {
 			if !b.foldLongest() {
 				return
 			}
@@ -44,12 +47,19 @@ func (b *Backend) foldLoop() {
 	}
 }
 
-// foldLongest folds the shard with the longest tail. It returns false if the backend has failed.
+// foldLongest folds the shard that contributes most to the larger excess. It returns false if the backend has failed.
 func (b *Backend) foldLongest() bool {
 	var longest *shard
+	var most int64
+	due, charged := b.excess()
 	for _, s := range b.allShards() {
-		if longest == nil || s.tailBytes.Load() > longest.tailBytes.Load() {
-			longest = s
+		w := s.tailWeight()
+		size := w.due
+		if charged > due {
+			size = w.charged
+		}
+		if longest == nil || size > most {
+			longest, most = s, size
 		}
 	}
 	return b.foldShard(longest, longest.endOfNextFold())
@@ -73,6 +83,23 @@ func (s *shard) fold() error { return s.foldUpTo(math.MaxInt64) }
 func (s *shard) foldUpTo(to storage.Offset) error {
 	s.folding.Lock()
 	defer s.folding.Unlock()
+	return s.foldLocked(to)
+}
+
+// foldedRows folds the tail, and returns an iterator over the key table in exactly that state. A later fold may leave it with
+// only a part of a step.
+func (s *shard) foldedRows() (*pebble.Iterator, error) {
+	s.folding.Lock()
+	defer s.folding.Unlock()
+	if err := s.foldLocked(math.MaxInt64); err != nil {
+		return nil, err
+	}
+	prefix := shardKey(nil, spaceKeys, s.id)
+	return s.b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(bytes.Clone(prefix))})
+}
+
+// foldLocked is foldUpTo for a caller that holds shard.folding.
+func (s *shard) foldLocked(to storage.Offset) error {
 	s.mu.Lock()
 	size := s.tail.sizeBelow(to)
 	s.mu.Unlock()
@@ -106,7 +133,7 @@ func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {
 		}
 		s.b.counts.folds.done(size, began)
 		s.mu.Lock()
-		s.addTailBytes(-s.tail.dropFolded(s.meta.folded))
+		s.tail.dropFolded(s.meta.folded)
 		s.mu.Unlock()
 	}
 	if s.needsCleaning() {
@@ -151,6 +178,7 @@ func (s *shard) foldChunk(to, durable storage.Offset, tailBytes int64) (size int
 		return 0, err
 	}
 	s.meta, s.disposed = next, s.disposed+disposed
+	s.b.counts.rows.Add(int64(len(f.rows)))
 	f.markPendingStored()
 	return f.readBytes, nil
 }

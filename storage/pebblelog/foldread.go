@@ -16,9 +16,9 @@ type fold struct {
 	shard *shard
 
 	// Reading the chunk.
-	arena       []byte       // copies of the batches, uncompressed
-	obsolete    []*tailBatch // batches that need not be read, in log order
-	skipped     int          // number of batches in obsolete that the fold has passed
+	arena       []byte // copies of the batches, uncompressed
+	skips       skips
+	passed      int // number of batches in skips that the fold has passed
 	batches     []foldBatch
 	txns        map[int64]int // producer → the unit of its open transaction
 	current     int           // the unit of the batch that is being read
@@ -51,7 +51,6 @@ type foldRow struct {
 var foldPool = sync.Pool{New: func() any { return &fold{txns: map[int64]int{}, latest: map[string]int{}, entities: map[string]bool{}} }}
 
 func (f *fold) reset() {
-	clear(f.obsolete)
 	clear(f.txns)
 	clear(f.latest)
 	clear(f.entities)
@@ -60,21 +59,21 @@ func (f *fold) reset() {
 	clear(f.changedPending)
 	clear(f.deletedPending)
 	*f = fold{
-		arena: f.arena[:0], obsolete: f.obsolete[:0], batches: f.batches[:0], txns: f.txns,
+		arena: f.arena[:0], skips: f.skips, batches: f.batches[:0], txns: f.txns,
 		latest: f.latest, rows: f.rows[:0], runs: f.runs[:0], rowKeys: f.rowKeys[:0],
 		entities: f.entities, entityNames: f.entityNames[:0],
 		changedPending: f.changedPending[:0], deletedPending: f.deletedPending[:0],
 	}
 }
 
-// read reads the chunk and collects the latest record of each key. It skips the batches that steps below the
-// offset durable have superseded. It returns the end of the chunk.
+// read reads the chunk and collects the latest record of each key. It skips the records that steps below the
+// offset durable have replaced. It returns the end of the chunk.
 func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.Offset, error) {
 	s := f.shard
 	s.mu.Lock()
-	f.obsolete = s.tail.supersededBatches(to, durable, f.obsolete)
+	s.tail.copySkips(&f.skips, to, durable)
 	s.mu.Unlock()
-	from, _ = f.skipObsolete(from)
+	from, _ = f.skipSuperseded(from)
 	iter, err := s.logIter(from)
 	if err != nil {
 		return 0, err
@@ -105,7 +104,7 @@ func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.
 			return 0, errors.Join(err, iter.Close())
 		}
 		var skipped bool
-		if from, skipped = f.skipObsolete(from); skipped {
+		if from, skipped = f.skipSuperseded(from); skipped {
 			ok = iter.SeekGE(logKey(key[:0], s.id, from))
 		} else {
 			ok = iter.Next()
@@ -114,14 +113,14 @@ func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.
 	return from, errors.Join(iter.Error(), iter.Close())
 }
 
-// skipObsolete skips the obsolete batches that begin at an offset, and returns where they end.
-func (f *fold) skipObsolete(from storage.Offset) (to storage.Offset, skipped bool) {
-	for ; f.skipped < len(f.obsolete); f.skipped++ {
-		b := f.obsolete[f.skipped]
+// skipSuperseded skips the superseded batches that begin at an offset, and returns where they end.
+func (f *fold) skipSuperseded(from storage.Offset) (to storage.Offset, skipped bool) {
+	for ; f.passed < len(f.skips.batches); f.passed++ {
+		b := &f.skips.batches[f.passed]
 		if b.base < from {
-			panic(fmt.Sprintf("pebblelog: shard %d: the tail index has a superseded batch at offset %d, but the log has none", f.shard.id, b.base))
+			panic(fmt.Sprintf("pebblelog: shard %d: the tail index has a batch at offset %d, but the log has none", f.shard.id, b.base))
 		}
-		if b.base > from {
+		if b.base > from || !b.isSuperseded {
 			break
 		}
 		f.batches = append(f.batches, foldBatch{base: b.base, size: int64(b.stored), unit: len(f.batches)})
@@ -140,9 +139,15 @@ func (f *fold) addBatch(stored *recordbatch.Batch) (storage.Offset, error) {
 	}
 	f.arena = arena
 	f.beginBatch(&batch, len(stored.Bytes()))
+	maySkip := false
+	if rest := f.skips.batches[f.passed:]; len(rest) > 0 && rest[0].base == storage.Offset(batch.BaseOffset) {
+		maySkip = f.skips.matches(&batch, rest[0].liveKeys)
+		f.passed++
+	}
 	it := batch.Iter()
 	for it.Next() {
 		switch r := &it.Record; {
+		case maySkip && f.skips.records.has(storage.Offset(r.Offset)):
 		case batch.Plain() && r.Value != nil:
 			f.setLatest(r.Key, row{kind: rowValue, offset: r.Offset, timestamp: r.Timestamp, value: r.Value})
 		case batch.Attributes&recordbatch.Control != 0:

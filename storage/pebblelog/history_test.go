@@ -1,8 +1,10 @@
 package pebblelog
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -59,6 +61,7 @@ func (h *history) step() error {
 	at := h.log.End()
 	h.mu.Lock()
 	for i, r := range recs {
+		recs[i].Replaces = h.chooseReplaced(r.Key)
 		h.recs = append(h.recs, storage.Located{Offset: at + storage.Offset(i), Record: r})
 	}
 	h.ends[at+storage.Offset(len(recs))] = true
@@ -70,6 +73,20 @@ func (h *history) step() error {
 		h.await(h.log.End())
 	}
 	return nil
+}
+
+// chooseReplaced usually returns the distance to the latest record of a key. It also gives wrong results, such as a
+// tombstone or another key, which must do no harm.
+func (h *history) chooseReplaced(key []byte) int64 {
+	if h.rng.IntN(20) == 0 {
+		return h.rng.Int64N(20)
+	}
+	for i, r := range slices.Backward(h.recs) {
+		if bytes.Equal(r.Key, key) {
+			return int64(len(h.recs) - i)
+		}
+	}
+	return 0
 }
 
 func (h *history) await(end storage.Offset) {
@@ -106,6 +123,7 @@ func busyOptions(fs vfs.FS, rng *rand.Rand) Options {
 	o := smallOptions(fs)
 	o.FoldBytes, o.FoldTotalBytes = 200+rng.Int64N(3000), 500+rng.Int64N(6000)
 	o.CleanBytes, o.MemTableBytes = 500+rng.Int64N(8<<10), 16<<10<<rng.IntN(4)
+	o.DeferredBytes = rng.Int64N(40 * minCharge)
 	o.Now = func() time.Time { return time.Now().Add(1e6 * time.Hour) }
 	return o
 }

@@ -142,7 +142,7 @@ func (b *Backend) dropUncommitted() {
 		if s.loaded.Load() {
 			s.end = storage.Offset(s.durable.Load())
 			s.log, s.writeSetLog, s.writeSet, s.fullSets = nil, nil, nil, nil
-			s.addTailBytes(s.tail.dropUncommitted(s.end))
+			s.tail.dropUncommitted(s.end)
 		}
 		s.mu.Unlock()
 	}

@@ -27,8 +27,8 @@ type Options struct {
 	// then delete most superseded records before pebble writes them to a table.
 	FoldBytes, FoldTotalBytes int64
 
-	// DeferredBytes lets the tails exceed these limits by the latest step of each entity, up to this size in total. The
-	// entity's next step can then supersede it, even if very many entities take turns. This saves most rows of the key
+	// DeferredBytes lets the tails exceed these limits by batches with live records, up to this size in total.
+	// Later records can then replace them, even if very many entities take turns. This saves most rows of the key
 	// table, but makes a start after a crash longer. The default is 0.
 	DeferredBytes int64
 

@@ -140,38 +140,28 @@ func (b *Backend) putSets(batch *pebble.Batch, sets []byte) error {
 }
 
 // applied adds a write set to the tail index, and makes it visible. The leader's index already has the batches, but not
-// their sizes: uncommitted batches must have no weight, because no fold can remove them.
+// their sizes.
 func (s *shard) applied(w *decodedSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := &s.tail
-	isFollower := s.end < w.end
-	if isFollower {
+	x, mostDeferred := &s.tail, s.b.opts.DeferredBytes
+	if isFollower := s.end < w.end; isFollower {
 		s.end, s.reportedEnd = w.end, w.end
+		mostDeferred = min(mostDeferred, maxFollowerDeferred)
 		for _, r := range w.batches {
-			x.batches = append(x.batches, &tailBatch{base: r.base, liveSteps: 1})
+			x.batches = append(x.batches, tailBatch{base: r.base, names: 1, isDeferrable: r.isPlain})
 		}
 	}
-	var weight int64
-	first, _ := x.search(w.base)
-	for i, r := range w.batches {
-		b := x.batches[first+i]
-		b.records, b.size, b.stored = r.records, r.size, int32(len(r.data))
-		weight += b.weight()
-		if isFollower && r.isPlain {
-			weight -= x.beginDeferral(&b.deferred, int(r.size))
-		}
+	for _, r := range w.batches {
+		x.committed(r.base, r.records, r.size, int32(len(r.data)), mostDeferred)
 	}
 	for _, base := range w.superseded {
-		if i, found := x.search(base); found && x.batches[i].liveSteps > 0 {
-			b := x.batches[i]
-			weight -= b.weight()
-			b.liveSteps, b.supersededAt = 0, w.end
-			weight += b.weight() + x.endDeferral(&b.deferred)
+		if i, found := x.search(base); found && !x.batches[i].isSuperseded {
+			x.batches[i].replacedAt = w.end
+			x.setSuperseded(&x.batches[i], true)
 		}
 	}
 	s.durable.Store(int64(w.end))
-	s.addTailBytes(weight)
 }
 
 // Replace closes the backend, moves the database of another data folder into its folder, and opens that. The other

@@ -42,7 +42,6 @@ type shard struct {
 	// fullSets are earlier write sets that wait for their own entries. Only a quorum has them.
 	fullSets []writeSet
 
-	tailBytes   atomic.Int64 // sum of tailBatch.weight for all durable batches that are not folded, without tailIndex.deferred
 	foldQueued  atomic.Bool
 	cleanQueued atomic.Bool
 
@@ -56,7 +55,7 @@ type shard struct {
 
 func newShard(b *Backend, id storage.ShardID) *shard {
 	s := &shard{b: b, id: id}
-	s.tail.init(func(key []byte) ([]byte, storage.Class) { return b.index(id, key) })
+	s.tail.init(func(key []byte) ([]byte, storage.Class) { return b.index(id, key) }, &b.tails)
 	s.tail.replicated = b.opts.Replicated
 	s.reported.L = &s.mu
 	return s
@@ -106,18 +105,13 @@ func (s *shard) load() error {
 	s.durable.Store(int64(end))
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	// This tail is not added to Backend.allTailBytes. Otherwise the fold loop would fold this shard too, and end the
+	// This tail is not added to Backend.tails. Otherwise the fold loop would fold this shard too, and end the
 	// process if the shard is unreadable.
 	if err := s.foldTail(end, end, tailBytes); err != nil {
 		return err
 	}
 	s.loaded.Store(true)
 	return nil
-}
-
-func (s *shard) addTailBytes(n int64) {
-	s.tailBytes.Add(n)
-	s.b.allTailBytes.Add(n)
 }
 
 func (s *shard) loadMeta() error {
@@ -271,15 +265,11 @@ func (l *Log) Append(recs []storage.Record) error {
 		}
 	}
 	s.writeSetLog = l
-	step := s.tail.beginStep(recs)
 	for i := range recs {
 		r := &recs[i]
 		s.batchFor(r.Txn).Append(r.Key, r.Value, r.Time.UnixMilli())
-		s.tail.addRecord(&step, r, s.end)
+		s.tail.addRecord(r, s.end, i == 0)
 		s.end++
-	}
-	if lighter := s.tail.endStep(&step, recs, s.end); lighter != 0 {
-		s.addTailBytes(-lighter)
 	}
 	return nil
 }
@@ -295,6 +285,6 @@ func (s *shard) batchFor(txn storage.Txn) *recordbatch.Builder {
 	b := s.b.builders.Get().(*recordbatch.Builder)
 	b.Reset(int64(s.end), txn)
 	s.writeSet = append(s.writeSet, b)
-	s.tail.beginBatch(s.end)
+	s.tail.beginBatch(s.end, txn)
 	return b
 }

@@ -15,6 +15,7 @@ type Stats struct {
 	Tail   int64 // bytes of log that are missing in the key table, counted like Options.FoldBytes
 	Folds  Work
 	Cleans Work
+	Rows   int64 // records that folds have written to the key table
 
 	Disk uint64 // size of the data folder
 }
@@ -42,6 +43,7 @@ var (
 type counters struct {
 	flush, append, batch histogram
 	folds, cleans        work
+	rows                 atomic.Int64
 }
 
 func (c *counters) init() {
@@ -88,7 +90,8 @@ func (w *work) snapshot() Work {
 func (b *Backend) Stats() Stats {
 	s := Stats{
 		Flush: b.counts.flush.snapshot(), Append: b.counts.append.snapshot(), Batch: b.counts.batch.snapshot(),
-		Tail: b.allTailBytes.Load() + b.deferrals.bytes.Load(), Folds: b.counts.folds.snapshot(), Cleans: b.counts.cleans.snapshot(),
+		Tail: b.tails.due.Load() + b.tails.deferred.Load(), Folds: b.counts.folds.snapshot(), Cleans: b.counts.cleans.snapshot(),
+		Rows: b.counts.rows.Load(),
 	}
 	if b.err() != nil || !b.beginUse() {
 		return s

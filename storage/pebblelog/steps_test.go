@@ -21,6 +21,9 @@ func stepRecords(n int) []storage.Record {
 	recs := make([]storage.Record, stepKeys)
 	for i := range recs {
 		recs[i] = body("e", strconv.Itoa(i), strconv.Itoa(n))
+		if n > 0 {
+			recs[i].Replaces = stepKeys
+		}
 	}
 	return recs
 }

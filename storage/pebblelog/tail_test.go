@@ -2,74 +2,95 @@ package pebblelog
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"pgregory.net/rapid"
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
 )
 
-// TestSupersededBatches checks which batches a fold need not read. "|" begins a batch and ";" ends a step. A step
-// contains records "entity:key". "-" before a key marks a tombstone, "~" a record of a transaction, and "!" is a
-// control record. The field want contains the base offsets of the superseded batches.
-func TestSupersededBatches(t *testing.T) {
-	for _, tc := range []struct{ log, want string }{
-		{"| a:k a:l ; | a:k a:l", "0"},
-		{"| a:k ; | a:k ; | a:k", "0 1"},
-		{"| a:k ; a:k ; | a:k", "0"},
-		{"| a:k ; | z:k ; | a:k ; | z:k", "0 1"},
-		{"| a:k ; z:k ; | a:k ; | z:k", "0"},
-		{"| a:k ; z:k ; | a:k", ""},          // z:k is not superseded
-		{"| a:k ; | a:k a:l", ""},            // more keys; only the fold notices that batch 0 is superseded
-		{"| a:k a:l ; | a:k", ""},            // fewer keys
-		{"| a:k a:l ; | a:l a:k", ""},        // another order
-		{"| a:k ; | a:l ; | a:k", ""},        // another step in between
-		{"| a:k ; | a:-k ; | a:k", ""},       // a tombstone also deletes pending records
-		{"| a:k ; | a:~k ; | a:k", ""},       // a pending record may be committed
-		{"| a:k z:k ; | a:k z:k", ""},        // two entities
-		{"| ?:k ; | ?:k", ""},                // no entity
-		{"| a:k ; | a:~k ; | ! ; | a:k", ""}, // the end of a transaction
+// TestReplacedRecords folds only the first batch of a log, and checks which of its records become rows. "|" begins a batch.
+// A record is "entity:key", with the entity "?" for an orphan, and ">N" means that it replaces the record at offset N. "-"
+// before a key marks a tombstone, "~" a record of a transaction, and "!" is a commit.
+func TestReplacedRecords(t *testing.T) {
+	for text, want := range map[string]string{
+		"a:k a:l | a:k>0 a:l>1":   "[]",
+		"a:k a:l | a:l>1 a:k>0":   "[]",
+		"a:k a:l | a:k>0":         "[1]",
+		"a:k a:l | a:k>0 | a:l>1": "[]",
+		"a:k a:k>0 z:k | a:k>1":   "[2]",
+		"?:k ?:l | ?:l>1":         "[0]",
+		"a:k | a:-k>0":            "[]",
+		"a:k | a:k":               "[0]",
+		"a:k a:l | a:k>0 | a:k>0": "[1]", // a record counts once
+		"a:k | a:~k>0":            "[0]", // the transaction may abort
+		"a:~k | ! | a:k>0":        "[0]",
+
+		// Wrong names.
+		"a:k | a:l>0":           "[0]",
+		"a:k a:l | z:k>0":       "[0 1]",
+		"a:k a:l | a:l>0":       "[0 1]",
+		"a:k a:l | a:k>0 a:k>1": "[0 1]",
+		"a:-k | a:k>0":          "[0]",
+		"a:-k a:l | a:k>0":      "[0 1]",
+		"a:k | a:k>-5 | a:k>9":  "[0]",
 	} {
-		var x tailIndex
-		x.init(func(key []byte) ([]byte, storage.Class) { return logtest.Index(0, key) })
-		end := storage.Offset(0)
-		var last storage.Offset // the offset at which the last step begins
-		for text := range strings.SplitSeq(tc.log, ";") {
-			recs, begins := parseStep(text)
-			if begins {
-				x.beginBatch(end)
-			}
-			last = end
-			s := x.beginStep(recs)
-			for i := range recs {
-				x.addRecord(&s, &recs[i], end)
-				end++
-			}
-			x.endStep(&s, recs, end)
-			for i := range recs {
-				if entity, class := logtest.Index(0, recs[i].Key); class != storage.Orphan && !recs[i].Txn.Kind.Control() && x.entities[string(entity)].lastOffset < last {
-					t.Errorf("%s: the entity of %q has an old offset", tc.log, recs[i].Key)
+		t.Run(text, func(t *testing.T) {
+			b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
+			defer b.Close()
+			log, durable := openShard(t, b, 0)
+			var all []storage.Located
+			for step := range strings.SplitSeq(text, "|") {
+				recs := parseStep(step, log.End())
+				for _, r := range recs {
+					all = append(all, storage.Located{Offset: storage.Offset(len(all)), Record: r})
 				}
-			}
-		}
-		if got := bases(&x, end); got != tc.want {
-			t.Errorf("%s: %q are superseded, want %q", tc.log, got, tc.want)
-		}
-		// The last step supersedes nothing until it is durable.
-		for base := range strings.FieldsSeq(bases(&x, last)) {
-			for _, b := range x.batches {
-				if fmt.Sprint(b.base) == base && b.supersededAt > last {
-					t.Errorf("%s: %s is superseded by a step that is not durable", tc.log, base)
+				if err := log.Append(recs); err != nil {
+					t.Fatal(err)
 				}
+				durable.Wait(t, log.End())
 			}
-		}
-		x.dropFolded(end)
-		if len(x.entities) != 0 || len(x.batches) != 0 || x.control != -1 {
-			t.Errorf("%s: %+v is left", tc.log, x)
-		}
+			s := b.shard(0)
+			if err := s.foldUpTo(1); err != nil {
+				t.Fatal(err)
+			}
+			if rows, _, err := s.liveOffsets(log.End(), 0, nil); err != nil || fmt.Sprint(rows) != want {
+				t.Errorf("the rows have the offsets %v, want %s; error %v", rows, want, err)
+			}
+			logtest.CheckLog(t, log, all)
+			if x := &s.tail; len(x.entities)+len(x.orphans)+len(x.batches) != 0 || x.control != -1 || x.weight != (weight{}) {
+				t.Errorf("%+v is left", x)
+			}
+		})
 	}
+}
+
+func TestOffsetSet(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const end = 5 * wordBits
+		var set offsetSet
+		var want [end]bool
+		folded := 0
+		for _, at := range rapid.SliceOf(rapid.IntRange(0, end-1)).Draw(t, "offsets") {
+			if at = max(at, folded); rapid.IntRange(0, 5).Draw(t, "action") == 5 {
+				folded = at
+				set.dropBelow(storage.Offset(at))
+			} else {
+				want[at] = true
+				set.add(storage.Offset(at))
+			}
+			for i := folded; i < end; i++ {
+				if set.has(storage.Offset(i)) != want[i] {
+					t.Fatalf("offset %d: want %v", i, want[i])
+				}
+			}
+		}
+	})
 }
 
 // TestFoldSkipsSupersededBatches checks that a fold deletes and counts the batches that it does not read.
@@ -90,12 +111,10 @@ func TestFoldSkipsSupersededBatches(t *testing.T) {
 	var sizes, stored []int64
 	for i := range 5 {
 		recs := step(strings.Repeat(fmt.Sprint(i), 100))
-		if i == 3 { // the next step does not write all keys of this one
+		if i == 3 { // two steps share the replacement of the previous one
 			recs = recs[1:]
 		}
-		if err := log.Append(recs); err != nil {
-			t.Fatal(err)
-		}
+		durable.Append(t, log, recs)
 		durable.Wait(t, log.End())
 		last := s.tail.batches[i]
 		sizes, stored = append(sizes, int64(last.size)), append(stored, int64(last.stored))
@@ -103,14 +122,14 @@ func TestFoldSkipsSupersededBatches(t *testing.T) {
 	if stored[0] >= sizes[0]/2 {
 		t.Fatalf("%d bytes are stored as %d", sizes[0], stored[0])
 	}
-	if got, want := s.tailBytes.Load(), stored[0]+stored[1]+sizes[2]+sizes[3]+sizes[4]; got != want || b.allTailBytes.Load() != want {
-		t.Errorf("the tail has %d bytes, all tails %d, want %d", got, b.allTailBytes.Load(), want)
+	if got, want := s.tailWeight().due, stored[0]+stored[1]+stored[2]+stored[3]+sizes[4]; got != want || b.tails.due.Load() != want {
+		t.Errorf("the tail has %d bytes, all tails %d, want %d", got, b.tails.due.Load(), want)
 	}
 	if err := s.fold(); err != nil {
 		t.Fatal(err)
 	}
-	if s.tailBytes.Load() != 0 || b.allTailBytes.Load() != 0 {
-		t.Errorf("after the fold the tail has %d bytes, all tails %d", s.tailBytes.Load(), b.allTailBytes.Load())
+	if s.tailWeight().due != 0 || b.tails.due.Load() != 0 {
+		t.Errorf("after the fold the tail has %d bytes, all tails %d", s.tailWeight().due, b.tails.due.Load())
 	}
 	if got := b.Stats().Folds.Bytes; got != sizes[0]+sizes[1]+sizes[2]+sizes[3]+sizes[4] {
 		t.Errorf("%d bytes were folded of %d", got, sizes)
@@ -128,31 +147,24 @@ func TestFoldSkipsSupersededBatches(t *testing.T) {
 	}
 }
 
-func bases(x *tailIndex, to storage.Offset) string {
-	var all []string
-	for _, b := range x.supersededBatches(to, to, nil) {
-		all = append(all, fmt.Sprint(b.base))
-	}
-	return strings.Join(all, " ")
-}
-
-func parseStep(text string) (recs []storage.Record, begins bool) {
+func parseStep(text string, first storage.Offset) (recs []storage.Record) {
 	for word := range strings.FieldsSeq(text) {
-		if word == "|" {
-			begins = true
-			continue
-		}
 		if word == "!" {
-			recs = append(recs, storage.Record{Txn: storage.Txn{Kind: storage.Commit, Producer: 1}})
+			key, value := storage.AppendControl(nil, nil, storage.Commit, 0)
+			recs = append(recs, storage.Record{Key: key, Value: value, Time: time.Unix(1, 0), Txn: storage.Txn{Kind: storage.Commit, Producer: 1}})
 			continue
 		}
+		word, replaced, _ := strings.Cut(word, ">")
 		entity, key, _ := strings.Cut(word, ":")
 		name := strings.TrimLeft(key, "-~")
 		class := storage.Body
 		if entity == "?" {
 			class = storage.Orphan
 		}
-		r := storage.Record{Key: logtest.Key(class, entity, name), Value: []byte("v")}
+		r := storage.Record{Key: logtest.Key(class, entity, name), Value: []byte("v"), Time: time.Unix(1, 0)}
+		if at, err := strconv.Atoi(replaced); err == nil {
+			r.Replaces = int64(first) + int64(len(recs)-at)
+		}
 		switch key[0] {
 		case '-':
 			r.Value = nil
@@ -161,5 +173,5 @@ func parseStep(text string) (recs []storage.Record, begins bool) {
 		}
 		recs = append(recs, r)
 	}
-	return recs, begins
+	return recs
 }

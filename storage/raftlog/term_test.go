@@ -23,10 +23,14 @@ func TestUncommittedStepSupersedesNothing(t *testing.T) {
 		log, d := openLog(c.lead(0))
 		d.Append(t, log, step("a", "acknowledged"))
 		c.commit(<-c.proposals)
-		d.Append(t, log, step("a", "lost"))
-		write(t, c.serve(next), "b", "1")
+		d.Append(t, log, append(step("x", "acknowledged"), step("y", "acknowledged")...)) // only a part is superseded
+		c.commit(<-c.proposals)
+		d.Append(t, log, append(step("a", "lost"), step("x", "lost")...))
+		term := c.serve(next)
+		write(t, term, "b", "1")
+		write(t, term, "b", "2")
 		c.depose()
-		c.expect("map[a:acknowledged b:1]")
+		c.expect("map[a:acknowledged b:2 x:acknowledged y:acknowledged]")
 	}
 }
 

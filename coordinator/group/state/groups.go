@@ -109,6 +109,18 @@ func (s *Groups) Apply(offset storage.Offset, rec *Record) *Group {
 	return g
 }
 
+// Replaced returns the offset of the current record with the same key as rec, or -1.
+func (s *Groups) Replaced(rec *Record) storage.Offset {
+	g := s.recent
+	if g == nil || g.id != rec.Group {
+		g = s.byID[rec.Group]
+	}
+	if g == nil || rec.Kind == KindMarker || rec.Kind == KindOrphan {
+		return -1
+	}
+	return g.currentAt(rec.recordKey())
+}
+
 func (s *Groups) remove(id string) {
 	delete(s.byID, id)
 	s.recent = nil

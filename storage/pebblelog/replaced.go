@@ -1,0 +1,126 @@
+package pebblelog
+
+import (
+	"hash/maphash"
+	"slices"
+
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// keySum is a sum of the hashes of keys. It guards against a wrong Record.Replaces, which would lose a record. A record
+// with a value adds its key to the sum of its own batch. A record that replaces another subtracts its own key from the other's
+// batch. If the sum then differs from that of the remaining records, a fold skips nothing of that batch.
+type keySum uint64
+
+var keySeed = maphash.MakeSeed()
+
+func sumOf(key []byte) keySum { return keySum(maphash.Bytes(keySeed, key)) }
+
+// countRecord counts a plain record as live in its batch, and the record that it replaces as superseded.
+func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offset) {
+	key := sumOf(r.Key)
+	b.live++
+	if r.Value != nil { // a fold must not skip a tombstone, because it also deletes pending records
+		b.liveKeys += key
+	}
+	if r.Replaces <= 0 {
+		return
+	}
+	replaced := at - storage.Offset(r.Replaces)
+	old := x.batchOf(replaced)
+	if old == nil || !old.countsLive || x.replaced.has(replaced) {
+		return
+	}
+	x.replaced.add(replaced)
+	old.live--
+	old.liveKeys -= key
+	old.replacedAt = at + 1
+	if old.live == 0 && old.liveKeys == 0 {
+		x.setSuperseded(old, true)
+		if x.replicated {
+			x.superseded = append(x.superseded, old.base)
+		}
+	}
+}
+
+// batchOf returns the batch of an earlier record, or nil if that is folded.
+func (x *tailIndex) batchOf(at storage.Offset) *tailBatch {
+	if i := x.lastFound; i+1 < len(x.batches) && x.batches[i].base <= at && at < x.batches[i+1].base {
+		return &x.batches[i]
+	}
+	next, _ := x.search(at + 1)
+	if next == 0 {
+		return nil
+	}
+	x.lastFound = next - 1
+	return &x.batches[x.lastFound]
+}
+
+func (x *tailIndex) setSuperseded(b *tailBatch, is bool) {
+	before := b.weight()
+	b.isSuperseded = is
+	x.reweigh(before, b.weight())
+}
+
+// skips is a fold's copy of the records that it may leave out.
+type skips struct {
+	batches []tailBatch // in log order; each is superseded, or has some of the records
+	records offsetSet
+}
+
+// copySkips finds the records below the offset to whose replacements are durable. It reuses the memory of into.
+func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
+	into.batches = into.batches[:0]
+	n, _ := x.search(to)
+	for _, b := range x.batches[:n] {
+		if (b.isSuperseded || b.countsLive) && b.replacedAt > 0 && b.replacedAt <= durable {
+			into.batches = append(into.batches, b)
+		}
+	}
+	into.records = offsetSet{x.replaced.first, append(into.records.words[:0], x.replaced.words...)}
+}
+
+// matches reports whether the records that would remain of an uncompressed batch have the expected keys.
+func (s *skips) matches(batch *recordbatch.Batch, want keySum) bool {
+	var sum keySum
+	for it := batch.Iter(); it.Next(); {
+		if r := &it.Record; r.Value != nil && !s.records.has(storage.Offset(r.Offset)) {
+			sum += sumOf(r.Key)
+		}
+	}
+	return sum == want
+}
+
+// offsetSet has one bit for each offset between its lowest and its highest one.
+type offsetSet struct {
+	first int64 // the number of words[0], if offset 0 were in word 0
+	words []uint64
+}
+
+const wordBits = 64
+
+func (s *offsetSet) has(at storage.Offset) bool {
+	i := int64(at/wordBits) - s.first
+	return i >= 0 && i < int64(len(s.words)) && s.words[i]&(1<<(at%wordBits)) != 0
+}
+
+func (s *offsetSet) add(at storage.Offset) {
+	word := int64(at / wordBits)
+	if len(s.words) == 0 {
+		s.first = word
+	}
+	if word < s.first {
+		s.words, s.first = slices.Insert(s.words, 0, make([]uint64, s.first-word)...), word
+	}
+	for word-s.first >= int64(len(s.words)) {
+		s.words = append(s.words, 0)
+	}
+	s.words[word-s.first] |= 1 << (at % wordBits)
+}
+
+// dropBelow frees the words that have only lower offsets.
+func (s *offsetSet) dropBelow(at storage.Offset) {
+	n := min(max(int64(at/wordBits)-s.first, 0), int64(len(s.words)))
+	s.words, s.first = s.words[n:], s.first+n
+}
