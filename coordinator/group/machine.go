@@ -263,6 +263,8 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)
+	case oldKind == kindConsumer && e.kind != oldKind: // urgent too, because the copy's type hinders a downgrade of Kafka
+		m.report(e, g, wentBack)
 	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone, e.kind != oldKind:
 		m.report(e, g, advanced)
 	}

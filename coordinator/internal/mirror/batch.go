@@ -103,6 +103,9 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 
 func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 	each(rounds, func(r *round) {
+		if len(rounds) > maxRunning && r.purpose < command && r.broker != nil && r.broker.isSlow() {
+			r.broker = nil // leaves the group to the retries; otherwise the timeouts of its rounds would add up
+		}
 		r.finish(ctx)
 		m.report(ctx, r, m.queue.end(r, m.config.Load().Interval))
 	})
@@ -138,7 +141,7 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 		m.log.Info().Str("group", r.id).Msg("the bypass of a group has ended")
 	case r.hasFailed():
 		m.errors.Add(1)
-		if previous == nil || m.queue.status(r.id).Age < warnAfter {
+		if previous == nil || m.queue.failingFor(r.id) < warnAfter {
 			return // short failures are normal, for example while the broker creates __consumer_offsets
 		}
 		if now := time.Now().UnixMilli(); now-m.failedAt.Swap(now) > warnAgain.Milliseconds() {

@@ -52,12 +52,12 @@
 //
 // A shard reports a group's first change after each round. Changed groups wait in a list, the oldest first. Resets and
 // deletions have their own list and do not wait, because the broker's older offsets would skip records. Groups that failed or are
-// bypassed wait in a third list, so that a slow broker does not delay the groups of other brokers. A sweep compares all
+// bypassed wait in two more such lists, so that a slow broker does not delay the groups of other brokers. A sweep compares all
 // other groups, at the start and then periodically. It finds the changes that a crash has removed from the lists.
 //
 // # The rate
 //
-// A round costs about as much as ten commits. So the lists and the sweep share the configured rate, however many groups wait.
+// A round costs several times as much as a commit. So the lists and the sweep share the configured rate, however many groups wait.
 // Only commands are exempt. Except for resets, the mirror also pauses for the broker's throttle time. With many busy groups
 // a high age is normal, so Stats.Stalled tells whether anything but the rate holds the mirror back.
 package mirror

@@ -62,8 +62,13 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 		}
 		size := batchSize(c.Rate)
 		groups := m.queue.take(l, size)
-		if pause = m.pauseAfter(m.runBatch(ctx, groups, p, 1), p); len(groups) < size {
+		o := m.runBatch(ctx, groups, p, 1)
+		if pause = m.pauseAfter(o, p); len(groups) < size {
 			pause = max(pause, min(poll, c.Interval))
+		}
+		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // retries may be of bypassed groups only
+		if !isFruitless && !o.isSlow(c.Rate) {
+			m.queue.setOnTime(l, time.Now().Add(pause))
 		}
 	}
 }
@@ -86,7 +91,11 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 			}
 			if isComplete := m.sweep(ctx, isOn, isUrgent); isUrgent && isComplete {
 				m.unswept.Store(nil)
+				m.sweepFailed.Store(nil)
 			} else if isUrgent {
+				if m.isOn() {
+					m.sweepFailed.CompareAndSwap(nil, new(time.Now()))
+				}
 				m.mustSweep.Store(true)
 			}
 			last = time.Now()

@@ -101,7 +101,7 @@ type Stats struct {
 	Bypassed int           // groups
 	Writes   int64         // rounds that changed a group at the broker
 	Errors   int64         // rounds that failed
-	// Stalled is how long a group has failed, or how long changes have waited while the mirror was below its rate.
+	// Stalled is how long attempts have kept failing or have been slow. It does not grow while groups only wait for their turn.
 	Stalled time.Duration
 }
 
@@ -125,6 +125,8 @@ type Mirror struct {
 	unswept atomic.Pointer[time.Time]
 	// overflowed is the time of the first change that the full queue has refused since the latest sweep began, or nil.
 	overflowed atomic.Pointer[time.Time]
+	// sweepFailed is when a sweep for unswept changes first failed, or nil.
+	sweepFailed atomic.Pointer[time.Time]
 	// missed is the latest time, in Unix milliseconds, at which the queue may have missed a reset.
 	missed atomic.Int64
 
@@ -154,6 +156,7 @@ func (m *Mirror) Run(ctx context.Context) {
 	loops.Go(func() { m.drain(ctx, &m.queue.urgent, reset) })
 	loops.Go(func() { m.drain(ctx, &m.queue.changed, update) })
 	loops.Go(func() { m.drain(ctx, &m.queue.retries, retry) })
+	loops.Go(func() { m.drain(ctx, &m.queue.urgentRetries, retry) })
 	m.runSweeps(ctx)
 	loops.Wait()
 }
@@ -257,7 +260,10 @@ func (m *Mirror) Stats() Stats {
 				s.Age = max(s.Age, time.Since(*since))
 			}
 		}
-		s.Stalled = max(s.Stalled, min(s.Age, m.pacer.sinceLimited()))
+		if since := m.sweepFailed.Load(); since != nil {
+			s.Stalled = max(s.Stalled, time.Since(*since))
+		}
+		s.Stalled = min(s.Stalled, s.Age)
 	}
 	s.Writes, s.Errors = m.writes.Load(), m.errors.Load()
 	return s

@@ -10,6 +10,7 @@ import (
 
 const (
 	maxEntries = 200_000 // about 35 MB; the sweep finds the changes of further groups
+	urgentRoom = 20_000  // further entries, only for urgent changes
 	minBackoff = time.Second
 	maxBackoff = 10 * time.Second
 
@@ -25,25 +26,29 @@ type entry struct {
 	hasReset bool      // an earlier change was urgent, and no round has committed since
 	due      time.Time
 	backoff  time.Duration
-	failedAt time.Time // of the first of the rounds that have left the group unfinished; valid if backoff is set
+	failedAt time.Time // the end of its first failed round; valid if backoff is set
 	err      error     // of the latest round
 	list     *list     // nil during a round
 }
 
 // list contains entries in the order of their arrival. It may contain entries that have left it: see entry.list.
-type list []*entry
+type list struct {
+	entries []*entry
+	onTime  time.Time // until then, only the rate has delayed its batches
+}
 
 // queue holds the groups that wait for a round, and ensures that a group has only one round at a time.
 type queue struct {
-	mu                       sync.Mutex
-	entries                  map[string]*entry
-	changed, urgent, retries list
-	running                  map[string]chan struct{} // by group; closed at the end of the round
+	mu                     sync.Mutex
+	entries                map[string]*entry
+	changed, urgent        list
+	retries, urgentRetries list
+	running                map[string]chan struct{} // by group; closed at the end of the round
 }
 
 func (l *list) push(e *entry, due time.Time) {
 	e.due, e.list = due, l
-	*l = append(*l, e)
+	l.entries = append(l.entries, e)
 }
 
 // add notes a change. It returns false if the queue is full.
@@ -53,7 +58,7 @@ func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 	defer q.mu.Unlock()
 	e := q.entries[group]
 	if e == nil {
-		if len(q.entries) >= maxEntries {
+		if len(q.entries) >= maxEntries+urgentRoom || len(q.entries) >= maxEntries && !isUrgent {
 			return false
 		}
 		e = &entry{group: group, since: now}
@@ -65,6 +70,8 @@ func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 	}
 	if e.isUrgent = e.isUrgent || isUrgent; e.isUrgent && e.list == &q.changed {
 		q.urgent.push(e, now)
+	} else if e.isUrgent && e.list == &q.retries {
+		q.urgentRetries.push(e, e.due)
 	}
 	return true
 }
@@ -106,7 +113,7 @@ func (q *queue) take(l *list, most int) (groups []string) {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	all, seen, kept := *l, 0, 0
+	all, seen, kept := l.entries, 0, 0
 	for ; seen < len(all) && len(groups) < most; seen++ {
 		switch e := all[seen]; {
 		case e.list != l:
@@ -120,7 +127,7 @@ func (q *queue) take(l *list, most int) (groups []string) {
 	// The kept entries move, because the rest of the list may be long.
 	copy(all[seen-kept:], all[:kept])
 	clear(all[:seen-kept])
-	*l = all[seen-kept:]
+	l.entries = all[seen-kept:]
 	return groups
 }
 
@@ -179,7 +186,11 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 			e.failedAt = now
 		}
 		e.backoff = backoffAfter(r, e.backoff)
-		q.retries.push(e, now.Add(e.backoff))
+		retries := &q.retries
+		if e.isUrgent || e.hasReset {
+			retries = &q.urgentRetries
+		}
+		retries.push(e, now.Add(e.backoff))
 	case e.again.IsZero():
 		delete(q.entries, group)
 	case e.list == nil:
@@ -210,7 +221,33 @@ func backoffAfter(r *round, previous time.Duration) time.Duration {
 func (q *queue) clear() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.entries, q.changed, q.urgent, q.retries = map[string]*entry{}, nil, nil, nil
+	q.entries = map[string]*entry{}
+	for _, l := range q.lists() {
+		*l = list{onTime: time.Now()}
+	}
+}
+
+func (q *queue) lists() []*list { return []*list{&q.changed, &q.urgent, &q.retries, &q.urgentRetries} }
+
+func (q *queue) setOnTime(l *list, until time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l.onTime = until
+}
+
+// failingFor returns how long the rounds of a group have kept failing.
+func (q *queue) failingFor(group string) time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.entries[group].failingFor(time.Now())
+}
+
+// failingFor returns 0 if the retry has long waited for its turn, because the cause may have ended. The entry may be nil.
+func (e *entry) failingFor(now time.Time) time.Duration {
+	if e == nil || e.backoff == 0 || now.Sub(e.due) > maxDeniedBackoff {
+		return 0
+	}
+	return now.Sub(e.failedAt)
 }
 
 func (q *queue) status(group string) Status {
@@ -241,9 +278,10 @@ func (q *queue) stats() (s Stats) {
 		}
 		s.Backlog++
 		s.Age = max(s.Age, now.Sub(e.since))
-		if e.backoff > 0 {
-			s.Stalled = max(s.Stalled, now.Sub(e.failedAt))
-		}
+		s.Stalled = max(s.Stalled, e.failingFor(now))
+	}
+	for _, l := range q.lists() {
+		s.Stalled = max(s.Stalled, now.Sub(l.onTime))
 	}
 	return s
 }

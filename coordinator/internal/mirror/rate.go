@@ -8,15 +8,14 @@ import (
 const (
 	maxThrottle = slowBatch // limits the pause, which also delays the groups of other brokers
 
-	maxBatch = 50 // groups in one OffsetFetch
+	normalBatch = 50  // groups in one OffsetFetch
+	maxBatch    = 500 // at a high rate
 )
 
 // pacer limits the rate of rounds. A caller pays after its batch, when it knows the cost.
 type pacer struct {
 	mu   sync.Mutex
 	next time.Time // when all batches so far are paid
-	// limited is the end of the latest pause that only the rate has caused.
-	limited time.Time
 }
 
 // pay returns when the caller's next batch may begin.
@@ -26,18 +25,8 @@ func (p *pacer) pay(o outcome, rate int) time.Time {
 	if p.next.Before(o.began) {
 		p.next = o.began
 	}
-	p.next = p.next.Add(time.Duration(o.cost / float64(max(rate, 1)) * float64(time.Second)))
-	if o.done > 0 && time.Until(p.next) > o.throttle {
-		p.limited = p.next
-	}
+	p.next = p.next.Add(o.timeAt(rate))
 	return p.next
-}
-
-// sinceLimited returns for how long the mirror has stayed below its rate.
-func (p *pacer) sinceLimited() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return max(time.Since(p.limited), 0)
 }
 
 // outcome describes a finished batch.
@@ -48,14 +37,24 @@ type outcome struct {
 	groups, done, failed int
 }
 
-// batchSize keeps a batch below a second of the rate.
-func batchSize(rate int) int { return max(min(rate, maxBatch), 1) }
+// timeAt returns how much time a rate allows for the batch.
+func (o outcome) timeAt(rate int) time.Duration {
+	return time.Duration(o.cost / float64(max(rate, 1)) * float64(time.Second))
+}
 
-// requestsInFlight returns the limit for a batch at one broker. Only commands get many connections.
+// isSlow reports whether a batch that has just ended was slow, and slower than the rate demands.
+func (o outcome) isSlow(rate int) bool {
+	return time.Since(o.began)+o.throttle >= max(slowBatch, o.timeAt(rate))
+}
+
+// batchSize keeps a batch below a second of a low rate, and at a tenth of a second of a high one.
+func batchSize(rate int) int { return max(min(rate, normalBatch), min(rate/10, maxBatch), 1) }
+
+// requestsInFlight returns the limit for a batch at one broker. Only commands and a high rate get many connections.
 func requestsInFlight(groups int, p purpose) int {
-	const usual = 8
+	const fewest, groupsPerConnection = 8, 8
 	if p == command {
 		return groups
 	}
-	return usual
+	return max(groups/groupsPerConnection, fewest)
 }

@@ -62,6 +62,9 @@ func TestStalled(t *testing.T) {
 	} {
 		run(t, name, func(w *world) {
 			w.Configure(lowRate)
+			for i := range 100 { // the sweep finds nothing to do for them
+				w.commit(fmt.Sprint("idle", i), 1)
+			}
 			expect := func(when string, after time.Duration, isStalled bool) {
 				w.keepBusy(groups, after)
 				if s := w.Stats(); s.Age < alertAt || (s.Stalled > alertAt) != isStalled {
@@ -72,28 +75,89 @@ func TestStalled(t *testing.T) {
 			w.do(func() { fault(w) })
 			expect("during", 2*alertAt, true)
 			w.do(func() { w.latency, w.throttle, w.refusals[kmsg.OffsetCommit] = 0, 0, 0 })
-			expect("after", 4*alertAt, false)
+			expect("after", alertAt, false)
 		})
 	}
 }
 
-func TestBrokerIsSpared(t *testing.T) {
-	run(t, "few connections", func(w *world) {
-		w.pass(swept)
-		w.do(func() { w.latency = 10 * time.Millisecond }) // the broker waits for its replicas
-		w.keepBusy(500, time.Second)
-		w.pass(later)
-		w.expectCommits(500)
-		w.do(func() {
-			if w.mostInFlight != 8 {
-				w.t.Errorf("%d commits were in flight", w.mostInFlight)
+func TestRewindGoesFirst(t *testing.T) {
+	for name, before := range map[string]func(*world){
+		"busy groups": func(w *world) { w.keepBusy(1000, time.Second) },
+		"retries": func(w *world) {
+			w.do(func() { w.refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code })
+			w.keepBusy(1000, time.Second)
+			w.commit("g", 9)
+			for w.queue.latestError("g") == nil {
+				w.pass(time.Second)
 			}
+			w.do(func() { w.refusals[kmsg.OffsetCommit] = 0 })
+		},
+		"a full queue": func(w *world) {
+			for i := range maxEntries {
+				w.Changed(fmt.Sprint("queued", i), false)
+			}
+			for i := range 1000 { // the sweep reaches them first
+				w.put(w.kcoord, fmt.Sprint("a", i), 1)
+			}
+		},
+	} {
+		run(t, name, func(w *world) {
+			w.commit("g", 5)
+			w.pass(swept)
+			w.Configure(lowRate)
+			before(w)
+			w.put(w.kcoord, "g", 1)
+			w.Changed("g", true)
+			w.pass(5 * time.Second)
+			w.expect("g", "", 1)
 		})
+	}
+}
+
+func TestConnectionsFollowTheRate(t *testing.T) {
+	const groups = 500
+	for rate, want := range map[int]int{250: 8, 1000: 12} {
+		run(t, fmt.Sprint(rate, " groups a second"), func(w *world) {
+			w.pass(swept)
+			w.Configure(Config{Enabled: true, Interval: time.Second, Rate: rate})
+			w.do(func() { w.latency = 10 * time.Millisecond }) // the broker waits for its replicas
+			w.keepBusy(groups, time.Second)
+			w.pass(later)
+			w.expectCommits(groups)
+			w.do(func() {
+				if w.mostInFlight != want {
+					w.t.Errorf("%d commits were in flight, want %d", w.mostInFlight, want)
+				}
+			})
+		})
+	}
+}
+
+func TestLargeBatchAtSlowBroker(t *testing.T) {
+	run(t, "leaves the rest to the retries", func(w *world) {
+		w.pass(swept)
+		w.do(func() { w.latency = slowBatch + time.Second })
+		var groups []string
+		for i := range maxBatch {
+			groups = append(groups, fmt.Sprint("g", i))
+			w.put(w.kcoord, groups[i], 1)
+		}
+		began := time.Now()
+		w.run(w.t.Context(), w.queue.takeQuiet(groups), update)
+		if took := time.Since(began); took > requestTimeout {
+			w.t.Errorf("the batch has taken %s", took)
+		}
+		w.do(func() { w.latency = 0 })
+		w.pass(later)
+		w.expect(groups[maxBatch-1], "", 1)
 	})
+}
+
+func TestThrottle(t *testing.T) {
 	run(t, "the throttle time is a pause", func(w *world) {
 		w.pass(swept)
 		w.do(func() { w.throttle = time.Second })
-		if rate, _ := w.keepBusy(1000, 10*time.Second); rate == 0 || rate > maxBatch {
+		if rate, _ := w.keepBusy(1000, 10*time.Second); rate == 0 || rate > normalBatch {
 			w.t.Errorf("the broker gets %.0f commits a second", rate)
 		}
 	})
