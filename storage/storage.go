@@ -22,8 +22,9 @@ type Record struct {
 	Time time.Time
 	// Txn is the transaction that the record belongs to, if any.
 	Txn Txn
-	// Replaces is the distance back to an earlier record with the same key, which must not be a tombstone. It is 1 for the
-	// previous record of the log, and 0 if none is known. It only saves the log work, and is not stored.
+	// Replaces is the distance back to an earlier record that has the same key and is no tombstone. It is 1 for the
+	// previous record of the log, and 0 if none is known. It only saves the log work, and is not stored. After a wrong
+	// value, pebblelog saves no work, and memlog panics.
 	Replaces int64
 }
 

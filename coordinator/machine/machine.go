@@ -171,7 +171,7 @@ type Admitter[Req any] interface {
 	// in memory. Admit changes only soft state.
 	Admit(now time.Time, req Req) error
 	// Owns reports whether the machine has members or Kafka's records of an entity that is not being moved. The entity
-	// need not be in memory.
+	// need not be in memory. If the result is false, a load reads only its private records.
 	Owns(entity string) bool
 }
 

@@ -120,7 +120,7 @@ func (s *State) Size() (size int) {
 	return size
 }
 
-// At returns the log offset of the private record with a key, or -1. It does not know that of a move, which rarely changes.
+// At returns the log offset of the private record with a key, or -1. It is always -1 for the record of a move.
 func (s *State) At(key []byte) int64 {
 	_, label, _ := ParseKey(key)
 	if r := *s.find(label); r != nil && bytes.HasPrefix(key, []byte(RecordPrefix)) {

@@ -63,11 +63,7 @@ func (b *Backend) commitLoop() {
 }
 
 // limitTails slows the caller down to the speed of the folds.
-func (b *Backend) limitTails() {
-	if b.tailsExceed(maxExcess * b.opts.FoldTotalBytes) {
-		b.foldLongest()
-	}
-}
+func (b *Backend) limitTails() { b.shortenTails(maxExcess * b.opts.FoldTotalBytes) }
 
 // takeWriteSet takes the shard's oldest write set.
 func (s *shard) takeWriteSet() writeSet {

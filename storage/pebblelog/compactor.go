@@ -58,11 +58,12 @@ func (b *Backend) latest(id storage.ShardID, skipped []byte, visit func(storage.
 		return err
 	}
 	defer done()
-	iter, err := s.foldedRows()
+	iter, err := s.foldForRead(wholeTail)
 	if err != nil {
 		return fmt.Errorf("read shard %d: %w", id, err)
 	}
 	defer iter.Close()
+	setPrefix(iter, shardKey(nil, spaceKeys, id))
 	var scratch []byte
 	for ok := iter.First(); ok && !b.stopping.Load(); ok = iter.Next() {
 		if skipped != nil && bytes.HasPrefix(iter.Key(), skipped) && !iter.SeekGE(prefixEnd(bytes.Clone(skipped))) {

@@ -22,8 +22,8 @@ const (
 // weight is the size of batches in a tail, in bytes.
 type weight struct {
 	due      int64 // counts against Options.FoldBytes and Options.FoldTotalBytes
-	deferred int64 // the rest
-	charged  int64 // what the rest counts against Options.DeferredBytes
+	deferred int64 // does not count against them
+	charged  int64 // counts against Options.DeferredBytes; at least deferred
 }
 
 // totalWeight is the weight of the tails of all shards.

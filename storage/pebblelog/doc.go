@@ -30,15 +30,15 @@
 //
 // Most records are superseded soon, because groups commit their partitions over and over. A record names the one that it
 // replaces (storage.Record.Replaces), and the tail index marks that one. A fold skips a marked record once its replacement
-// is durable. It deletes a batch with only such records without reading it. The replacement may lie behind the end of the
+// is durable. It deletes a batch with only such records without reading it. The replacement may lie after the end of the
 // fold, so the key table can have one record of a step and lack another. This is safe, because Load folds all durable records
 // of an entity before it reads them. Records of transactions are never marked, and mark no others.
 //
 // With many groups, a tail of Options.FoldBytes would be folded before their next steps arrive. Each commit would then
-// write a row for each partition, and pebble would compact these rows again and again. So a plain batch is deferred until it
-// is superseded: it counts against Options.DeferredBytes instead. Such a tail is folded from its old end, a little at a
-// time. A follower has no marks, and only learns from the leader when a whole batch is superseded. It folds its tail when it
-// becomes the leader.
+// write a row for each partition, and pebble would compact these rows again and again. So a plain batch without tombstones is
+// deferred for up to a minute: while it has live records, it counts against Options.DeferredBytes instead. Such a tail is
+// folded from its old end, a little at a time. A follower has no marks, and only learns from the leader when a whole batch is
+// superseded. It folds its tail when it becomes the leader.
 //
 // # Transactions
 //

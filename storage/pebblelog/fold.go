@@ -1,7 +1,6 @@
 package pebblelog
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"time"
@@ -39,16 +38,23 @@ func (b *Backend) foldLoop() {
 				return
 			}
 		}
-		for b.tailsExceed(0) {
-			if !b.foldLongest() {
-				return
-			}
+		b.shortenTails(0)
+	}
+}
+
+// shortenTails folds until the tails exceed their limits by at most a number of bytes. It also stops if the backend fails,
+// or if a fold has found nothing that is durable yet.
+func (b *Backend) shortenTails(excess int64) {
+	for b.tailsExceed(excess) {
+		s, folds := b.longestTail(), b.counts.folds.count.Load()
+		if !b.foldShard(s, s.endOfNextFold()) || b.counts.folds.count.Load() == folds {
+			return
 		}
 	}
 }
 
-// foldLongest folds the shard that contributes most to the larger excess. It returns false if the backend has failed.
-func (b *Backend) foldLongest() bool {
+// longestTail returns the shard that contributes most to the larger excess.
+func (b *Backend) longestTail() *shard {
 	var longest *shard
 	var most int64
 	due, charged := b.excess()
@@ -62,7 +68,7 @@ func (b *Backend) foldLongest() bool {
 			longest, most = s, size
 		}
 	}
-	return b.foldShard(longest, longest.endOfNextFold())
+	return longest
 }
 
 func (b *Backend) foldShard(s *shard, to storage.Offset) bool {
@@ -83,23 +89,6 @@ func (s *shard) fold() error { return s.foldUpTo(math.MaxInt64) }
 func (s *shard) foldUpTo(to storage.Offset) error {
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	return s.foldLocked(to)
-}
-
-// foldedRows folds the tail, and returns an iterator over the key table in exactly that state. A later fold may leave it with
-// only a part of a step.
-func (s *shard) foldedRows() (*pebble.Iterator, error) {
-	s.folding.Lock()
-	defer s.folding.Unlock()
-	if err := s.foldLocked(math.MaxInt64); err != nil {
-		return nil, err
-	}
-	prefix := shardKey(nil, spaceKeys, s.id)
-	return s.b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(bytes.Clone(prefix))})
-}
-
-// foldLocked is foldUpTo for a caller that holds shard.folding.
-func (s *shard) foldLocked(to storage.Offset) error {
 	s.mu.Lock()
 	size := s.tail.sizeBelow(to)
 	s.mu.Unlock()
@@ -107,8 +96,16 @@ func (s *shard) foldLocked(to storage.Offset) error {
 }
 
 // foldForRead folds the records that a read needs, even while later steps supersede them. The function end returns where
-// these records end in the tail. It runs with shard.mu held.
-func (s *shard) foldForRead(end func() storage.Offset) error {
+// these records end in the tail, or 0 if there are none. It runs with shard.mu held.
+//
+// The result is a snapshot of the database from before the next fold, which may store only a part of a step.
+func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {
+	s.mu.Lock()
+	isFolded := end() == 0
+	s.mu.Unlock()
+	if isFolded {
+		return s.b.db.NewIter(nil)
+	}
 	s.folding.Lock()
 	defer s.folding.Unlock()
 	durable := storage.Offset(s.durable.Load()) // first, so that the fold includes each needed step below it
@@ -116,8 +113,14 @@ func (s *shard) foldForRead(end func() storage.Offset) error {
 	to := end()
 	size := s.tail.sizeBelow(to)
 	s.mu.Unlock()
-	return s.foldTail(to, durable, size)
+	if err := s.foldTail(to, durable, size); err != nil {
+		return nil, err
+	}
+	return s.b.db.NewIter(nil)
 }
+
+// wholeTail is an argument for foldForRead.
+func wholeTail() storage.Offset { return math.MaxInt64 }
 
 // foldTail is foldUpTo for batches that have about tailBytes bytes. Only steps below the offset durable count as
 // superseding. Otherwise a fold of the whole tail could skip a step, and end before the step that replaces it.

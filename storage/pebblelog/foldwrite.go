@@ -153,7 +153,7 @@ func (f *fold) writePresence(batch *pebble.Batch) error {
 // chunk.
 func (f *fold) hasOtherLiveRecord(entity []byte) (found bool, err error) {
 	s := f.shard
-	iter, err := s.pendingIter(entity)
+	iter, err := s.b.db.NewIter(nil)
 	if err != nil {
 		return false, err
 	}

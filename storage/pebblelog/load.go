@@ -36,29 +36,21 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	defer done()
 	s := l.shard
 	s.mu.Lock()
-	end, controlInTail := s.tail.endOfEntity(string(entity)), s.tail.control >= 0
+	controlInTail := s.tail.control >= 0
 	s.mu.Unlock()
-	if end > 0 {
-		if err := s.foldForRead(func() storage.Offset { return s.tail.endOfEntity(string(entity)) }); err != nil {
-			return fmt.Errorf("load: %w", err)
-		}
-	}
-	iter, err := s.pendingIter(entity)
+	iter, err := s.foldForRead(func() storage.Offset { return s.tail.endOfEntity(string(entity)) })
 	if err != nil {
-		return err
+		return fmt.Errorf("load: %w", err)
 	}
-	defer func() { iter.Close() }()
-	hasPending := iter.First()
+	hasPending := s.seekPending(iter, entity)
 	if hasPending && controlInTail {
-		if err := s.fold(); err != nil {
+		iter.Close()
+		if iter, err = s.foldForRead(wholeTail); err != nil {
 			return fmt.Errorf("load: %w", err)
 		}
-		iter.Close()
-		if iter, err = s.pendingIter(entity); err != nil {
-			return err
-		}
-		hasPending = iter.First()
+		hasPending = s.seekPending(iter, entity)
 	}
+	defer iter.Close()
 	if err := iter.Error(); err != nil { // the next seek would clear it
 		return fmt.Errorf("read shard %d: %w", s.id, err)
 	}
@@ -105,17 +97,9 @@ func (l *Log) loadOrphans(prefixes [][]byte, from []byte, visit func(storage.Off
 	}
 	defer done()
 	s := l.shard
-	s.mu.Lock()
-	end := s.tail.endOfOrphans(prefixes)
-	s.mu.Unlock()
-	if end > 0 {
-		if err := s.foldForRead(func() storage.Offset { return s.tail.endOfOrphans(prefixes) }); err != nil {
-			return fmt.Errorf("load: %w", err)
-		}
-	}
-	iter, err := s.b.db.NewIter(nil)
+	iter, err := s.foldForRead(func() storage.Offset { return s.tail.endOfOrphans(prefixes) })
 	if err != nil {
-		return fmt.Errorf("read shard %d: %w", s.id, err)
+		return fmt.Errorf("load: %w", err)
 	}
 	defer iter.Close()
 	var low, high []byte
@@ -143,15 +127,15 @@ func (l *Log) loadOrphans(prefixes [][]byte, from []byte, visit func(storage.Off
 	return nil
 }
 
-// pendingIter returns an iterator over the pending records of an entity.
-func (s *shard) pendingIter(entity []byte) (*pebble.Iterator, error) {
-	var low, high [128]byte
-	prefix := entityKey(low[:0], s.id, regionPending, entity)
-	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(append(high[:0], prefix...))})
-	if err != nil {
-		return nil, fmt.Errorf("read shard %d: %w", s.id, err)
-	}
-	return iter, nil
+// seekPending limits an iterator to the pending records of an entity, and moves it to the first one, if there is any.
+func (s *shard) seekPending(iter *pebble.Iterator, entity []byte) bool {
+	setPrefix(iter, entityKey(nil, s.id, regionPending, entity))
+	return iter.First()
+}
+
+// setPrefix limits an iterator to the keys with a prefix.
+func setPrefix(iter *pebble.Iterator, prefix []byte) {
+	iter.SetBounds(prefix, prefixEnd(bytes.Clone(prefix)))
 }
 
 // pendingRows returns the pending records from the iterator's position on, in offset order.
@@ -186,7 +170,7 @@ func (s *shard) visitRows(iter *pebble.Iterator, entity []byte, visit func(stora
 }
 
 func (s *shard) visitPrefix(iter *pebble.Iterator, prefix []byte, class storage.Class, visit func(storage.Class, []byte, row) error) error {
-	iter.SetBounds(prefix, prefixEnd(bytes.Clone(prefix)))
+	setPrefix(iter, prefix)
 	for ok := iter.First(); ok; ok = iter.Next() {
 		r, err := s.rowAt(iter)
 		if err != nil {
@@ -222,21 +206,17 @@ func (l *Log) Entities(visit func(entity []byte, headers []storage.Located, pend
 	}
 	defer done()
 	s := l.shard
-	if err := s.fold(); err != nil {
-		return fmt.Errorf("list the entities: %w", err)
-	}
-	pending := regionKey(nil, s.id, regionPending)
-	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: pending, UpperBound: prefixEnd(bytes.Clone(pending))})
+	iter, err := s.foldForRead(wholeTail)
 	if err != nil {
 		return fmt.Errorf("list the entities of shard %d: %w", s.id, err)
 	}
 	defer iter.Close()
 	e := entityScan{shard: s, visit: visit, hasPending: map[string]bool{}}
+	setPrefix(iter, regionKey(nil, s.id, regionPending))
 	if err := e.readPending(iter); err != nil {
 		return err
 	}
-	headers := regionKey(nil, s.id, regionHeaders)
-	iter.SetBounds(headers, prefixEnd(bytes.Clone(headers)))
+	setPrefix(iter, regionKey(nil, s.id, regionHeaders))
 	for ok := iter.First(); ok; ok = iter.Next() {
 		if err := e.addRow(iter); err != nil {
 			return err

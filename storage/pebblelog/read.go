@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
@@ -79,7 +77,7 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	}
 	defer done()
 	s := l.shard
-	err = s.foldForRead(func() storage.Offset {
+	iter, err := s.foldForRead(func() storage.Offset {
 		end := s.tail.control + 1 // it may commit pending records of any entity
 		for _, entity := range entities {
 			end = max(end, s.tail.endOfEntity(entity))
@@ -89,12 +87,8 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	if err != nil {
 		return fmt.Errorf("scan: %w", err)
 	}
-	bodies := regionKey(nil, s.id, regionBodies)
-	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: bodies, UpperBound: prefixEnd(bytes.Clone(bodies))})
-	if err != nil {
-		return fmt.Errorf("scan shard %d: %w", s.id, err)
-	}
 	defer iter.Close()
+	setPrefix(iter, regionKey(nil, s.id, regionBodies))
 	var prefix []byte
 	ok := iter.First()
 	for i := 0; ok && i < len(entities); i++ {

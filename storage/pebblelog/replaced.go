@@ -21,7 +21,8 @@ func sumOf(key []byte) keySum { return keySum(maphash.Bytes(keySeed, key)) }
 func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offset) {
 	key := sumOf(r.Key)
 	b.live++
-	if r.Value != nil { // a fold must not skip a tombstone, because it also deletes pending records
+	// A fold must not skip a tombstone, which also deletes pending records. So it adds nothing, and naming it breaks the sum.
+	if r.Value != nil {
 		b.liveKeys += key
 	}
 	if r.Replaces <= 0 {
@@ -65,7 +66,7 @@ func (x *tailIndex) setSuperseded(b *tailBatch, is bool) {
 
 // skips is a fold's copy of the records that it may leave out.
 type skips struct {
-	batches []tailBatch // in log order; each is superseded, or has some of the records
+	batches []tailBatch // in log order; each has replaced records
 	records offsetSet
 }
 

@@ -120,8 +120,8 @@ func (s *server) openStorage(ctx context.Context) error {
 	return nil
 }
 
-// maxDeferredBytes is enough for the commits of 150,000 groups with ten partitions. It limits the time to start after a
-// crash.
+// maxDeferredBytes is enough for 150,000 commits of ten partitions that are not superseded yet. It limits the time to
+// start after a crash.
 const maxDeferredBytes = 128 << 20
 
 func (s *server) logOptions() pebblelog.Options {
