@@ -8,8 +8,10 @@ import (
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// mostSimilar is how many similar warnings are printed one by one. More of them become one line.
-const mostSimilar = 10
+const (
+	mostSimilar = 10  // more similar warnings become one line
+	mostNamed   = 100 // groups in that line
+)
 
 // details matches the parts in which similar warnings differ: quoted names, numbers and durations.
 var details = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\d[\w.]*`)
@@ -44,7 +46,7 @@ func (w *groupWarnings) lines() (lines []string) {
 			continue
 		}
 		others := kind.groups[1:]
-		lines = append(lines, fmt.Sprintf("%s. %d other groups have a similar warning: %s", kind.texts[0], len(others), table.FirstNames(others, mostSimilar)))
+		lines = append(lines, fmt.Sprintf("%s. %d other groups have a similar warning: %s", kind.texts[0], len(others), table.FirstNames(others, mostNamed)))
 	}
 	return lines
 }

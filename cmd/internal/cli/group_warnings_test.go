@@ -23,7 +23,7 @@ func TestManySimilarWarningsBecomeOne(t *testing.T) {
 	for i, want := range []string{
 		`group "g\"a" got a commit 0s ago. 19999 other groups have a similar warning: "g\"b", `, `group "g\"c" has members`, `group "g\"d" has members`,
 	} {
-		if !strings.HasPrefix(lines[i], want) || len(lines[i]) > 200 {
+		if !strings.HasPrefix(lines[i], want) || len(lines[i]) > 2000 {
 			t.Errorf("got %s, want %s", lines[i], want)
 		}
 	}

@@ -151,8 +151,6 @@ var errNotSent = errors.New("the command was interrupted: before you repeat --sh
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		defer warnAtInterrupt(ctx, "waiting for the plans in flight: a second interrupt leaves their outcomes unknown")()
-		var warnings groupWarnings
-		defer warnings.print()
 		var failed *adminpb.OffsetsPlan
 		applied := 0
 		err := eachPlan(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
@@ -169,7 +167,7 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 				return err
 			}
 			applied++
-			warnings.add(plan.GetGroup(), mirrorWarning(plan.GetGroup(), mirrorProblem)...)
+			WarnOfMirror(plan.GetGroup(), mirrorProblem)
 			return report(describeApplied(plan))
 		})
 		switch {
@@ -236,13 +234,10 @@ func (a API) apply(ctx context.Context, plan *adminpb.OffsetsPlan) (mirrorProble
 }
 
 // WarnOfMirror prints a warning unless the problem is empty.
-func WarnOfMirror(group, problem string) { PrintWarnings(mirrorWarning(group, problem)) }
-
-func mirrorWarning(group, problem string) []string {
-	if problem == "" {
-		return nil
+func WarnOfMirror(group, problem string) {
+	if problem != "" {
+		PrintWarnings([]string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)})
 	}
-	return []string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)}
 }
 
 // PrintPlan prints a plan as a table, or as the data that kcoord offsets apply reads.
