@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -94,10 +95,14 @@ func (c *conn) dialBroker() (net.Conn, error) {
 		return nil, err
 	}
 	ctx := c.srv.o.Upstream.ClientContext(c.Context(), c.nc.RemoteAddr(), c.software)
-	if dial := c.port.listener.Dial; dial != nil {
-		return dial(ctx, c.port.node, c.certificate)
+	return c.srv.dialFor(ctx, c.port, c.certificate)
+}
+
+func (s *Server) dialFor(ctx context.Context, p *port, client *x509.Certificate) (net.Conn, error) {
+	if dial := p.listener.Dial; dial != nil {
+		return dial(ctx, p.node, client)
 	}
-	return c.srv.o.Upstream.DialClient(ctx, c.port.node, nil)
+	return s.o.Upstream.DialClient(ctx, p.node, nil)
 }
 
 // checkBrokerAfterLogin runs before the first request of an authenticated client. It also precedes requests for the
@@ -145,42 +150,6 @@ func (c *conn) checkBrokerIsUp() error {
 		c.reset()
 	}
 	return err
-}
-
-// followInterval is how often a gateway's port adopts the result of the latest check of its broker.
-const followInterval = 100 * time.Millisecond
-
-// followBroker makes a gateway's port refuse connections while its broker is dead, until the server shuts down.
-func (s *Server) followBroker(p *proxy.Port) {
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
-	go func() { <-s.stop; cancel() }()
-	for tick, hasFailed := time.Tick(followInterval), false; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
-		n := s.o.Upstream.Node(p.Node)
-		if n == nil {
-			continue
-		}
-		err := p.Refuse(isDead(n.Down(ctx)))
-		if err != nil && !hasFailed {
-			s.o.Log.Error().Err(err).Int32("node", p.Node).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
-		}
-		hasFailed = err != nil
-	}
-}
-
-// isDead reports whether the result of a broker's check means that its port must refuse connections. Clients may still
-// succeed if the broker is only slow, or refuses only kcoord's account. If another broker has the address, they must
-// connect to learn that.
-func isDead(down error) bool {
-	_, isLogin := errors.AsType[*upstream.LoginError](down)
-	op, ok := errors.AsType[*net.OpError](down)
-	isSlow := ok && op.Op == "read" && op.Timeout()
-	return down != nil && !isSlow && !isLogin && !errors.Is(down, upstream.ErrOtherBroker)
 }
 
 // maxProducePause makes ten retries last as long as the default delivery.timeout.ms of Java's producer.

@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/internal/accept"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/heldsocket"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/relay"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -145,7 +146,6 @@ func (s *Server) serveBroker(listener *Listener, socket *proxy.Port) {
 		p.l.Close()
 		return
 	}
-	s.running.Go(func() { s.followBroker(socket) })
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
@@ -172,6 +172,9 @@ func (s *Server) serve(p *port) error {
 		return ErrClosed
 	}
 	s.listeners[l] = struct{}{}
+	if socket, ok := p.l.(*heldsocket.Refusable); ok && s.mayRefuse(p) {
+		s.running.Go(func() { s.followBroker(p, socket) })
+	}
 	s.mu.Unlock()
 	for {
 		nc, err := l.Accept()

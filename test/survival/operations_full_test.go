@@ -17,6 +17,7 @@ import (
 var operations = []operation{
 	transfer,
 	killLeader,
+	{"kill-broker", (*site).killBroker, "kill"},
 	{"pause", (*site).pauseLeader, "pause"},
 	restartKcoord,
 	{"restart-brokers", (*site).restartBrokers, "restart-brokers"},
@@ -26,14 +27,37 @@ var operations = []operation{
 	{"give-back-and-take", (*site).giveBackAndTake, "election"},
 }
 
-// pauseLeader lasts longer than a broker's session, so that the leader is replaced with Kafka alone too.
+// longOutage exceeds a broker's session, so that Kafka replaces the broker.
+const longOutage = 12 * time.Second
+
+// killBroker leaves a sidecar running, as Kubernetes does. Then both crash, and the sidecar is back long before its broker.
+func (s *site) killBroker() {
+	outage := func() {
+		time.Sleep(longOutage)
+		s.awaitApps(outageLimit)
+		s.repair()
+	}
+	s.broker().Kill()
+	outage()
+	if !s.hasSidecars {
+		return
+	}
+	s.lead(s.victim)
+	s.awaitApps(outageLimit)
+	s.logf("  kill both")
+	s.broker().Kill()
+	s.node().Kill()
+	s.node().Start()
+	outage()
+}
+
 func (s *site) pauseLeader() {
 	var process interface{ Signal(os.Signal) error } = s.broker()
 	if s.kcoord != nil {
 		process = s.node()
 	}
 	rig.Check(s.t, process.Signal(syscall.SIGSTOP))
-	time.Sleep(12 * time.Second)
+	time.Sleep(longOutage)
 	rig.Check(s.t, process.Signal(syscall.SIGCONT))
 	s.awaitApps(outageLimit)
 	s.repair()

@@ -58,6 +58,11 @@ type Port struct {
 	advertised Address // if its host is empty, clients get the host that they have connected to
 }
 
+func (p *Port) socket() *heldsocket.Refusable { return p.Listener.(*heldsocket.Refusable) }
+
+// Refuse makes the port refuse new connections, or accept them again. Open connections are not affected.
+func (p *Port) Refuse(refuses bool) error { return p.socket().Refuse(refuses) }
+
 // OpenGateway opens the ports of the brokers that the setting gateway.listen names. The ports of other brokers are
 // opened when the gateway first sees them.
 func OpenGateway(listen, advertise Ports, log zerolog.Logger) (*Gateway, error) {
@@ -157,7 +162,7 @@ func (g *Gateway) open(id int32) (*Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Port{Node: id, Listener: newPortSocket(l)}
+	p := &Port{Node: id, Listener: heldsocket.NewRefusable(l)}
 	var ok bool
 	if p.advertised, ok = g.advertise.address(id); !ok {
 		p.advertised = Address{listen.Host, l.Addr().(*net.TCPAddr).Port}
@@ -194,7 +199,7 @@ func (p *Port) address(host string) Address {
 func (g *Gateway) Advertised(host string) map[int32]Address {
 	all := map[int32]Address{}
 	g.each(func(p *Port) {
-		if p.isAccepting() {
+		if p.socket().IsAccepting() {
 			all[p.Node] = p.address(host)
 		}
 	})

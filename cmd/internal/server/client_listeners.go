@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/heldsocket"
 )
 
 // clientListener is an open listener for Kafka clients.
@@ -38,6 +39,7 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 	if l.socket, err = listen(c.Listen, setting); err != nil {
 		return err
 	}
+	l.socket = heldsocket.NewRefusable(l.socket)
 	s.onClose(func(context.Context) error { l.socket.Close(); return nil }) // needed if the start fails before the listener is served
 	l.Advertised = cmp.Or(c.Advertise, namedAddress(c.Listen, l.socket.Addr()))
 	if !c.GatewayListen.Empty() {

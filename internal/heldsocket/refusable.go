@@ -1,14 +1,12 @@
-package proxy
+package heldsocket
 
 import (
 	"net"
 	"sync"
-
-	"github.com/kcoord/kcoord/internal/heldsocket"
 )
 
-// portSocket is the listener of a broker's port. It can stop listening for a while without failing Accept.
-type portSocket struct {
+// Refusable is a listener that can stop listening for a while without failing Accept.
+type Refusable struct {
 	addr net.Addr
 
 	mu       sync.Mutex
@@ -17,15 +15,18 @@ type portSocket struct {
 	isClosed bool
 }
 
-func newPortSocket(l net.Listener) *portSocket {
-	s := &portSocket{addr: l.Addr(), l: l}
+// NewRefusable wraps a result of Listen.
+func NewRefusable(l net.Listener) *Refusable {
+	s := &Refusable{addr: l.Addr(), l: l}
 	s.changed.L = &s.mu
 	return s
 }
 
-func (s *portSocket) Addr() net.Addr { return s.addr }
+// Addr implements net.Listener.
+func (s *Refusable) Addr() net.Addr { return s.addr }
 
-func (s *portSocket) Accept() (net.Conn, error) {
+// Accept implements net.Listener.
+func (s *Refusable) Accept() (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for !s.isClosed {
@@ -44,7 +45,7 @@ func (s *portSocket) Accept() (net.Conn, error) {
 }
 
 // Close does not refuse connections at a held socket, because they wait for the next process.
-func (s *portSocket) Close() (err error) {
+func (s *Refusable) Close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.changed.Broadcast()
@@ -54,24 +55,23 @@ func (s *portSocket) Close() (err error) {
 	return err
 }
 
-func (p *Port) isAccepting() bool {
-	s := p.Listener.(*portSocket)
+// IsAccepting reports whether the port accepts new connections.
+func (s *Refusable) IsAccepting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.l != nil
 }
 
 // Refuse makes the port refuse new connections, or accept them again. Open connections are not affected.
-func (p *Port) Refuse(refuses bool) (err error) {
-	s := p.Listener.(*portSocket)
+func (s *Refusable) Refuse(refuses bool) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.changed.Broadcast()
 	switch {
 	case refuses && s.l != nil:
-		err, s.l = heldsocket.Refuse(s.l), nil
+		err, s.l = Refuse(s.l), nil
 	case !refuses && s.l == nil && !s.isClosed:
-		s.l, err = heldsocket.Listen(s.addr.String())
+		s.l, err = Listen(s.addr.String())
 	}
 	return err
 }

@@ -1,0 +1,77 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/heldsocket"
+)
+
+// A port that stands for a dead broker refuses connections, as the broker's own port does. Closing them is not enough: franz-go
+// looks for a new coordinator only if it cannot connect to the old one.
+
+// followInterval is how often a port adopts the result of the latest check of its broker.
+const followInterval = 100 * time.Millisecond
+
+// followBroker makes a port refuse connections while its broker is dead, until the server shuts down.
+func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	go func() { <-s.stop; cancel() }()
+	for tick, hasFailed := time.Tick(followInterval), false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		var err error
+		if p.listener.Gateway == nil {
+			err = socket.Refuse(s.isFollowerWithoutBroker(ctx, p))
+		} else if n := s.o.Upstream.Node(p.node); n != nil {
+			err = socket.Refuse(isDead(n.Down(ctx)))
+		}
+		if err != nil && !hasFailed {
+			s.o.Log.Error().Err(err).Int32("node", p.node).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
+		}
+		hasFailed = err != nil
+	}
+}
+
+// mayRefuse reports whether a port can stand for a dead broker. A gateway's own port and a single sidecar are also the coordinator.
+func (s *Server) mayRefuse(p *port) bool {
+	if p.listener.Gateway != nil {
+		return p.node >= 0
+	}
+	return s.o.Quorum != nil
+}
+
+// isFollowerWithoutBroker is for a sidecar's port. It confirms a failed refresh with a connection of its own, because the broker
+// may be back by now, and because kcoord's account may use another listener.
+func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
+	if s.o.Quorum.Role().Node != nil || !isDialError(s.o.Upstream.Down()) {
+		return false
+	}
+	nc, err := s.dialFor(ctx, p, nil)
+	if err == nil {
+		nc.Close()
+	}
+	return isDialError(err)
+}
+
+func isDialError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
+}
+
+// isDead reports whether the result of a broker's check means that its port must refuse connections. Clients may still
+// succeed if the broker is only slow, or refuses only kcoord's account. If another broker has the address, they must
+// connect to learn that.
+func isDead(down error) bool {
+	_, isLogin := errors.AsType[*upstream.LoginError](down)
+	op, ok := errors.AsType[*net.OpError](down)
+	isSlow := ok && op.Op == "read" && op.Timeout()
+	return down != nil && !isSlow && !isLogin && !errors.Is(down, upstream.ErrOtherBroker)
+}
