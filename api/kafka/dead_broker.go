@@ -16,6 +16,9 @@ import (
 // followInterval is how often a port adopts the result of the latest check of its broker.
 const followInterval = 100 * time.Millisecond
 
+// reachedFor is how long a sidecar trusts a successful attempt to connect. The broker may log each one.
+const reachedFor = 5 * time.Second
+
 // followBroker makes a port refuse connections while its broker is dead, until the server shuts down.
 func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 	ctx, cancel := context.WithCancel(s.ctx)
@@ -28,15 +31,19 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 		case <-tick:
 		}
 		var err error
+		wasAccepting := socket.IsAccepting()
 		if p.listener.Gateway == nil {
 			err = socket.Refuse(s.isFollowerWithoutBroker(ctx, p))
 		} else if n := s.o.Upstream.Node(p.node); n != nil {
 			err = socket.Refuse(isDead(n.Down(ctx)))
 		}
 		if err != nil && !hasFailed {
-			s.o.Log.Error().Err(err).Int32("node", p.node).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
+			s.o.Log.Error().Err(err).Stringer("port", socket.Addr()).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
 		}
 		hasFailed = err != nil
+		if wasAccepting && !socket.IsAccepting() && !s.isDraining() {
+			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("a port refuses connections until its broker is back")
+		}
 	}
 }
 
@@ -48,17 +55,21 @@ func (s *Server) mayRefuse(p *port) bool {
 	return s.o.Quorum != nil
 }
 
-// isFollowerWithoutBroker is for a sidecar's port. It confirms a failed refresh with a connection of its own, because the broker
-// may be back by now, and because kcoord's account may use another listener.
+// isFollowerWithoutBroker reports whether a sidecar's port must refuse connections. After a failed refresh it tries to connect like
+// a client, because the broker may be back by now, and because kcoord's account may use another listener.
 func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
-	if s.o.Quorum.Role().Node != nil || !isDialError(s.o.Upstream.Down()) {
+	isFollower := func() bool { return s.o.Quorum.Role().Node == nil }
+	if !isFollower() || !isDialError(s.o.Upstream.Down()) || time.Since(p.reachedAt) < reachedFor {
 		return false
 	}
 	nc, err := s.dialFor(ctx, p, nil)
-	if err == nil {
+	if isDialError(err) {
+		return isFollower() // the attempt may have taken seconds
+	}
+	if p.reachedAt = time.Now(); err == nil {
 		nc.Close()
 	}
-	return isDialError(err)
+	return false
 }
 
 func isDialError(err error) bool {

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/ssl"
@@ -38,6 +39,7 @@ type port struct {
 	node      int32 // the broker whose clients use it; -1: kcoord's own port
 	l         net.Listener
 	announced atomic.Pointer[announcement]
+	reachedAt time.Time // when followBroker last connected to the broker
 
 	lacksCoordinator atomic.Bool // the broker's own group coordinator did not start in time, so nobody waits for it again
 }

@@ -20,7 +20,7 @@ import (
 type clientListener struct {
 	kafka.Listener
 	config config.Listener
-	socket net.Listener
+	socket *heldsocket.Refusable
 
 	brokers     *upstream.Broker // knows the brokers' addresses for this listener
 	upstreamTLS *ssl.Stores      // nil: connections to the brokers are not encrypted
@@ -36,10 +36,11 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 	if !s.config.IsDefault("listeners") {
 		setting = "the setting listeners"
 	}
-	if l.socket, err = listen(c.Listen, setting); err != nil {
+	socket, err := listen(c.Listen, setting)
+	if err != nil {
 		return err
 	}
-	l.socket = heldsocket.NewRefusable(l.socket)
+	l.socket = heldsocket.NewRefusable(socket)
 	s.onClose(func(context.Context) error { l.socket.Close(); return nil }) // needed if the start fails before the listener is served
 	l.Advertised = cmp.Or(c.Advertise, namedAddress(c.Listen, l.socket.Addr()))
 	if !c.GatewayListen.Empty() {

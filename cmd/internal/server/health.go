@@ -56,6 +56,9 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 		if err := check(l.brokers); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
+		if checkBroker(s.upstream) == nil && !l.socket.IsAccepting() {
+			return fmt.Errorf("listener %s has not opened its port again since the broker was down: if this lasts, see the log", l.Name)
+		}
 	}
 	if s.quorum != nil {
 		return s.quorum.checkReady()
