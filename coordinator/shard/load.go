@@ -149,7 +149,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 // load reads an entity into the machine. If the shard fails meanwhile, load returns nil, and ensureLoaded tries again.
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log := s.epoch, s.log
-	isStored := s.admitter == nil || s.admitter.Owns(entity) // its move, if any, is not loaded yet
+	isStored := s.admitter == nil || s.admitter.Owns(entity) // Owns knows of no move before the load
 	s.pause()
 	if s.o.Memory != nil {
 		s.o.Memory.misses.Add(1)

@@ -101,11 +101,16 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 // The result is a snapshot of the database from before the next fold, which may store only a part of a step.
 func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {
 	s.mu.Lock()
-	isFolded := end() == 0
+	folded := s.tail.folded
 	s.mu.Unlock()
-	if isFolded {
-		return s.b.db.NewIter(nil)
+	iter, err := s.b.db.NewIter(nil)
+	s.mu.Lock()
+	isComplete := end() == 0 && s.tail.folded == folded // so the tail had none of the records at the time of the snapshot
+	s.mu.Unlock()
+	if err != nil || isComplete {
+		return iter, err
 	}
+	iter.Close()
 	s.folding.Lock()
 	defer s.folding.Unlock()
 	durable := storage.Offset(s.durable.Load()) // first, so that the fold includes each needed step below it
@@ -119,7 +124,7 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 	return s.b.db.NewIter(nil)
 }
 
-// wholeTail is an argument for foldForRead.
+// wholeTail makes foldForRead fold all durable records.
 func wholeTail() storage.Offset { return math.MaxInt64 }
 
 // foldTail is foldUpTo for batches that have about tailBytes bytes. Only steps below the offset durable count as

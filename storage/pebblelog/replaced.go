@@ -21,7 +21,8 @@ func sumOf(key []byte) keySum { return keySum(maphash.Bytes(keySeed, key)) }
 func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offset) {
 	key := sumOf(r.Key)
 	b.live++
-	// A fold must not skip a tombstone, which also deletes pending records. So it adds nothing, and naming it breaks the sum.
+	// A fold must not skip a tombstone, which also deletes pending records. So the sum lacks its key, and is wrong
+	// if another record names it.
 	if r.Value != nil {
 		b.liveKeys += key
 	}

@@ -15,6 +15,7 @@ import (
 // Guarded by shard.mu.
 type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
+	folded   storage.Offset // the argument of the latest dropFolded
 	entities map[string]*tailEntity
 	orphans  []tailOrphan // sorted by key
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
@@ -162,7 +163,7 @@ func (x *tailIndex) dropFolded(folded storage.Offset) {
 	for i := range n {
 		x.reweigh(x.batches[i].weight(), weight{})
 	}
-	x.batches = x.batches[n:]
+	x.batches, x.folded = x.batches[n:], folded
 	x.replaced.dropBelow(folded)
 }
 
