@@ -52,7 +52,7 @@
 //
 // A shard reports a group's first change after each round. Changed groups wait in a list, the oldest first. Resets and
 // deletions have their own list and do not wait, because the broker's older offsets would skip records. Groups that failed or are
-// bypassed wait in two more such lists, so that a slow broker does not delay the groups of other brokers. A sweep compares all
+// bypassed back off in two more lists, one of them for resets. So a slow broker does not delay the groups of others. A sweep compares all
 // other groups, at the start and then periodically. It finds the changes that a crash has removed from the lists.
 //
 // # The rate

@@ -101,7 +101,7 @@ type Stats struct {
 	Bypassed int           // groups
 	Writes   int64         // rounds that changed a group at the broker
 	Errors   int64         // rounds that failed
-	// Stalled is how long attempts have kept failing or have been slow. It does not grow while groups only wait for their turn.
+	// Stalled is how long attempts have kept failing or have been slow. It does not grow while groups only wait because of the rate.
 	Stalled time.Duration
 }
 

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	maxEntries = 200_000 // about 35 MB; the sweep finds the changes of further groups
-	urgentRoom = 20_000  // further entries, only for urgent changes
-	minBackoff = time.Second
-	maxBackoff = 10 * time.Second
+	maxEntries    = 200_000 // about 35 MB; the sweep finds the changes of further groups
+	maxWithUrgent = 220_000 // only urgent changes may exceed maxEntries
+	minBackoff    = time.Second
+	maxBackoff    = 10 * time.Second
 
 	maxDeniedBackoff = 30 * time.Second // rights rarely change, and the broker logs each denial
 )
@@ -34,7 +34,7 @@ type entry struct {
 // list contains entries in the order of their arrival. It may contain entries that have left it: see entry.list.
 type list struct {
 	entries []*entry
-	onTime  time.Time // until then, only the rate has delayed its batches
+	onTime  time.Time // the end of the pause after its latest healthy batch
 }
 
 // queue holds the groups that wait for a round, and ensures that a group has only one round at a time.
@@ -58,7 +58,7 @@ func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 	defer q.mu.Unlock()
 	e := q.entries[group]
 	if e == nil {
-		if len(q.entries) >= maxEntries+urgentRoom || len(q.entries) >= maxEntries && !isUrgent {
+		if q.isFull(isUrgent) {
 			return false
 		}
 		e = &entry{group: group, since: now}
@@ -74,6 +74,16 @@ func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 		q.urgentRetries.push(e, e.due)
 	}
 	return true
+}
+
+// isFull reports whether the queue refuses another group.
+//
+// REQUIRES: mu held.
+func (q *queue) isFull(isUrgent bool) bool {
+	if isUrgent {
+		return len(q.entries) >= maxWithUrgent
+	}
+	return len(q.entries) >= maxEntries
 }
 
 // begin starts a round, unless the group has one.
@@ -170,7 +180,7 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 	delete(q.running, group)
 	e := q.entries[group]
 	if e == nil {
-		if isDone || len(q.entries) >= maxEntries {
+		if isDone || q.isFull(r.hasReset) {
 			return err
 		}
 		e = &entry{group: group, since: *cmp.Or(r.m.unswept.Load(), &now)}
@@ -242,7 +252,7 @@ func (q *queue) failingFor(group string) time.Duration {
 	return q.entries[group].failingFor(time.Now())
 }
 
-// failingFor returns 0 if the retry has long waited for its turn, because the cause may have ended. The entry may be nil.
+// failingFor returns 0 if the retry is long overdue, because the cause may have ended. The entry may be nil.
 func (e *entry) failingFor(now time.Time) time.Duration {
 	if e == nil || e.backoff == 0 || now.Sub(e.due) > maxDeniedBackoff {
 		return 0

@@ -42,12 +42,12 @@ func (o outcome) timeAt(rate int) time.Duration {
 	return time.Duration(o.cost / float64(max(rate, 1)) * float64(time.Second))
 }
 
-// isSlow reports whether a batch that has just ended was slow, and slower than the rate demands.
+// isSlow reports whether a batch that has just ended took longer than both slowBatch and its time at the rate.
 func (o outcome) isSlow(rate int) bool {
 	return time.Since(o.began)+o.throttle >= max(slowBatch, o.timeAt(rate))
 }
 
-// batchSize keeps a batch below a second of a low rate, and at a tenth of a second of a high one.
+// batchSize returns the groups in a batch: fewer at a very low rate, and more at a high one.
 func batchSize(rate int) int { return max(min(rate, normalBatch), min(rate/10, maxBatch), 1) }
 
 // requestsInFlight returns the limit for a batch at one broker. Only commands and a high rate get many connections.
