@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -77,6 +78,15 @@ func (a *app) start(bootstrap []string, user string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.process, a.parsed, a.uncommitted = rig.Background(a.t, a.name, cmd), 0, map[int]int64{}
+}
+
+// killWithStacks ends an application that hangs. Those in Go and Java first show where they wait.
+func (a *app) killWithStacks() {
+	before := len(a.process.Log())
+	a.process.Signal(syscall.SIGQUIT)
+	time.Sleep(time.Second)
+	a.process.Kill()
+	a.t.Logf("%s has hung at:\n%s", a.name, a.process.Log()[before:])
 }
 
 // parse handles the lines that the application has printed since the previous call.

@@ -197,7 +197,7 @@ func (s *site) observe(action func()) map[string]result {
 	for _, a := range s.apps {
 		results[a.name] = a.takeResult(offset)
 		if results[a.name].fate == hung {
-			a.process.Kill()
+			a.killWithStacks()
 		}
 	}
 	return results
