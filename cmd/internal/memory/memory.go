@@ -29,7 +29,7 @@ var Setup = sync.OnceValue(func() Limits {
 		debug.SetMemoryLimit(l.softLimit())
 	}
 	if os.Getenv("GOGC") == "" {
-		pace(100)
+		l.pace(100)
 	}
 	return l
 })
@@ -43,7 +43,9 @@ func known(limit uint64, err error) int64 {
 
 // Idle returns the default of idle.memory.max.bytes: a quarter of the lowest limit. The rest is for the list of all
 // stored entities, members, connections, pebble and garbage.
-func (l Limits) Idle() int64 {
+func (l Limits) Idle() int64 { return l.lowest() / 4 }
+
+func (l Limits) lowest() int64 {
 	const unknown = 1 << 30
 	var lowest int64
 	for _, limit := range []int64{l.Machine, l.Cgroup, l.Go} {
@@ -54,28 +56,30 @@ func (l Limits) Idle() int64 {
 	if lowest == 0 {
 		lowest = unknown
 	}
-	return lowest / 4
+	return lowest
 }
 
 // softLimit returns the collector's limit in a cgroup. It leaves room for the memory that Go does not count.
 func (l Limits) softLimit() int64 { return max(l.Cgroup-l.Cgroup/10-outsideHeap, l.Cgroup/2) }
 
 // percentFor returns GOGC for a live heap. With Go's default, garbage would double the memory of many groups. Each
-// cycle allows minGarbage or minPercent of the live heap, so the collector's cost for each request stays bounded.
-func percentFor(live uint64) int {
+// cycle allows an amount of garbage that grows with the limit, or minPercent of the live heap. So the collector's cost for
+// each request stays bounded.
+func (l Limits) percentFor(live uint64) int {
 	const minGarbage, minPercent, step = 40 << 20, 30, 10
-	return int(min(max(100*minGarbage/max(live, 1)/step*step, minPercent), 100))
+	garbage := uint64(max(l.lowest()/32, minGarbage))
+	return int(min(max(100*garbage/max(live, 1)/step*step, minPercent), 100))
 }
 
 // pace sets GOGC after each cycle of the collector.
-func pace(current int) {
+func (l Limits) pace(current int) {
 	runtime.AddCleanup(new([4]*int), func(current int) {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
-		percent := percentFor(live[0].Value.Uint64())
+		percent := l.percentFor(live[0].Value.Uint64())
 		if percent != current {
 			debug.SetGCPercent(percent)
 		}
-		pace(percent)
+		l.pace(percent)
 	}, current)
 }

@@ -31,6 +31,20 @@ func TestSoftLimit(t *testing.T) {
 	}
 }
 
+func TestGarbageFollowsTheRoom(t *testing.T) {
+	for limits, want := range map[Limits]int{
+		{}:                     30,
+		{Machine: 16384 * mib}: 100,
+		{Machine: 4096 * mib}:  50,
+		{Machine: 16384 * mib, Cgroup: 1024 * mib}: 30,
+		{Machine: 16384 * mib, Go: 512 * mib}:      30,
+	} {
+		if got := limits.percentFor(250 * mib); got != want {
+			t.Errorf("%+v: GOGC is %d, want %d", limits, got, want)
+		}
+	}
+}
+
 // TestSetup checks that GOMEMLIMIT counts and stays, and that the pace follows the heap in both directions.
 func TestSetup(t *testing.T) {
 	t.Setenv("GOGC", "")
