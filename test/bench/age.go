@@ -11,7 +11,7 @@ import (
 
 const (
 	busyInterval = 10 * time.Second // between two commits of a busy group
-	ageTurns     = 90               // several times the age at which the mirror aims
+	ageTurns     = 500              // more than the age of 100,000 groups, in seconds
 )
 
 // mirrorAge measures how old the copy at a real Kafka gets while all groups are busy. One more group numbers its

@@ -42,6 +42,7 @@ func (b *bench) resetAll(results *table, s, kafka *server, clients offsetClients
 	if applied := strings.Count(out, "Applied to group "+clients.prefix()); applied != clients.size() {
 		b.t.Fatalf("the reset has changed %d of %d groups", applied, clients.size())
 	}
+	results.add("Reset, warnings", 0, float64(strings.Count(out, "kcoord: warning:")))
 	for _, at := range []*server{kafka, s} {
 		b.check(clients.reconnect(at))
 		b.checkServer(at, clients.forAllGroups((*offsetClient).expectStart))

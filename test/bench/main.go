@@ -28,7 +28,7 @@ type mode struct {
 
 // scaleModes are the parts of the mode scale.
 var scaleModes = []mode{
-	{"node", "commits by number of groups, transactions, listing and memory, beside Kafka", func(b *bench) { b.scale("One node", 1) }, false},
+	{"node", "commits by number of groups and shape, transactions and memory, beside Kafka", func(b *bench) { b.scale("One node", 1) }, false},
 	{"quorum", "the same with three nodes, beside three brokers", func(b *bench) { b.scale("Three nodes", 3) }, false},
 	{"capped", "start, listing, failover and expiry under a memory cap", (*bench).capped, false},
 }
@@ -132,7 +132,7 @@ func parseOptions(args []string) (options, error) {
 	flags.IntVar(&o.rounds, "rounds", 7, "rounds of each load")
 	flags.IntVar(&o.repeats, "repeats", 3, "restarts, saves, dumps, later scrapes, and failovers in the mode capped")
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
-	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; twice as long in the modes node and quorum")
+	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; 75 % longer in the modes node and quorum")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "shortest warm-up of Kafka with each load; kcoord gets a twentieth")
 	flags.DurationVar(&o.simulate, "simulate", 30*24*time.Hour, "for how long the groups commit in the simulation of the mode history")
 	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\", and joins the mode forwarding")

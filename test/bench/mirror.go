@@ -4,10 +4,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/kcoord/kcoord/test/rig"
@@ -54,15 +50,16 @@ func (b *bench) awaitMirror(s *server) {
 	}
 }
 
-const mirrorRateKey = "offsets.mirror.groups.per.second"
+// startMirrorBroker starts a Kafka that only gets the requests of kcoord. A kcoord with a fast mirror warms it up.
+func (b *bench) startMirrorBroker() *rig.Broker {
+	with := *b
+	with.common = rig.Settings{"transaction.partition.verification.enable": "false"}
+	broker := with.startKafka(b.t, 1)[0]
+	b.create(broker, coordinatorTopic("__transaction_state", 1))
 
-// limitMirror keeps the mirror's rate from rising. It does not restart kcoord, which would forget the pace of the groups.
-func (b *bench) limitMirror(s *server) {
-	if s.isKafka {
-		return
-	}
-	file := s.kcoord.Flags[slices.Index(s.kcoord.Flags, "--properties")+1]
-	b.check(os.WriteFile(file, []byte(mirrorRateKey+"=250\n"), 0o600))
-	b.check(s.kcoord.Signal(syscall.SIGHUP))
-	rig.Await(b.t, "the reload of "+s.name, func() bool { return strings.Contains(s.kcoord.Log(), "SIGHUP: "+mirrorRateKey) })
+	c := b.startKcoordWith(broker, rig.Settings{"offsets.mirror.groups.per.second": "1000000", "offsets.mirror.interval.ms": "10"})
+	defer c.Kill()
+	clients := b.newOffsetClients(kcoordServer("kcoord", c), 4, b.groups, b.partitions[0])
+	b.warmUp(kafkaServer(broker), clients.operations(changedPartitions.commit), load{name: "Mirror", warmup: b.warmup / 2, awaitsCompilers: true})
+	return broker
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,8 @@ type group struct {
 	name               string
 	seed               uint32
 	sent, acknowledged int64 // numbers of the latest commits
+	// byPartition has the number of each partition's acknowledged commit. It is nil while all have the same one.
+	byPartition []int64
 
 	producer producerID // only if the name is also a transactional id
 }
@@ -48,6 +51,7 @@ type offsetClient struct {
 	groups []*group
 	next   int
 
+	partitions    []kmsg.OffsetCommitRequestTopicPartition // commitRequest has some of them
 	commitRequest *kmsg.OffsetCommitRequest
 	fetchRequest  *kmsg.OffsetFetchRequest
 	committer     *exchange[*kmsg.OffsetCommitResponse]
@@ -62,7 +66,7 @@ func (b *bench) newOffsetClients(s *server, connections, groups, partitions int)
 		commit := rawclient.CommitRequest("", "", -1, topic, 0, partitions, 0, new(""))
 		clients[i] = &offsetClient{
 			conn: b.connect(s), prefix: prefix, commitRequest: commit, committer: newExchange(commit, firstCommitError),
-			fetchRequest: rawclient.FetchRequest("", topic, 0, partitions),
+			fetchRequest: rawclient.FetchRequest("", topic, 0, partitions), partitions: slices.Clone(commit.Topics[0].Partitions),
 		}
 	}
 	clients.grow(max(groups, connections))
@@ -105,21 +109,36 @@ func (c *offsetClient) nextGroup() *group {
 	return c.groups[c.next]
 }
 
-func (c *offsetClient) commit(g *group) error {
+func (c *offsetClient) commit(g *group) error { return c.commitSome(g, samePartitions) }
+
+// commitSome commits the partitions of a shape, and at least one.
+func (c *offsetClient) commitSome(g *group, s shape) error {
 	g.sent++
-	c.commitRequest.Group = g.name
-	partitions := c.commitRequest.Topics[0].Partitions
-	for i := range partitions {
-		partitions[i].Offset = g.offset(g.sent, partitions[i].Partition)
+	sent := c.commitRequest.Topics[0].Partitions[:0]
+	for i, p := range c.partitions {
+		if s.has(g, p.Partition) || len(sent) == 0 && i == len(c.partitions)-1 {
+			p.Offset = g.offset(g.sent, p.Partition)
+			sent = append(sent, p)
+		}
 	}
+	if len(sent) < len(c.partitions) && g.byPartition == nil {
+		g.byPartition = slices.Repeat([]int64{g.acknowledged}, len(c.partitions))
+	}
+	c.commitRequest.Group, c.commitRequest.Topics[0].Partitions = g.name, sent
 	if err := c.committer.once(c.conn); err != nil {
 		return fmt.Errorf("committing for %s: %w", g.name, err)
 	}
-	g.acknowledged = g.sent
+	if len(sent) == len(c.partitions) {
+		g.acknowledged, g.byPartition = g.sent, nil
+		return nil
+	}
+	for _, p := range sent {
+		g.byPartition[p.Partition] = g.sent
+	}
 	return nil
 }
 
-// fetch checks that all partitions have the offsets of one commit, which is not older than the acknowledged one.
+// fetch checks that no offset is older than the acknowledged one. After commits of all partitions, they must be from one commit.
 func (c *offsetClient) fetch(g *group) error {
 	c.fetchRequest.Groups[0].Group = g.name
 	resp, err := rawclient.Do(c.conn, c.fetchRequest, kmsg.NewPtrOffsetFetchResponse())
@@ -127,17 +146,20 @@ func (c *offsetClient) fetch(g *group) error {
 		return err
 	}
 	topics := resp.Groups[0].Topics
-	if len(topics) != 1 || len(topics[0].Partitions) != len(c.commitRequest.Topics[0].Partitions) {
+	if len(topics) != 1 || len(topics[0].Partitions) != len(c.partitions) {
 		return cmp.Or(kerr.ErrorForCode(resp.Groups[0].ErrorCode), fmt.Errorf("%w: %s lacks partitions", errWrongOffset, g.name))
 	}
-	commit := topics[0].Partitions[0].Offset >> 32
+	commit, acknowledged := topics[0].Partitions[0].Offset>>32, g.acknowledged
 	for _, p := range topics[0].Partitions {
 		if code := cmp.Or(resp.Groups[0].ErrorCode, p.ErrorCode); code != 0 {
 			return fmt.Errorf("fetching for %s: %w", g.name, kerr.ErrorForCode(code))
 		}
-		if commit < g.acknowledged || commit > g.sent || p.Offset != g.offset(commit, p.Partition) {
+		if g.byPartition != nil {
+			commit, acknowledged = p.Offset>>32, g.byPartition[p.Partition]
+		}
+		if commit < acknowledged || commit > g.sent || p.Offset != g.offset(commit, p.Partition) {
 			return fmt.Errorf("%w: partition %d of %s has %#x, but commit %#x was acknowledged",
-				errWrongOffset, p.Partition, g.name, p.Offset, g.acknowledged)
+				errWrongOffset, p.Partition, g.name, p.Offset, acknowledged)
 		}
 	}
 	return nil

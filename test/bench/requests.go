@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -55,16 +54,20 @@ func send[T kmsg.Response](conn *rawclient.Conn, req kmsg.Request, errorCode fun
 }
 
 // exchange is a request that a load repeats with other values. It allocates nothing, and decodes a response only if that
-// differs from the last successful one, because the clients take their CPU time from the servers.
+// differs from earlier successful ones, because the clients take their CPU time from the servers.
 type exchange[T kmsg.Response] struct {
 	request   kmsg.Request
 	errorCode func(T) int16
 
-	buffer, success []byte
+	buffer    []byte
+	successes map[string]bool
 }
 
+// maxSuccesses is enough for each choice among ten partitions.
+const maxSuccesses = 1 << 10
+
 func newExchange[T kmsg.Response](req kmsg.Request, errorCode func(T) int16) *exchange[T] {
-	return &exchange[T]{request: req, errorCode: errorCode}
+	return &exchange[T]{request: req, errorCode: errorCode, successes: map[string]bool{}}
 }
 
 // once sends the request, and does not retry.
@@ -84,7 +87,7 @@ func (e *exchange[T]) once(conn *rawclient.Conn) error {
 	if _, err := io.ReadFull(conn.In, e.buffer); err != nil {
 		return err
 	}
-	if e.success != nil && bytes.Equal(e.buffer, e.success) {
+	if e.successes[string(e.buffer)] {
 		return nil
 	}
 	resp := e.request.ResponseKind().(T)
@@ -94,7 +97,9 @@ func (e *exchange[T]) once(conn *rawclient.Conn) error {
 	if code := e.errorCode(resp); code != 0 {
 		return fmt.Errorf("%s: %w", kmsg.NameForKey(e.request.Key()), kerr.ErrorForCode(code))
 	}
-	e.success = append(e.success[:0], e.buffer...)
+	if len(e.successes) < maxSuccesses {
+		e.successes[string(e.buffer)] = true
+	}
 	return nil
 }
 

@@ -4,109 +4,113 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/rig"
 )
 
-// scale compares the servers while the number of active groups grows. Memory and listing refer to the largest number.
+// scale compares the servers while the number of active groups grows. Memory and the restart refer to the largest number.
 func (b *bench) scale(title string, nodes int) {
-	servers := b.pairWithOwnKafka(nodes)
+	servers := b.startPair(nodes, b.startMirrorBroker(), func() rig.Brokers { return b.startKafka(b.t, nodes) })
+	servers[1].mirrorBroker = servers[0].bystander // none with -against, because both kcoords share the broker
 	results := comparisonOf(servers)
 	results.title = title
 	defer results.print(b.out) // also after a failure, because the rows take minutes
 
 	defer func(turn time.Duration) { b.turn = turn }(b.turn)
-	b.turn *= 2 // so a server does most of its background work in its own turn
-	compare := func(l load) string {
+	// A server does most of its background work in a longer turn. From 2 s on, the mirror would avoid its stopped broker.
+	b.turn += b.turn * 3 / 4
+	compare := func(l load) {
 		l.countsBackground, l.awaitsCompilers = true, true
 		b.compare(results, servers, l)
-		return l.cpuLabel()
 	}
 	clients := map[*server]offsetClients{}
 	for _, s := range servers {
 		clients[s] = b.newOffsetClients(s, b.connections, 0, b.partitions[0])
 	}
-	largest := b.sizes[len(b.sizes)-1]
-	commits := func(groups int, warmup time.Duration) load {
-		name := "Commit, " + formatCount(groups) + " groups"
-		return load{name: name, warmup: warmup, prepare: func(s *server) ([]operation, func() error) {
-			if clients[s].size() < groups {
-				clients[s].grow(groups)
-				if rate := b.commitFirst(s, clients[s]); groups == largest && len(b.sizes) > 1 { // with one size, Kafka is still cold
-					results.add(name+", first commits, per second", slices.Index(servers, s), rate)
-				}
+	for i, groups := range b.sizes {
+		if nodes == 1 && i > 0 && i == len(b.sizes)-1 { // Kafka is warm by now
+			for column, s := range servers {
+				b.awaitMirror(servers[1])
+				b.commitAtPace(results, column, s, clients[s], groups/5)
 			}
-			return clients[s].operations((*offsetClient).commit), clients[s].verify
-		}}
-	}
-
-	costs := []string{compare(commits(b.sizes[0], b.warmup))}
-	compare(b.transactionLoad()) // after the commits, whose compiled code it shares
-	for _, groups := range b.sizes[1:] {
-		costs = append(costs, compare(commits(groups, b.warmup/6))) // Kafka has compiled this code
+		}
+		for j, shape := range shapes {
+			l := b.shapeLoad(clients, groups, shape)
+			if i == 0 && j == 0 {
+				l.warmup = b.warmup // later loads find most code compiled
+			}
+			compare(l)
+		}
+		if i == 0 {
+			compare(b.transactionLoad()) // after the commits, whose compiled code it shares
+		}
 	}
 	for i, s := range servers {
-		if last := len(costs) - 1; last > 0 {
-			label := fmt.Sprintf("Growth of CPU from %s to %s groups", formatCount(b.sizes[last-1]), formatCount(b.sizes[last]))
-			results.add(label, i, results.median(costs[last], i)/results.median(costs[last-1], i))
-		}
 		results.add("Resident memory (MiB)", i, s.residentMiB())
-	}
-	for i, s := range slices.Backward(servers) { // kcoord has all rows, and so sets their order
-		if !s.isKafka {
-			b.awaitMirror(s)
-			// The list must not profit from the scrapes. kcoord reuses the lag for nine times as long as it took.
-			time.Sleep(9 * b.scrape(results, i, s, clients[s]))
-		}
-		b.list(results, i, s, groupKind, clients[s])
-	}
-	b.listAgain(results, servers)
-	for i, s := range servers {
 		results.add("Peak memory (MiB)", i, s.peakMiB())
-	}
-	if nodes == 1 && b.against == "" && b.settings[mirrorRateKey] == "" {
-		for _, s := range servers {
-			b.limitMirror(s)
-			b.check(clients[s].reconnect(s)) // Kafka closes idle connections
+		if !s.isKafka && nodes == 1 {
+			b.restartUnderLoad(results, i, s, clients[s])
 		}
-		l := commits(largest, b.warmup/6)
-		l.name += ", limited mirror"
-		compare(l)
 	}
 }
 
-// firstCommits is the number of a group's commits that get an event in kcoord's history, because their pace is still unknown.
+// shapeLoad lets groups commit without a pause. It keeps the connections of the clients.
+func (b *bench) shapeLoad(clients map[*server]offsetClients, groups int, shape shape) load {
+	return load{name: "Commit, " + formatCount(groups) + " groups, " + shape.name, warmup: b.warmup / 6, prepare: func(s *server) ([]operation, func() error) {
+		b.prepareGroups(s, clients[s], groups, shape)
+		return clients[s].operations(shape.commit), clients[s].verify
+	}}
+}
+
+// firstCommits is the number of each group's commits before kcoord is measured. A new group's first commits get events in the
+// history, which is more work than usual. After a pause they only fill the tail of the log, which is less.
 const firstCommits = 3
 
-// commitFirst returns the rate of the groups' first commits.
-func (b *bench) commitFirst(s *server, clients offsetClients) float64 {
-	began := time.Now()
-	for range firstCommits {
+// prepareGroups adds groups until there are this many, and brings the server into a steady state.
+func (b *bench) prepareGroups(s *server, clients offsetClients, groups int, shape shape) {
+	if clients.size() < groups || clients[0].groups[0].sent == 0 {
+		clients.grow(groups)
 		b.checkServer(s, clients.fill())
 	}
-	return float64(firstCommits*clients.size()) / time.Since(began).Seconds()
-}
-
-// listAgain repeats ListGroups, because Kafka has not compiled its code for the first one. kcoord's time includes that of
-// its broker, which lists the mirror's copies.
-func (b *bench) listAgain(results *table, servers []*server) {
-	for round := -b.rounds; round < b.rounds; round++ { // the first half warms up
-		for i, s := range servers {
-			began, cpu := time.Now(), b.cpuTime(s)
-			_, err := groupKind.listAt(s)
-			if b.checkServer(s, err); round >= 0 {
-				results.add("ListGroups, warmed up (s)", i, time.Since(began).Seconds())
-				results.add("ListGroups, warmed up, CPU (s)", i, (b.cpuTime(s) - cpu).Seconds())
-			}
-		}
+	for i := 0; i < firstCommits && !s.isKafka; i++ {
+		b.checkServer(s, clients.forAllGroups(shape.commit))
 	}
 }
 
-// scrape measures /metrics, beginning with the first request for the lag. It returns the time until the lag was complete.
-func (b *bench) scrape(results *table, column int, s *server, clients offsetClients) time.Duration {
+// commitAtPace lets each group commit every 5 s, like Kafka's consumers. The server gets one long turn, because a pause would
+// change the load.
+func (b *bench) commitAtPace(results *table, column int, s *server, clients offsetClients, groups int) {
+	const intervalSeconds, warmTurns, measuredTurns = 5, 10, 30
+	b.prepareGroups(s, clients, groups, changedPartitions)
+	rate, operations := max(clients.size()/intervalSeconds, 1), clients.operations(changedPartitions.commit)
+	b.measureAt(rate, s, operations, func() { time.Sleep(warmTurns * b.turn) })
+	measured := b.measureAt(rate, s, operations, func() { time.Sleep(measuredTurns * b.turn) })
+	b.checkServer(s, clients.verify())
+	name := "Commit, " + formatCount(clients.size()) + " groups, every 5 s"
+	results.add(name+", per second", column, measured.rate)
+	results.add(name+", CPU (µs)", column, measured.cpu)
+	results.add(name+", p99 (ms)", column, measured.p99)
+}
+
+// restartUnderLoad kills a server with a long tail. Times count from its launch.
+func (b *bench) restartUnderLoad(results *table, column int, s *server, clients offsetClients) {
+	b.prepareGroups(s, clients, clients.size(), changedPartitions)
+	operations := clients.operations(changedPartitions.commit)
+	b.killUnderLoad(s, operations)
+	began := b.relaunch(s)
+	b.checkServer(s, clients.reconnect(s))
+	b.checkServer(s, operations[0]())
+	results.add("After SIGKILL under load, first commit (s)", column, time.Since(began).Seconds())
+	b.checkServer(s, clients.sample().verify())
+	results.add(fmt.Sprint("After SIGKILL under load, ", sampledGroups, " groups are served (s)"), column, time.Since(began).Seconds())
+	b.checkServer(s, clients.verify())
+}
+
+// scrape measures /metrics, beginning with the first request for the lag.
+func (b *bench) scrape(results *table, column int, s *server, clients offsetClients) {
 	once := func() (seconds float64, withLag int) {
 		began := time.Now()
 		metrics, err := s.kcoord.Metrics()
@@ -126,12 +130,10 @@ func (b *bench) scrape(results *table, column int, s *server, clients offsetClie
 			b.t.Fatalf("%s: /metrics has the lag of only %d of %d groups", s.name, withLag, clients.size())
 		}
 	}
-	complete := time.Since(began)
-	results.add("Until a scrape has all lag (s)", column, complete.Seconds())
+	results.add("Until a scrape has all lag (s)", column, time.Since(began).Seconds())
 	for range b.repeats {
 		record("later scrapes")
 	}
-	return complete
 }
 
 // list measures Kafka's request and kcoord's command for all groups or transactional ids. The lists must be complete.

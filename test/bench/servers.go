@@ -37,7 +37,9 @@ type server struct {
 	kcoord *rig.Node // the leader; nil for Kafka
 
 	// bystander is stopped during the server's measured turns. It may be nil.
-	bystander *rig.Node
+	bystander process
+	// mirrorBroker adds its CPU time to the server's. It may be nil.
+	mirrorBroker process
 
 	logIn        func(*rawclient.Conn) (*rawclient.Conn, error) // optional
 	kill, launch func()                                         // only for a single process
@@ -64,7 +66,11 @@ func (b *bench) connect(s *server) *rawclient.Conn {
 
 // cpuTime reads the CPU clocks of the processes. The ticks in /proc are too coarse for short turns.
 func (b *bench) cpuTime(s *server) (sum time.Duration) {
-	for _, p := range s.processes {
+	processes := s.processes
+	if s.mirrorBroker != nil {
+		processes = append(slices.Clip(processes), s.mirrorBroker)
+	}
+	for _, p := range processes {
 		var used unix.Timespec
 		if err := unix.ClockGettime(int32(^p.PID()<<3|2), &used); err != nil { // as in clock_getcpuclockid(3)
 			b.t.Fatalf("reading the CPU time of %s: %v", s.name, err)
@@ -98,9 +104,9 @@ func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
 	brokers := rig.NewBrokers(t, count, rig.Settings{"group.initial.rebalance.delay.ms": "0"})
 	for _, broker := range brokers {
 		broker.JVM = rig.ProductionJVM
-		maps.Copy(broker.Settings, b.common)
 		delete(broker.Settings, "transaction.partition.verification.enable")
 		delete(broker.Settings, "log.cleaner.dedupe.buffer.size")
+		maps.Copy(broker.Settings, b.common)
 	}
 	brokers.Start()
 	b.createTopic(brokers[0])
@@ -179,8 +185,8 @@ func (b *bench) startUpstream() *rig.Broker {
 // alone runs a function while a server's bystander is stopped.
 func (b *bench) alone(s *server, f func()) {
 	if s.bystander != nil {
-		b.check(s.bystander.Signal(unix.SIGSTOP))
-		defer func() { b.check(s.bystander.Signal(unix.SIGCONT)) }()
+		b.check(unix.Kill(s.bystander.PID(), unix.SIGSTOP))
+		defer func() { b.check(unix.Kill(s.bystander.PID(), unix.SIGCONT)) }()
 	}
 	f()
 }
@@ -204,7 +210,7 @@ func (b *bench) startKcoord(upstream *rig.Broker, nodes int, executable string) 
 	all := make([]*rig.Node, nodes)
 	for i := range all {
 		all[i] = b.newKcoord(upstream)
-		all[i].Executable, all[i].Flags = executable, []string{"--properties", rig.WriteProperties(b.t, nil)} // for limitMirror
+		all[i].Executable = executable
 	}
 	c := rig.Alone(all[0])
 	if nodes > 1 {
@@ -245,25 +251,28 @@ func kcoordServer(name string, c *rig.Cluster) *server {
 }
 
 // startPair starts the reference and the current kcoord. The reference is Kafka, unless -against names another kcoord.
-func (b *bench) startPair(nodes int, kafka func() rig.Brokers) []*server {
-	upstream := b.startUpstream()
+func (b *bench) startPair(nodes int, upstream *rig.Broker, kafka func() rig.Brokers) []*server {
 	start := func(name, executable string) *server {
 		s := kcoordServer(name, b.startKcoord(upstream, nodes, executable))
 		s.broker = upstream
 		return s
 	}
-	if b.against == "" {
-		reference := kafkaServer(kafka()...)
-		reference.bystander = upstream.Dev // otherwise kcoord's mirror would work off its backlog on Kafka's cores
-		return []*server{reference, start("kcoord", "")}
+	if b.against != "" {
+		return []*server{start("other kcoord", b.against), start("kcoord", "")}
 	}
-	return []*server{start("other kcoord", b.against), start("kcoord", "")}
+	var mirrorBroker process = upstream
+	if upstream.Dev != nil {
+		mirrorBroker = upstream.Dev
+	}
+	reference := kafkaServer(kafka()...)
+	reference.bystander = mirrorBroker // otherwise kcoord's mirror would work off its backlog on Kafka's cores
+	return []*server{reference, start("kcoord", "")}
 }
 
 func (b *bench) pairWithSharedKafka() []*server {
-	return b.startPair(1, func() rig.Brokers { return rig.Brokers{b.sharedKafka()} })
+	return b.startPair(1, b.startUpstream(), func() rig.Brokers { return rig.Brokers{b.sharedKafka()} })
 }
 
 func (b *bench) pairWithOwnKafka(nodes int) []*server {
-	return b.startPair(nodes, func() rig.Brokers { return b.startKafka(b.t, nodes) })
+	return b.startPair(nodes, b.startUpstream(), func() rig.Brokers { return b.startKafka(b.t, nodes) })
 }
