@@ -41,7 +41,7 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 		return err
 	}
 	l.socket = heldsocket.NewRefusable(socket)
-	s.onClose(func(context.Context) error { l.socket.Close(); return nil }) // needed if the start fails before the listener is served
+	s.onClose(func(context.Context) error { _ = l.socket.Close(); return nil }) // needed if the start fails before the listener is served
 	l.Advertised = cmp.Or(c.Advertise, namedAddress(c.Listen, l.socket.Addr()))
 	if !c.GatewayListen.Empty() {
 		if l.Gateway, err = proxy.OpenGateway(gatewayPorts(c.GatewayListen), gatewayPorts(c.GatewayAdvertise), s.log); err != nil {
