@@ -26,6 +26,10 @@ var appNames = []string{
 	"aiokafka.classic", "aiokafka.copy", "kafkajs.classic", "kafkajs.copy",
 }
 
+// failsWithKafka ends for good if a change of its coordinator meets an EndTxn, also with Kafka alone. That is a matter of chance,
+// so the table checks only its output: see TestOpenTransactionsOfKafkaJS. With Kafka alone, it can also repeat records.
+const failsWithKafka = "kafkajs.copy"
+
 func libraryCommand(t *testing.T, library string) *exec.Cmd {
 	python := func(pkg string) *exec.Cmd {
 		interpreter, err := rig.Python(pkg)

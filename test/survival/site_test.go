@@ -213,7 +213,11 @@ func (s *site) checkOutputs() {
 		if !a.isCopy() {
 			continue
 		}
-		if err := s.topic(a.name).Check(s.t.Context(), slices.Repeat([]int64{s.fed.Load()}, partitions)); err != nil {
+		switch err := s.topic(a.name).Check(s.t.Context(), slices.Repeat([]int64{s.fed.Load()}, partitions)); {
+		case err == nil:
+		case s.kcoord == nil && a.name == failsWithKafka:
+			s.t.Logf("%s: %v", a.name, err)
+		default:
 			s.t.Errorf("%s: %v", a.name, err)
 		}
 	}

@@ -35,10 +35,6 @@ const (
 	maxAttempts = 3
 )
 
-// failsWithKafka ends for good if a change of its coordinator meets an EndTxn, also with Kafka alone. That is a matter of chance,
-// so the table checks only its output. See TestOpenTransactionsOfKafkaJS.
-const failsWithKafka = "kafkajs.copy"
-
 // table has the results by operation and application.
 type table map[string]map[string]result
 
