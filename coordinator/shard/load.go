@@ -150,11 +150,13 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log := s.epoch, s.log
 	isStored := s.admitter == nil || s.admitter.Owns(entity) // Owns knows of no move before the load
+	recs := s.loadBuffer
+	s.loadBuffer = nil
 	s.pause()
 	if s.o.Memory != nil {
 		s.o.Memory.misses.Add(1)
 	}
-	recs, pending, err := s.read(epoch, log, entity, isStored)
+	recs, pending, err := s.read(epoch, log, entity, isStored, recs)
 	s.mu.Lock()
 	if s.epoch != epoch {
 		return nil
@@ -172,6 +174,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 		return nil
 	}
 	s.applyAll(recs)
+	clear(recs[:cap(recs)])
+	s.loadBuffer = recs[:0]
 	s.tick()
 	s.m.Loaded(s.now, entity, &s.out)
 	s.finish(nil, nil)
@@ -191,9 +195,9 @@ type located[Rec any] struct {
 // that it has read, so that steps of other entities can run in between. It returns the records that are still to be
 // applied. Reading a large entity uses half of a core. More would delay the requests of all shards on machines with few
 // cores. An entity that is not stored can only have private records.
-func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool) (recs []located[Rec], pending bool, err error) {
+func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool, buffer []located[Rec]) (recs []located[Rec], pending bool, err error) {
 	const batch, pauseAfter = 64, 1024
-	read := 0
+	recs, read := buffer, 0
 	visit := func(at storage.Offset, r storage.Record) error {
 		if len(recs) == batch {
 			s.mu.Lock()
