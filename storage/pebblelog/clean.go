@@ -192,7 +192,7 @@ type cleaning struct {
 	kept int64 // bytes that stay in the log
 }
 
-// run visits the batches with live records, and deletes the others without reading them.
+// run visits the batches with live records, and deletes the others.
 func (c *cleaning) run() error {
 	s := c.shard
 	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: logKey(nil, s.id, 0), UpperBound: logKey(nil, s.id, c.folded)})
@@ -204,15 +204,16 @@ func (c *cleaning) run() error {
 	defer func() { c.batch.Close() }()
 	for ok := iter.First(); ok && !s.b.stopping.Load(); ok = iter.Next() {
 		if len(c.live) == 0 {
-			if err := c.deleteFrom(iter, c.folded); err != nil {
+			if err := c.deleteBatches(baseOffset(iter.Key()), c.folded); err != nil {
 				return err
 			}
 			break
 		}
-		if err := c.seekLive(iter); err != nil {
+		batch, err := c.nextLive(iter)
+		if err != nil {
 			return err
 		}
-		if err := c.cleanBatch(iter); err != nil {
+		if err := c.cleanBatch(batch); err != nil {
 			return err
 		}
 		if c.batch.Len() >= maxCleanChunk {
@@ -227,46 +228,44 @@ func (c *cleaning) run() error {
 	return c.apply()
 }
 
-// seekLive moves the iterator to the batch with the next live record, and deletes the batches before it.
-func (c *cleaning) seekLive(iter *pebble.Iterator) error {
-	next := storage.Offset(c.live[0])
+// nextLive moves the iterator to the batch with the next live record, and deletes the batches before it. Gaps are short,
+// and a seek backward would cost much more than reading them.
+func (c *cleaning) nextLive(iter *pebble.Iterator) (recordbatch.Batch, error) {
 	from := baseOffset(iter.Key())
-	if from == next {
-		return nil
-	}
-	if from > next || !iter.SeekLT(logKey(nil, c.shard.id, next+1)) {
-		if err := iter.Error(); err != nil {
-			return err
+	for ok := true; ok; ok = iter.Next() {
+		batch, err := parseBatch(iter)
+		if err != nil {
+			return batch, err
 		}
-		c.panicMissing(next)
+		if batch.BaseOffset > c.live[0] {
+			break
+		}
+		if batch.NextOffset() > c.live[0] {
+			return batch, c.deleteBatches(from, storage.Offset(batch.BaseOffset))
+		}
 	}
-	to := baseOffset(iter.Key())
-	if to == from {
+	if iter.Error() == nil {
+		c.panicMissing(storage.Offset(c.live[0]))
+	}
+	return recordbatch.Batch{}, iter.Error()
+}
+
+func (c *cleaning) deleteBatches(from, to storage.Offset) error {
+	if from == to {
 		return nil
 	}
 	return c.batch.DeleteRange(logKey(nil, c.shard.id, from), logKey(nil, c.shard.id, to), nil)
-}
-
-func (c *cleaning) deleteFrom(iter *pebble.Iterator, to storage.Offset) error {
-	return c.batch.DeleteRange(logKey(nil, c.shard.id, baseOffset(iter.Key())), logKey(nil, c.shard.id, to), nil)
 }
 
 func (c *cleaning) panicMissing(offset storage.Offset) {
 	panic(fmt.Sprintf("pebblelog: shard %d: the log has no record at offset %d, which the key table refers to", c.shard.id, offset))
 }
 
-// cleanBatch deletes the superseded records of the iterator's current batch.
-func (c *cleaning) cleanBatch(iter *pebble.Iterator) error {
-	stored, err := parseBatch(iter)
-	if err != nil {
-		return err
-	}
+// cleanBatch deletes the superseded records of a batch that also has live ones.
+func (c *cleaning) cleanBatch(stored recordbatch.Batch) (err error) {
 	batch := stored
 	n, _ := slices.BinarySearch(c.live, batch.NextOffset())
 	live := c.live[:n]
-	if len(live) == 0 {
-		c.panicMissing(storage.Offset(c.live[0]))
-	}
 	c.live = c.live[n:]
 	if len(live) == int(batch.Count) {
 		c.kept += int64(len(batch.Bytes()))

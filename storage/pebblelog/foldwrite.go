@@ -126,17 +126,20 @@ func (f *fold) writePresence(batch *pebble.Batch) error {
 		f.entityNames = append(f.entityNames, name)
 	}
 	slices.Sort(f.entityNames)
+	iter, err := f.shard.b.db.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	defer iter.Close()
 	var key []byte
 	for _, name := range f.entityNames {
 		live := f.entities[name] || f.shard.pending.entityCount[name] > 0
 		if !live {
-			var err error
-			if live, err = f.hasOtherLiveRecord([]byte(name)); err != nil {
+			if live, err = f.hasOtherLiveRecord(iter, []byte(name)); err != nil {
 				return err
 			}
 		}
 		key = presenceKey(key[:0], f.shard.id, []byte(name))
-		var err error
 		if live {
 			err = batch.Set(key, nil, nil)
 		} else {
@@ -151,14 +154,8 @@ func (f *fold) writePresence(batch *pebble.Batch) error {
 
 // hasOtherLiveRecord reports whether the entity has another live record in the key table: one whose key is not in the
 // chunk.
-func (f *fold) hasOtherLiveRecord(entity []byte) (found bool, err error) {
-	s := f.shard
-	iter, err := s.b.db.NewIter(nil)
-	if err != nil {
-		return false, err
-	}
-	defer iter.Close()
-	err = s.visitRows(iter, entity, func(_ storage.Class, key []byte, r row) error {
+func (f *fold) hasOtherLiveRecord(iter *pebble.Iterator, entity []byte) (found bool, err error) {
+	err = f.shard.visitRows(iter, entity, func(_ storage.Class, key []byte, r row) error {
 		if _, inChunk := f.latest[string(key)]; r.value == nil || inChunk {
 			return nil
 		}
