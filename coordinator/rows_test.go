@@ -19,7 +19,7 @@ import (
 
 // openDefaultLog returns a log in memory with the sizes that kcoord serve uses.
 func openDefaultLog(t *testing.T, fs vfs.FS, dir string) *pebblelog.Backend {
-	b, err := pebblelog.Open(dir, Index, pebblelog.Options{FS: fs, IsDisposable: IsDisposable, DeferredBytes: 128 << 20})
+	b, err := pebblelog.Open(dir, Index, pebblelog.Options{FS: fs, IsDisposable: IsDisposable, DeferredBytes: 192 << 20})
 	noError(t, err)
 	t.Cleanup(func() { noError(t, b.Close()) })
 	return b

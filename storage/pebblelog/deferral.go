@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -58,7 +59,17 @@ func (s *shard) tailWeight() weight {
 
 // excess returns by how many bytes all tails together exceed their limits. A result is negative if there is room.
 func (b *Backend) excess() (due, charged int64) {
-	return b.tails.due.Load() - b.opts.FoldTotalBytes, b.tails.charged.Load() - b.opts.DeferredBytes
+	// Superseded batches lie between the deferred ones. With a fixed limit, they would force the fold of their live neighbors.
+	maxDue := max(b.opts.FoldTotalBytes, b.tails.deferred.Load()/3)
+	return b.tails.due.Load() - maxDue, b.tails.charged.Load() - b.maxCharged()
+}
+
+// maxCharged lowers Options.DeferredBytes unless the disk has ample space, so that the rows of all tails fit into its reserve.
+func (b *Backend) maxCharged() int64 {
+	if disk := b.opts.Space; disk.Usage().Level > diskspace.Ample {
+		return min(b.opts.DeferredBytes, 8*disk.Unit())
+	}
+	return b.opts.DeferredBytes
 }
 
 // tailsExceed reports whether all tails together exceed one of their limits by more than a number of bytes.

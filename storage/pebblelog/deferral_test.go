@@ -2,11 +2,14 @@ package pebblelog
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -69,6 +72,52 @@ func TestDeferral(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestDeferralWithBusyNeighbor lets a busy entity leave superseded batches between the deferred ones. They exceed the fixed
+// limit, but must not turn the others into rows.
+func TestDeferralWithBusyNeighbor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := noFoldOptions(vfs.NewMem())
+		o.FoldTotalBytes, o.DeferredBytes = 1000, 1<<20
+		b := mustOpen(t, "data", o)
+		defer b.Close()
+		log, durable := openShard(t, b, 0)
+		for i := range 100 {
+			for _, r := range []storage.Record{body(fmt.Sprint("e", i), "a", strings.Repeat("v", 500)), body("busy", "a", "v")} {
+				durable.Append(t, log, []storage.Record{r})
+				synctest.Wait()
+			}
+		}
+		if rows, due := b.Stats().Rows, b.tails.due.Load(); rows != 0 || due <= o.FoldTotalBytes {
+			t.Errorf("%d rows, and %d superseded bytes", rows, due)
+		}
+	})
+}
+
+// TestDeferralShrinksWithTheDisk checks that the tails are folded while the disk still has room for their rows.
+func TestDeferralShrinksWithTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := diskspacetest.New(t.Context(), 16<<20)
+		b := mustOpen(t, "data", Options{FS: vfs.NewMem(), Space: disk.Disk, DeferredBytes: 1 << 30})
+		defer b.Close()
+		log, durable := openShard(t, b, 0)
+		add := func() (charged int64) {
+			durable.Append(t, log, []storage.Record{body(fmt.Sprint("e", log.End()), "a", strings.Repeat("v", int(disk.Unit())))})
+			synctest.Wait()
+			return b.tails.charged.Load()
+		}
+		for range 9 {
+			add()
+		}
+		if charged := add(); charged < 10*disk.Unit() {
+			t.Errorf("with ample space, only %d bytes are deferred", charged)
+		}
+		disk.Fill(diskspace.Short)
+		if charged := add(); charged > 8*disk.Unit() {
+			t.Errorf("with little space, %d bytes are deferred", charged)
+		}
+	})
 }
 
 // TestFoldIgnoresLaterSteps lets a step replace records while a fold of the whole tail waits. The fold must keep the

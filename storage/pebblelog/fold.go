@@ -11,7 +11,8 @@ import (
 )
 
 // maxFoldChunk is the size of a chunk: the part of a tail that a fold reads into memory and writes as one pebble batch.
-const maxFoldChunk = 4 << 20
+// It should hold a usual tail, because after a crash each chunk writes the rows of all busy keys.
+const maxFoldChunk = 8 << 20
 
 // maxFolds limits the chunks in memory. After a crash, clients make all shards fold at the same time.
 const maxFolds = 4

@@ -38,7 +38,7 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	s.mu.Lock()
 	controlInTail := s.tail.control >= 0
 	s.mu.Unlock()
-	iter, err := s.foldForRead(func() storage.Offset { return s.tail.endOfEntity(string(entity)) })
+	iter, err := s.foldForRead(func() storage.Offset { return s.tail.entities.endOf(string(entity)) })
 	if err != nil {
 		return fmt.Errorf("load: %w", err)
 	}

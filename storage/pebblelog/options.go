@@ -19,9 +19,9 @@ type Options struct {
 	Replicated bool
 
 	// FoldBytes is how much of a shard's log may be missing in the key table before it is folded. The default is 1 MiB.
-	// FoldTotalBytes is the same limit for all shards together. The default is 8 MiB. Batches count with their
-	// uncompressed size. Superseded batches count with their size in the log, because a fold deletes them without
-	// reading them.
+	// FoldTotalBytes is the same limit for all shards together. The default is 8 MiB, and it rises to a third of the
+	// deferred bytes. Batches count with their uncompressed size. Superseded batches count with their size in the log,
+	// because a fold deletes them without reading them.
 	//
 	// The limits keep a start after a crash short. FoldTotalBytes should be well below MemTableBytes, because folds
 	// then delete most superseded records before pebble writes them to a table.
@@ -73,7 +73,7 @@ func (o *Options) setDefaults() {
 	if o.Space != nil {
 		setDefault(&o.MemTableBytes, uint64(o.Space.Unit()))
 		setDefault(&o.FoldTotalBytes, o.Space.Unit()/2)
-		o.DeferredBytes = min(o.DeferredBytes, 8*o.Space.Unit())
+		o.DeferredBytes = min(o.DeferredBytes, 12*o.Space.Unit())
 	}
 	setDefault(&o.FoldBytes, 1<<20)
 	setDefault(&o.FoldTotalBytes, 8<<20)

@@ -80,7 +80,7 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	iter, err := s.foldForRead(func() storage.Offset {
 		end := s.tail.control + 1 // it may commit pending records of any entity
 		for _, entity := range entities {
-			end = max(end, s.tail.endOfEntity(entity))
+			end = max(end, s.tail.entities.endOf(entity))
 		}
 		return end
 	})

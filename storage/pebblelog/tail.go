@@ -16,7 +16,7 @@ import (
 type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
 	folded   storage.Offset // the argument of the latest dropFolded
-	entities map[string]*tailEntity
+	entities tailEntities
 	orphans  []tailOrphan // sorted by key
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control  storage.Offset
@@ -32,15 +32,7 @@ type tailIndex struct {
 	total  *totalWeight   // of all shards
 	old    storage.Offset // the durable end at the latest call of foldOld
 
-	// The entity of the previous record. Records of one step mostly belong to the same entity.
-	lastName   []byte
-	lastEntity *tailEntity
-	lastFound  int // the index of the latest result of batchOf, where the next record probably is
-}
-
-// tailEntity is an entity with records in the tail.
-type tailEntity struct {
-	lastOffset storage.Offset // the offset of its last record
+	lastFound int // the index of the latest result of batchOf, where the next record probably is
 }
 
 // tailBatch describes a batch in the tail. There can be one for each commit, so it is small and has no pointers.
@@ -66,7 +58,7 @@ type tailBatch struct {
 }
 
 func (x *tailIndex) init(index func([]byte) ([]byte, storage.Class), total *totalWeight) {
-	*x = tailIndex{index: index, entities: map[string]*tailEntity{}, control: -1, total: total}
+	*x = tailIndex{index: index, control: -1, total: total}
 }
 
 func (x *tailIndex) beginBatch(base storage.Offset, txn storage.Txn) {
@@ -81,17 +73,18 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 		return
 	}
 	b := &x.batches[len(x.batches)-1]
-	entity := x.entityOf(r.Key)
-	if entity != nil {
-		entity.lastOffset = at
-	} else {
+	name, class := x.index(r.Key)
+	isOrphan := class == storage.Orphan
+	if isOrphan {
 		x.addOrphan(r.Key, at)
+	} else {
+		x.entities.add(name, b.base)
 	}
-	if beginsStep || entity == nil {
+	if beginsStep || isOrphan {
 		b.names++
 	}
 	// The fold of a tombstone may free disk space.
-	if r.Value == nil || entity == nil && len(x.orphans) > maxDeferredOrphans {
+	if r.Value == nil || isOrphan && len(x.orphans) > maxDeferredOrphans {
 		b.isDeferrable = false
 	}
 	if b.countsLive {
@@ -99,37 +92,14 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 	}
 }
 
-// entityOf returns the entity of a key, or nil for an orphan.
-func (x *tailIndex) entityOf(key []byte) *tailEntity {
-	name, class := x.index(key)
-	if class == storage.Orphan {
-		return nil
-	}
-	if x.lastEntity != nil && bytes.Equal(name, x.lastName) {
-		return x.lastEntity
-	}
-	t := x.entities[string(name)]
-	if t == nil {
-		t = &tailEntity{lastOffset: -1}
-		x.entities[string(name)] = t
-	}
-	x.lastName, x.lastEntity = append(x.lastName[:0], name...), t
-	return t
-}
-
-// endOfEntity returns the offset after the last record of an entity, or 0 if the tail has none.
-func (x *tailIndex) endOfEntity(name string) storage.Offset {
-	if t := x.entities[name]; t != nil {
-		return t.lastOffset + 1
-	}
-	return 0
-}
-
 // committed sets the sizes of a batch. It defers at most the given number of bytes. Before this call the batch has no
 // weight, because no fold could remove it.
 func (x *tailIndex) committed(base storage.Offset, records, size, stored int32, mostDeferred int64) {
-	i, _ := x.search(base)
-	b := &x.batches[i]
+	b := &x.batches[len(x.batches)-1]
+	if b.base != base {
+		i, _ := x.search(base)
+		b = &x.batches[i]
+	}
 	b.records, b.size, b.stored = records, size, stored
 	if b.isDeferrable {
 		b.deferred = int32(min(int64(size), mostDeferred))
@@ -149,13 +119,8 @@ func (x *tailIndex) sizeBelow(to storage.Offset) (size int64) {
 
 // dropFolded removes everything below the fold position, which is the end of a batch.
 func (x *tailIndex) dropFolded(folded storage.Offset) {
-	for name, t := range x.entities {
-		if t.lastOffset < folded {
-			delete(x.entities, name)
-		}
-	}
+	x.entities.dropBelow(folded)
 	x.orphans = slices.DeleteFunc(x.orphans, func(o tailOrphan) bool { return o.lastOffset < folded })
-	x.lastEntity = nil
 	if x.control < folded {
 		x.control = -1
 	}
@@ -184,8 +149,7 @@ func (x *tailIndex) dropUncommitted(from storage.Offset) {
 			x.setSuperseded(b, false)
 		}
 	}
-	clear(x.entities)
-	x.orphans, x.lastEntity, x.control, x.superseded, x.replaced = nil, nil, -1, nil, offsetSet{}
+	x.entities, x.orphans, x.control, x.superseded, x.replaced = tailEntities{}, nil, -1, nil, offsetSet{}
 }
 
 // tailOrphan is the key of an orphan with records in the tail.

@@ -120,9 +120,9 @@ func (s *server) openStorage(ctx context.Context) error {
 	return nil
 }
 
-// maxDeferredBytes is enough for 150,000 commits of ten partitions that are not superseded yet. It limits the time to
-// start after a crash.
-const maxDeferredBytes = 128 << 20
+// These limits of the deferred commits keep a start after a crash short, and a failover. The first is enough for 100,000 groups of ten
+// partitions, even if each commit has only some of them.
+const maxDeferredBytes, maxReplicaDeferredBytes = 192 << 20, 128 << 20
 
 func (s *server) logOptions() pebblelog.Options {
 	return pebblelog.Options{

@@ -64,6 +64,7 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	s.onClose(func(context.Context) error { return q.port.Close() })
 	logOptions := s.logOptions()
 	logOptions.Writes = &q.writes
+	logOptions.DeferredBytes = min(logOptions.DeferredBytes, maxReplicaDeferredBytes)
 	q.store, err = raftlog.Open(s.path(datafolder.LogFolder), coordinator.Index, raftlog.Options{
 		Log: logOptions, Checkpoints: s.path(datafolder.DowngradesFolder), Logger: s.log,
 	})
