@@ -122,7 +122,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, commitlog.ErrNoCommit):
 		return nil, false, err
 	case own.Record != nil:
-		c.warn(name, err, "kcoord cannot read the commit times of this restored group and maybe others, so offsets that the mirror had not copied count as newer")
+		c.warn(name, err, "kcoord cannot read the commit times of this restored group and maybe others, so it prefers the broker's offsets if they have changed since the backup: check them with kcoord groups describe")
 		return unnoted, true, nil
 	default:
 		c.audit(zerolog.WarnLevel, name).Err(err).Msg("kcoord cannot tell whether the broker's offsets of a restored group are newer, and uses the lower ones")

@@ -206,6 +206,9 @@ func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ err
 			groups = append(groups, g.GetGroup())
 		}
 	}
+	if groups == nil && !node.GetWatchesOnly() {
+		return nil, usererror.Errorf("no group has offsets in kcoord: to reset a group of the broker, name it")
+	}
 	if groups == nil {
 		return nil, usererror.Errorf("no group has offsets")
 	}
