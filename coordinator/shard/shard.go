@@ -78,7 +78,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 
 	loads    map[string]*load // by entity
 	required []string         // entities that must be in memory, and were not loaded yet since the shard opened
-	// loadBuffer is the empty memory of an earlier load, or nil while a load uses it.
+	// loadBuffer is reused between loads. It is nil while a load uses it.
 	loadBuffer []located[Rec]
 
 	progress *progress   // what the log has reported

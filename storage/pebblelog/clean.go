@@ -228,8 +228,8 @@ func (c *cleaning) run() error {
 	return c.apply()
 }
 
-// nextLive moves the iterator to the batch with the next live record, and deletes the batches before it. Gaps are short,
-// and a seek backward would cost much more than reading them.
+// nextLive moves the iterator to the batch with the next live record, and deletes the batches before it. It reads them,
+// because most gaps are short, and each change of the iterator's direction is slow.
 func (c *cleaning) nextLive(iter *pebble.Iterator) (recordbatch.Batch, error) {
 	from := baseOffset(iter.Key())
 	for ok := true; ok; ok = iter.Next() {

@@ -64,7 +64,8 @@ func (b *Backend) excess() (due, charged int64) {
 	return b.tails.due.Load() - maxDue, b.tails.charged.Load() - b.maxCharged()
 }
 
-// maxCharged lowers Options.DeferredBytes unless the disk has ample space, so that the rows of all tails fit into its reserve.
+// maxCharged returns the limit of the charged bytes. It drops when the disk gets low, so that the rows of all tails fit into
+// the reserve. Commits may then wait for the folds.
 func (b *Backend) maxCharged() int64 {
 	if disk := b.opts.Space; disk.Usage().Level > diskspace.Ample {
 		return min(b.opts.DeferredBytes, 8*disk.Unit())

@@ -11,7 +11,7 @@ import (
 )
 
 // maxFoldChunk is the size of a chunk: the part of a tail that a fold reads into memory and writes as one pebble batch.
-// It should hold a usual tail, because after a crash each chunk writes the rows of all busy keys.
+// After a crash, each chunk rewrites the rows of all busy keys. So a typical tail should fit into one chunk.
 const maxFoldChunk = 8 << 20
 
 // maxFolds limits the chunks in memory. After a crash, clients make all shards fold at the same time.
@@ -96,8 +96,8 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 	return s.foldTail(to, storage.Offset(s.durable.Load()), size)
 }
 
-// foldForRead folds the records that a read needs, even while later steps supersede them. The function end returns where
-// these records end in the tail, or 0 if there are none. It runs with shard.mu held.
+// foldForRead folds the records that a read needs, even while later steps supersede them. The function end returns how far
+// to fold for them, or 0 if the tail has none. It runs with shard.mu held.
 //
 // The result is a snapshot of the database from before the next fold, which may store only a part of a step.
 func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {

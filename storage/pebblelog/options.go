@@ -19,12 +19,13 @@ type Options struct {
 	Replicated bool
 
 	// FoldBytes is how much of a shard's log may be missing in the key table before it is folded. The default is 1 MiB.
-	// FoldTotalBytes is the same limit for all shards together. The default is 8 MiB, and it rises to a third of the
-	// deferred bytes. Batches count with their uncompressed size. Superseded batches count with their size in the log,
-	// because a fold deletes them without reading them.
+	// FoldTotalBytes is the same limit for all shards together. The default is 8 MiB. Batches count with their
+	// uncompressed size. Superseded batches count with their size in the log, because a fold deletes them without
+	// reading them.
 	//
 	// The limits keep a start after a crash short. FoldTotalBytes should be well below MemTableBytes, because folds
-	// then delete most superseded records before pebble writes them to a table.
+	// then delete most superseded records before pebble writes them to a table. Many deferred batches outlast a memtable
+	// anyway, so a third of their size replaces FoldTotalBytes if that is more.
 	FoldBytes, FoldTotalBytes int64
 
 	// DeferredBytes lets the tails exceed these limits by batches with live records, up to this size in total.

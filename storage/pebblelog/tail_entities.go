@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// tailEntities finds the last batch of each entity in a tail. It keeps only the hashes of names. If two are equal, a load
+// tailEntities finds the last batch of each entity in a tail. It keeps only the hashes of names. If two collide, a load
 // folds more than it needs. The zero value is empty.
 type tailEntities struct {
 	latest map[uint64]storage.Offset
@@ -29,7 +29,8 @@ func (t *tailEntities) add(name []byte, base storage.Offset) {
 	}
 }
 
-// endOf returns how far to fold for all records of an entity, or 0 if the tail has none.
+// endOf returns how far to fold for all records of an entity, or 0 if the tail has none. A fold takes whole batches, so
+// the result only needs to lie above the base of the last one.
 func (t *tailEntities) endOf(name string) storage.Offset {
 	if t.latest == nil {
 		t.latest = map[uint64]storage.Offset{}

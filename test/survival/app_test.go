@@ -26,7 +26,7 @@ var appNames = []string{
 	"aiokafka.classic", "aiokafka.copy", "kafkajs.classic", "kafkajs.copy",
 }
 
-// failsWithKafka ends for good if a change of its coordinator meets an EndTxn, also with Kafka alone. That is a matter of chance,
+// failsWithKafka ends for good if its coordinator changes during an EndTxn, also with Kafka alone. That is a matter of chance,
 // so the table checks only its output: see TestOpenTransactionsOfKafkaJS. With Kafka alone, it can also repeat records.
 const failsWithKafka = "kafkajs.copy"
 

@@ -120,9 +120,13 @@ func (s *server) openStorage(ctx context.Context) error {
 	return nil
 }
 
-// These limits of the deferred commits keep a start after a crash short, and a failover. The first is enough for 100,000 groups of ten
-// partitions, even if each commit has only some of them.
-const maxDeferredBytes, maxReplicaDeferredBytes = 192 << 20, 128 << 20
+const (
+	// maxDeferredBytes limits the time to start after a crash. It is enough for 100,000 groups of ten partitions, even if
+	// each commit has only some of them.
+	maxDeferredBytes = 192 << 20
+	// maxReplicaDeferredBytes is lower, because a new leader must fold a shard's tail before it serves the shard.
+	maxReplicaDeferredBytes = 128 << 20
+)
 
 func (s *server) logOptions() pebblelog.Options {
 	return pebblelog.Options{
