@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -51,7 +52,7 @@ func (s *server) get(ctx context.Context, path string) ([]byte, error) {
 
 // state holds the resources that kcoord uses at one moment.
 type state struct {
-	connections, goroutines, files int
+	connections, goroutines, files int // files leaves out openTables
 	idle, waiting                  int // KB of idle groups and transactional ids in memory; parked requests
 	heap, rss, disk                float64
 	cpu                            float64 // CPU seconds so far
@@ -81,10 +82,22 @@ func (s *server) readState(ctx context.Context, collect bool) (st state, err err
 	const mb = 1 << 20
 	return state{
 		connections: int(all["kafka_server_socketserver_connections"]), goroutines: int(all["go_goroutines"]),
-		files: int(all["process_open_fds"]), idle: int(all["kcoord_idle_memory_bytes"]) / 1024, waiting: int(all["kcoord_group_waiting_requests"]),
+		files: int(all["process_open_fds"]) - s.openTables(), idle: int(all["kcoord_idle_memory_bytes"]) / 1024, waiting: int(all["kcoord_group_waiting_requests"]),
 		heap: all["go_memstats_heap_alloc_bytes"] / mb, rss: all["process_resident_memory_bytes"] / mb, disk: all["kafka_log_size_bytes"] / mb,
 		cpu: all["process_cpu_seconds_total"],
 	}, nil
+}
+
+// openTables counts pebble's open tables, whose number grows with the data. A deleted table is a leak, and does not count:
+// Linux appends "(deleted)" to its name. On other systems the result is 0.
+func (s *server) openTables() (count int) {
+	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", s.PID()))
+	for _, link := range links {
+		if target, _ := os.Readlink(link); strings.HasSuffix(target, ".sst") {
+			count++
+		}
+	}
+	return count
 }
 
 // until calls a function until it succeeds. After the time limit it returns the last error.
