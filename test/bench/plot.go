@@ -22,7 +22,7 @@ type panel struct {
 	costs  [2][]float64 // µs, by server and number of groups
 }
 
-var costLabel = regexp.MustCompile(`^Commit, ([\d,]+) groups, same, CPU \(µs\)$`)
+var costLabel = regexp.MustCompile(`^Commit, ([\d,]+) groups, changed, CPU \(µs\)$`)
 
 // readPanels reads Markdown, so that one plot can combine the tables of several runs.
 func readPanels(markdown string) (panels []panel) {

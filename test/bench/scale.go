@@ -3,7 +3,10 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -113,10 +116,9 @@ func (b *bench) restartUnderLoad(results *table, column int, s *server, clients 
 func (b *bench) scrape(results *table, column int, s *server, clients offsetClients) {
 	once := func() (seconds float64, withLag int) {
 		began := time.Now()
-		metrics, err := s.kcoord.Metrics()
-		seconds = time.Since(began).Seconds()
+		withLag, err := countSeries(s.kcoord, `kafka_consumergroup_lag_sum{consumergroup="`+clients.prefix())
 		b.checkServer(s, err)
-		return seconds, strings.Count(metrics, "\nkafka_consumergroup_lag_sum{consumergroup=\""+clients.prefix())
+		return time.Since(began).Seconds(), withLag
 	}
 	record := func(label string) int {
 		seconds, withLag := once()
@@ -134,6 +136,25 @@ func (b *bench) scrape(results *table, column int, s *server, clients offsetClie
 	for range b.repeats {
 		record("later scrapes")
 	}
+}
+
+// countSeries counts the lines of /metrics that have a prefix. It does not keep the page, so that its own allocations do not count as kcoord's time.
+func countSeries(n *rig.Node, prefix string) (count int, err error) {
+	resp, err := (&http.Client{Timeout: rawclient.ResponseTimeout}).Get("http://" + n.Settings["http"] + "/metrics")
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return 0, fmt.Errorf("/metrics: %s", resp.Status)
+	}
+	lines, wanted := bufio.NewScanner(resp.Body), []byte(prefix)
+	for lines.Scan() {
+		if bytes.HasPrefix(lines.Bytes(), wanted) {
+			count++
+		}
+	}
+	return count, lines.Err()
 }
 
 // list measures Kafka's request and kcoord's command for all groups or transactional ids. The lists must be complete.
