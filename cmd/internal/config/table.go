@@ -148,7 +148,7 @@ func ownKeys() []Key {
 		duration("offsets.mirror.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.Mirror.Interval },
 			"How long the mirror collects the changes of a group before it sends them to the broker."),
 		integer("offsets.mirror.groups.per.second", 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
-			"The most groups that the mirror writes in a second. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
+			"The most groups that the mirror writes in a second, except for commands. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
 		boolean("history.enable", true, func(c *Config) *bool { return &c.History.Enabled },
 			"Records the history of offsets, rebalances and fences. With false, kcoord adds nothing, and the existing history expires."),
 		duration("history.retention.ms", 2_592_000_000, 1_000, 100*365*86_400_000, func(c *Config) *time.Duration { return &c.History.Retention },
