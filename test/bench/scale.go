@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -140,15 +139,12 @@ func (b *bench) scrape(results *table, column int, s *server, clients offsetClie
 
 // countSeries counts the lines of /metrics that have a prefix. It does not keep the page, so that its own allocations do not count as kcoord's time.
 func countSeries(n *rig.Node, prefix string) (count int, err error) {
-	resp, err := (&http.Client{Timeout: rawclient.ResponseTimeout}).Get("http://" + n.Settings["http"] + "/metrics")
+	page, err := n.OpenPage("/metrics", rawclient.ResponseTimeout)
 	if err != nil {
 		return 0, err
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("/metrics: %s", resp.Status)
-	}
-	lines, wanted := bufio.NewScanner(resp.Body), []byte(prefix)
+	defer page.Close()
+	lines, wanted := bufio.NewScanner(page), []byte(prefix)
 	for lines.Scan() {
 		if bytes.HasPrefix(lines.Bytes(), wanted) {
 			count++

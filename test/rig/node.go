@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -221,16 +222,27 @@ func (n *Node) Allocations() (count float64) {
 	return count
 }
 
+// OpenPage returns the body of a page that is too large to keep in memory. The caller closes it.
+func (n *Node) OpenPage(path string, timeout time.Duration) (io.ReadCloser, error) {
+	resp, err := (&http.Client{Timeout: timeout}).Get("http://" + n.Settings["http"] + path)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		defer resp.Body.Close()
+		reason, _ := io.ReadAll(resp.Body)
+		return nil, fmt.Errorf("%s of %s: %s: %s", path, n, resp.Status, reason)
+	}
+	return resp.Body, nil
+}
+
 func (n *Node) get(path string) (string, error) {
-	resp, err := (&http.Client{Timeout: patience}).Get("http://" + n.Settings["http"] + path)
+	page, err := n.OpenPage(path, patience)
 	if err != nil {
 		return "", err
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("%s of %s: %s: %s", path, n, resp.Status, body)
-	}
+	defer page.Close()
+	body, err := io.ReadAll(page)
 	return string(body), err
 }
 
