@@ -18,6 +18,9 @@ const (
 	minCharge = 700
 	// A batch is deferred for one to two times deferralTime. After that it is unlikely to be superseded.
 	deferralTime = 30 * time.Second
+	// The disk limits Options.DeferredBytes to this many of its units.
+	maxDeferredUnits     = 12
+	lowDiskDeferredUnits = 8
 )
 
 // weight is the size of batches in a tail, in bytes.
@@ -68,7 +71,7 @@ func (b *Backend) excess() (due, charged int64) {
 // the reserve. Commits may then wait for the folds.
 func (b *Backend) maxCharged() int64 {
 	if disk := b.opts.Space; disk.Usage().Level > diskspace.Ample {
-		return min(b.opts.DeferredBytes, 8*disk.Unit())
+		return min(b.opts.DeferredBytes, lowDiskDeferredUnits*disk.Unit())
 	}
 	return b.opts.DeferredBytes
 }

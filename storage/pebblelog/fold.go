@@ -12,7 +12,7 @@ import (
 
 // maxFoldChunk is the size of a chunk: the part of a tail that a fold reads into memory and writes as one pebble batch.
 // After a crash, each chunk rewrites the rows of all busy keys. So a typical tail should fit into one chunk.
-const maxFoldChunk = 8 << 20
+const maxFoldChunk = 4 << 20
 
 // maxFolds limits the chunks in memory. After a crash, clients make all shards fold at the same time.
 const maxFolds = 4

@@ -74,7 +74,7 @@ func (o *Options) setDefaults() {
 	if o.Space != nil {
 		setDefault(&o.MemTableBytes, uint64(o.Space.Unit()))
 		setDefault(&o.FoldTotalBytes, o.Space.Unit()/2)
-		o.DeferredBytes = min(o.DeferredBytes, 12*o.Space.Unit())
+		o.DeferredBytes = min(o.DeferredBytes, maxDeferredUnits*o.Space.Unit())
 	}
 	setDefault(&o.FoldBytes, 1<<20)
 	setDefault(&o.FoldTotalBytes, 8<<20)
