@@ -150,7 +150,8 @@ func TestRestoredCommit(t *testing.T) {
 				later := p.write(1, 2)
 				w.restore(how == "backup")
 				w.expect("the later transaction", later, c.later)
-				if p.end(true); p.code == 0 {
+				p.end(true)
+				if p.code == 0 {
 					w.fatalf("the producer is not fenced")
 				}
 			})
@@ -171,7 +172,8 @@ func TestRestoredOngoing(t *testing.T) {
 				x := p.write(0, 1)
 				w.save()
 				w.takeOffline(1)
-				if w.keepUndecided = c.keep; c.commits {
+				w.keepUndecided = c.keep
+				if c.commits {
 					p.end(true)
 				}
 				w.restore(true)
@@ -193,7 +195,8 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 			reopen(w)
 			bystander.end(true)
 			w.expect("the bystander", x, "commit")
-			if idle.producer = before; idle.add(0) || idle.code != kerr.UnknownProducerID.Code {
+			idle.producer = before
+			if idle.add(0) || idle.code != kerr.UnknownProducerID.Code {
 				w.fatalf("the ended epoch: code %d", idle.code)
 			}
 		})

@@ -174,7 +174,8 @@ func (c *modelClient) init() {
 }
 
 func (c *modelClient) accepts(code int16) bool {
-	if c.code = code; code != 0 && code != kerr.ConcurrentTransactions.Code {
+	c.code = code
+	if code != 0 && code != kerr.ConcurrentTransactions.Code {
 		c.producer, c.open = nil, nil
 	}
 	return code == 0
@@ -182,7 +183,8 @@ func (c *modelClient) accepts(code int16) bool {
 
 func (c *modelClient) add(partition int32) bool {
 	if c.producer == nil {
-		if c.init(); c.producer == nil {
+		c.init()
+		if c.producer == nil {
 			return false
 		}
 	}
@@ -248,7 +250,8 @@ func (c *modelClient) end(commit bool) {
 	resp, _ := txnAsk[*kmsg.EndTxnResponse](c.w.node, txn.End{EndTxnRequest: req, TransactionVersion: c.version})
 	if c.accepts(resp.ErrorCode) {
 		c.open.isCommitted, c.w.logged[c.open] = commit, commit
-		if c.open = nil; c.version == 2 {
+		c.open = nil
+		if c.version == 2 {
 			c.producer = &txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}
 		}
 	}

@@ -60,7 +60,8 @@ func TestMembersShareOneLimit(t *testing.T) {
 		rebalance("0", large, 1000, nil)
 		rebalance("small", 100, 2*large, kerr.CoordinatorNotAvailable)
 		rebalance("small", 100, 100, nil)
-		if synctest.Wait(); strings.Count(log.String(), "group.members.max.bytes") != 1 {
+		synctest.Wait()
+		if strings.Count(log.String(), "group.members.max.bytes") != 1 {
 			t.Errorf("the log: %s", &log)
 		}
 

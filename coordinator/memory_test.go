@@ -277,7 +277,8 @@ func TestUnknownNamesStaySmall(t *testing.T) {
 		}
 		synctest.Wait()
 		loads.Store(0)
-		if offset(t, n, "stored", "t"); loads.Load() > 0 || n.Stats().Idle > 33<<20 {
+		offset(t, n, "stored", "t")
+		if loads.Load() > 0 || n.Stats().Idle > 33<<20 {
 			t.Errorf("%d loads, %d idle bytes", loads.Load(), n.Stats().Idle)
 		}
 	})

@@ -115,7 +115,8 @@ func TestMirrorFollowsTheShards(t *testing.T) {
 		do[any](t, n, group.Delete{Group: "g"})
 		n.Close()
 		n = openMirrored(t, disk, broker, false)
-		if expect(time.Minute, 4, "the mirror is off"); offset(t, n, "g", "t") != -1 {
+		expect(time.Minute, 4, "the mirror is off")
+		if offset(t, n, "g", "t") != -1 {
 			t.Error("the deleted group has come back")
 		}
 		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: 250})

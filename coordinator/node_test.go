@@ -97,7 +97,8 @@ func TestCommitsSurviveCrash(t *testing.T) {
 			}
 			close(done)
 		})
-		if <-done; listed != 20 {
+		<-done
+		if listed != 20 {
 			t.Errorf("%d groups are listed", listed)
 		}
 	})

@@ -89,7 +89,8 @@ func (s *storedScan) add(i int, at storage.Offset, r storage.Record) {
 		s.isUnreadable = true
 	case state.KindOffset:
 		s.put(at, rec.Topic, rec.Partition, rec.Offset.Offset, rec.Offset.Committed.UnixMilli())
-		if s.hasLegacy = s.hasLegacy || rec.LegacyKey; !rec.LegacyKey {
+		s.hasLegacy = s.hasLegacy || rec.LegacyKey
+		if !rec.LegacyKey {
 			s.topicKey = append(s.topicKey, r.Key[:len(r.Key)-4]...)
 		}
 	}

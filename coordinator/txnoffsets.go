@@ -199,7 +199,8 @@ func (c *inFlightCommits) end(producer int64, b *commitBatch) {
 		markers = append(markers, all[0].markers...)
 		all = all[1:]
 	}
-	if c.batches[producer] = all; len(all) == 0 {
+	c.batches[producer] = all
+	if len(all) == 0 {
 		delete(c.batches, producer)
 	}
 	c.mu.Unlock()

@@ -280,7 +280,8 @@ func (a *app) end(t *testing.T, n *Node, commit bool) {
 	case failed:
 		a.reset()
 	case resp.ErrorCode == 0:
-		if a.open = 0; commit {
+		a.open = 0
+		if commit {
 			a.possible = []int64{offset}
 		} else {
 			a.possible = slices.DeleteFunc(a.possible, func(o int64) bool { return o == offset })

@@ -71,7 +71,8 @@ func (o *offsets) submit(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun 
 	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
 	s.isUnchecked = isHidden(err)
 	if (isAtBroker(err) || s.isUnchecked) && plan.Reason == nil {
-		if err = nil; o.watchesOnly {
+		err = nil
+		if o.watchesOnly {
 			err = errWatchesOnly
 		} else if !s.isUnchecked {
 			err = o.owners.checkImport(ctx, s.Group, s.Changes)

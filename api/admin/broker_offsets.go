@@ -107,7 +107,8 @@ func checkAtBroker(g planned, r group.SetOffsets) (set group.OffsetsSet) {
 	}
 	disturbs := func(c group.OffsetChange) bool { return c.New >= 0 || !hasLeft[c.Topic] }
 	if checkUnused(g.Observed) != nil && slices.ContainsFunc(r.Changes, disturbs) {
-		if set = (group.OffsetsSet{Code: kerr.NonEmptyGroup.Code, State: g.State, Members: g.Members}); !r.DryRun {
+		set = (group.OffsetsSet{Code: kerr.NonEmptyGroup.Code, State: g.State, Members: g.Members})
+		if !r.DryRun {
 			return set
 		}
 	}
@@ -152,7 +153,8 @@ func (o *offsets) writeAtBroker(ctx context.Context, b cluster.Brokers, r group.
 			}
 			o.owners().Watcher().Announce(r.Group, p)
 			err := send(ctx, b, r.Group, some)
-			if o.owners().Watcher().Announce(r.Group, p.Answered(err == nil || errors.Is(err, kerr.TopicAuthorizationFailed))); err != nil {
+			o.owners().Watcher().Announce(r.Group, p.Answered(err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)))
+			if err != nil {
 				return err
 			}
 		}

@@ -57,7 +57,8 @@ func (b *Broker) describeOpen(ctx context.Context, listed []*adminpb.ListedTrans
 	defer cancel()
 	described, err := b.client.DescribeTransactions(ctx, ids...)
 	for _, x := range described {
-		if err = cmp.Or(err, x.Err); x.Err != nil || !isOpen(x.State) {
+		err = cmp.Or(err, x.Err)
+		if x.Err != nil || !isOpen(x.State) {
 			continue
 		}
 		d := &adminpb.DescribedTransaction{
@@ -65,7 +66,8 @@ func (b *Broker) describeOpen(ctx context.Context, listed []*adminpb.ListedTrans
 			ProducerId: x.ProducerID, ProducerEpoch: int32(x.ProducerEpoch), TimeoutMs: int64(x.TimeoutMillis),
 		}
 		if x.StartTimestamp > 0 {
-			if d.StartedMs = &x.StartTimestamp; x.State == "Ongoing" {
+			d.StartedMs = &x.StartTimestamp
+			if x.State == "Ongoing" {
 				d.DeadlineMs = new(x.StartTimestamp + d.TimeoutMs)
 			}
 		}

@@ -61,7 +61,8 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 	if err != nil {
 		return nil, err
 	}
-	if resp.Plan.State = g.State; g.isAtBroker {
+	resp.Plan.State = g.State
+	if g.isAtBroker {
 		markAtBroker(resp.Plan)
 	}
 	return resp, nil

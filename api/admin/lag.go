@@ -186,7 +186,8 @@ func offsetsToRead(offsets []lag.Offset, members group.Observed) []lag.Offset {
 	d, seen := described(members), make(map[topicPartition]bool, len(offsets))
 	subscribed := subscriptionOf(d, members.Members)
 	for i, o := range offsets {
-		if seen[topicPartition{o.Topic, o.Partition}] = true; subscribed.hasLeft(o.Topic) {
+		seen[topicPartition{o.Topic, o.Partition}] = true
+		if subscribed.hasLeft(o.Topic) {
 			offsets[i].Offset = lag.Unsubscribed
 		}
 	}

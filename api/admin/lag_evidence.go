@@ -169,7 +169,8 @@ func (b *Broker) recordRetention(ctx context.Context, topics map[string]bool, pr
 	const policyKey, timeKey = "cleanup.policy", "retention.ms"
 	req, settings := kmsg.NewPtrDescribeConfigsRequest(), map[string]lag.Setting{}
 	for topic := range topics {
-		if settings[topic] = previous[topic]; !isCurrent(previous[topic]) {
+		settings[topic] = previous[topic]
+		if !isCurrent(previous[topic]) {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{policyKey, timeKey},
 			})

@@ -49,7 +49,8 @@ func (s lagSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs l
 			if _, exists := s.find(snapshot, id); !exists {
 				continue
 			}
-			if isUnusual[id] = true; c.past == nil || !c.past.HasResets {
+			isUnusual[id] = true
+			if c.past == nil || !c.past.HasResets {
 				c.past, c.readAt = &lag.Past{}, -1
 			}
 		}

@@ -44,7 +44,8 @@ func subscriptionOf(d *adminpb.DescribedGroup, classic []kmsg.DescribeGroupsResp
 		return s
 	}
 	// A classic group shows no subscriptions during a rebalance, so its last assignment stands for them.
-	if s.topics = topics; d.State == "Stable" && d.AssignmentEpoch == nil {
+	s.topics = topics
+	if d.State == "Stable" && d.AssignmentEpoch == nil {
 		s.classic = classic
 	}
 	return s

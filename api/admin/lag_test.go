@@ -240,11 +240,13 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Partition: 1, ErrorCode: kerr.UnknownServerError.Code}}}}
 		return resp, nil, cluster.CurrentNode() == 1 && req.Topics[0].Partitions[0].Timestamp > 0 && !hasRecovered.Load()
 	})
-	if addLogRanges(t.Context(), b, offsets); offsets[0].GetLagSeconds() == 0 || offsets[1].LagSeconds != nil || offsets[1].GetLag() != 1 {
+	addLogRanges(t.Context(), b, offsets)
+	if offsets[0].GetLagSeconds() == 0 || offsets[1].LagSeconds != nil || offsets[1].GetLag() != 1 {
 		t.Errorf("during the failure: %v", offsets)
 	}
 	hasRecovered.Store(true)
-	if addLogRanges(t.Context(), b, offsets); offsets[1].GetLagSeconds() != offsets[0].GetLagSeconds() {
+	addLogRanges(t.Context(), b, offsets)
+	if offsets[1].GetLagSeconds() != offsets[0].GetLagSeconds() {
 		t.Errorf("after the failure: %v", offsets)
 	}
 }

@@ -123,7 +123,8 @@ func TestSurveyFindsProblems(t *testing.T) {
 		for _, found := range []*adminpb.GroupFindings{resp.Stalled, resp.Growing, resp.Rebalancing, resp.Readers["orders"], resp.Readers["clicks"], resp.Readers["other"], resp.Unknown} {
 			text := fmt.Sprint(found.GetCount())
 			for _, f := range found.GetWorst() {
-				if text += " " + f.Group.Group; f.SinceMs != nil {
+				text += " " + f.Group.Group
+				if f.SinceMs != nil {
 					text += fmt.Sprint(" for ", time.Since(time.UnixMilli(f.GetSinceMs())))
 				}
 			}
@@ -232,7 +233,8 @@ func TestLagOverTime(t *testing.T) {
 			} else if second > 600 {
 				phase, want = 1, second-595
 			}
-			if phases[phase]++; max(float64(p.GetLag())-want, want-float64(p.GetLag()), p.GetLagSeconds()-want, want-p.GetLagSeconds()) > 1 {
+			phases[phase]++
+			if max(float64(p.GetLag())-want, want-float64(p.GetLag()), p.GetLagSeconds()-want, want-p.GetLagSeconds()) > 1 {
 				w.t.Errorf("after %.0f s: %v, not %.0f", second, p, want)
 			}
 		}

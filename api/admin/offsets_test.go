@@ -132,7 +132,8 @@ func leaderless(req *kmsg.MetadataRequest, addr string) *kmsg.MetadataResponse {
 	topic.Topic, topic.TopicID = kmsg.StringPtr("orders"), [16]byte{1}
 	for p := range int32(2) {
 		part := kmsg.NewMetadataResponseTopicPartition()
-		if part.Partition = p; p == 1 {
+		part.Partition = p
+		if p == 1 {
 			part.Leader, part.ErrorCode = -1, kerr.LeaderNotAvailable.Code
 		}
 		topic.Partitions = append(topic.Partitions, part)

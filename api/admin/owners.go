@@ -193,7 +193,8 @@ func (o owners) addBrokerGroups(ctx context.Context, req *adminpb.ListGroupsRequ
 		l := &adminpb.ListedGroup{
 			Group: validText(g.Group), State: g.GroupState, Type: g.GroupType, ProtocolType: validText(g.ProtocolType), Owner: OwnerBroker, MovingTo: moving[g.Group],
 		}
-		if resp.BrokerGroups = append(resp.BrokerGroups, l); req.GetLag() {
+		resp.BrokerGroups = append(resp.BrokerGroups, l)
+		if req.GetLag() {
 			l.Members = int32(members)
 		}
 	}

@@ -327,7 +327,8 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.topic, tp.partition, cmp.Or(found.Err, p.logsErr))
 		}
 		// The log was read before the search, so its end skips no record that has arrived since.
-		if c.New, _ = nearest(log, found.Offset); found.Offset < 0 || found.Offset >= log.End {
+		c.New, _ = nearest(log, found.Offset)
+		if found.Offset < 0 || found.Offset >= log.End {
 			c.New, c.Note = new(log.End), "no record since that time"
 		}
 	case *adminpb.PlanOffsetsRequest_ShiftBy:

@@ -120,7 +120,8 @@ func otherPartitions(logs lag.Ranges, offsets []*adminpb.PartitionOffset) (other
 
 // setLag sets the range and the lag of a partition. The line may be nil.
 func setLag(o *adminpb.PartitionOffset, log lag.Range, line *timeline.Line, now int64) {
-	if o.StartOffset, o.EndOffset = &log.Start, &log.End; o.Offset < 0 {
+	o.StartOffset, o.EndOffset = &log.Start, &log.End
+	if o.Offset < 0 {
 		return
 	}
 	if o.GetUnsubscribed() {

@@ -24,7 +24,8 @@ func TestSharedRequest(t *testing.T) {
 				time.Sleep(time.Millisecond) // fake time
 				mu.Lock()
 				defer mu.Unlock()
-				if asked = append(asked, strings.Join(names, " ")); slices.Contains(names, "denied") {
+				asked = append(asked, strings.Join(names, " "))
+				if slices.Contains(names, "denied") {
 					return nil, errors.New("denied")
 				}
 				return names, nil

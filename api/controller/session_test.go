@@ -42,7 +42,8 @@ func newSession(r Replica) *session {
 func ask[R kmsg.Response](t *testing.T, r Replica, req kmsg.Request, resp R) R {
 	frame, err := newSession(r).respond(t.Context(), encode(req)[4:])
 	check(t, err)
-	if frame = frame[8:]; resp.IsFlexible() {
+	frame = frame[8:]
+	if resp.IsFlexible() {
 		frame = frame[1:]
 	}
 	check(t, resp.ReadFrom(frame))

@@ -206,7 +206,8 @@ func TestRawTokens(t *testing.T) {
 			c := s.connect()
 			c.handshake(0, mechanism)
 			for _, step := range steps {
-				if c.nc.Write(rawToken(step[0])); step[1] == "no answer" {
+				c.nc.Write(rawToken(step[0]))
+				if step[1] == "no answer" {
 					continue
 				}
 				if got, err := readFrame(c.nc); err != nil || string(got) != step[1] {
@@ -281,7 +282,8 @@ func TestLargeFramesOfStrangers(t *testing.T) {
 		synctest.Wait()
 		before := len(s.srv.connections())
 		s.connect().logIn(large, "ok").isServed()
-		if synctest.Wait(); len(s.srv.connections()) != before {
+		synctest.Wait()
+		if len(s.srv.connections()) != before {
 			t.Error("a client with a long token did not take the place of one stranger")
 		}
 

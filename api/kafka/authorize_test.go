@@ -41,7 +41,8 @@ func answerTestRequests(nc net.Conn, b accesstest.Broker) {
 		var h wire.Header
 		body := frame[h.Parse(frame):]
 		req := kmsg.RequestForKey(h.Key)
-		if req.SetVersion(h.Version); req.IsFlexible() {
+		req.SetVersion(h.Version)
+		if req.IsFlexible() {
 			body = body[1:]
 		}
 		if req.ReadFrom(body) != nil {

@@ -41,7 +41,8 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 		var h wire.Header
 		h.Parse(f)
 		req := kmsg.RequestForKey(h.Key)
-		if req.SetVersion(h.Version); req.IsFlexible() {
+		req.SetVersion(h.Version)
+		if req.IsFlexible() {
 			h.Size++
 		}
 		req.ReadFrom(f[h.Size:])

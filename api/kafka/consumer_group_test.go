@@ -39,7 +39,8 @@ func (m *consumer) beat(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	if m.last = do[*kmsg.ConsumerGroupHeartbeatResponse](m.client, 1, req); m.last.ErrorCode != 0 {
 		return
 	}
-	if m.epoch = m.last.MemberEpoch; m.last.Assignment != nil {
+	m.epoch = m.last.MemberEpoch
+	if m.last.Assignment != nil {
 		m.assigned = map[[16]byte]int{}
 		for _, t := range m.last.Assignment.Topics {
 			m.assigned[t.TopicID] = len(t.Partitions)
@@ -66,7 +67,8 @@ func joinConsumer(c *client, id, subscription string) *consumer {
 func (m *consumer) beatUntil(what string, holds func() bool) {
 	m.t.Helper()
 	for limit := time.Now().Add(patience); !holds(); runtime.Gosched() {
-		if m.beat(m.request()); m.last.ErrorCode != 0 || time.Now().After(limit) {
+		m.beat(m.request())
+		if m.last.ErrorCode != 0 || time.Now().After(limit) {
 			m.t.Fatalf("not %s: %+v, assigned %v", what, m.last, m.assigned)
 		}
 	}

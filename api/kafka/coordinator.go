@@ -144,7 +144,8 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 		switch q, f := questions[i], findings[questions[i].ID]; {
 		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // an unconfirmed absence must not renew the cached owner
 		case f.Err == nil, f.IsDenied() && c.ignoresACLs():
-			if q.Recheck, q.Found = false, ownership.Kcoord; f.Has {
+			q.Recheck, q.Found = false, ownership.Kcoord
+			if f.Has {
 				q.Found = ownership.Broker
 			}
 			found, foundAt = append(found, q), append(foundAt, i)

@@ -66,7 +66,8 @@ func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
 	if isDialError(err) {
 		return isFollower() // the attempt may have taken seconds
 	}
-	if p.reachedAt = time.Now(); err == nil {
+	p.reachedAt = time.Now()
+	if err == nil {
 		nc.Close()
 	}
 	return false

@@ -69,7 +69,8 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		case isPassed:
 			found = unavailable(k, key)
 		case denied[key]:
-			if found.ErrorCode = denial.Code; k.Version < 4 {
+			found.ErrorCode = denial.Code
+			if k.Version < 4 {
 				found.ErrorMessage = &denial.Message
 			}
 		case code == 0:

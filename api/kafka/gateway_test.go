@@ -268,7 +268,8 @@ func TestGatewayCoordinator(t *testing.T) {
 		for _, port := range ports {
 			var at []int32
 			for _, got := range do[*kmsg.FindCoordinatorResponse](c.client(port), 4, req).Coordinators {
-				if at = append(at, got.NodeID); gatewayAddress(got.NodeID) != (proxy.Address{Host: got.Host, Port: int(got.Port)}) {
+				at = append(at, got.NodeID)
+				if gatewayAddress(got.NodeID) != (proxy.Address{Host: got.Host, Port: int(got.Port)}) {
 					t.Fatalf("port %d: %+v", port, got)
 				}
 			}

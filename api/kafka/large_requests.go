@@ -74,7 +74,10 @@ func (l *largeLogins) add(c *conn, n int) bool {
 	for o, size := range l.sizes {
 		if !o.isStranger() || o.endError() != nil {
 			delete(l.sizes, o)
-		} else if total += size; size > l.sizes[largest] {
+			continue
+		}
+		total += size
+		if size > l.sizes[largest] {
 			largest = o
 		}
 	}

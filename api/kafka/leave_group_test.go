@@ -14,7 +14,8 @@ func TestLeaveByVersion(t *testing.T) {
 	var top int16
 	s := newTestServer(t, func(req group.Request) (group.Response, error, bool) {
 		out := kmsg.NewPtrLeaveGroupResponse()
-		if out.ErrorCode = top; top == 0 {
+		out.ErrorCode = top
+		if top == 0 {
 			for _, m := range req.(group.Leave).Members {
 				out.Members = append(out.Members, kmsg.LeaveGroupResponseMember{MemberID: m.MemberID, ErrorCode: kerr.UnknownMemberID.Code})
 			}

@@ -202,7 +202,8 @@ func TestSilentConnections(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if conns[i] = nc; i%2 == 0 {
+				conns[i] = nc
+				if i%2 == 0 {
 					nc.Write([]byte{0x7f, 0, 0})
 				}
 			}
@@ -300,7 +301,8 @@ func TestExceptionsFromConnectionLimits(t *testing.T) {
 
 func TestIdleLimitTurnedOff(t *testing.T) {
 	l, c, now := Limits{MaxIdle: -time.Millisecond}, &conn{lastSeen: activity{at: time.Now()}}, time.Now()
-	if l.defaults(); c.isIdle(now.AddDate(1, 0, 0), l.MaxIdle) {
+	l.defaults()
+	if c.isIdle(now.AddDate(1, 0, 0), l.MaxIdle) {
 		t.Error("the connection is idle after a year")
 	}
 }

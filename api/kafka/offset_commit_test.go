@@ -14,7 +14,8 @@ import (
 // showCommit returns a response on one line.
 func showCommit(r *kmsg.OffsetCommitResponse) (s string) {
 	for _, t := range r.Topics {
-		if s += t.Topic; r.Version >= 10 {
+		s += t.Topic
+		if r.Version >= 10 {
 			s += fmt.Sprintf("%x", t.TopicID[:1])
 		}
 		for _, p := range t.Partitions {

@@ -361,7 +361,8 @@ func TestListingsNameEachGroupOnce(t *testing.T) {
 				}
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("%+v: got %v, want %v", o, got, want)
 		}
 	}

@@ -115,7 +115,8 @@ func (k *slot) takeWriteEnded() func(lost bool) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	ended := k.writeEnded
-	if k.writeEnded = nil; ended == nil {
+	k.writeEnded = nil
+	if ended == nil {
 		return func(bool) {}
 	}
 	return ended

@@ -131,7 +131,8 @@ func TestProduceToAPartitionTwice(t *testing.T) {
 			if v < 13 {
 				req.Topics = req.Topics[:2]
 			}
-			if last.Records = records(p, !plainLast); plainLast {
+			last.Records = records(p, !plainLast)
+			if plainLast {
 				req.Topics[0].Partitions[0].Records = records(begin(c, "y"), true) // records of another producer
 			}
 			n := 0

@@ -117,7 +117,8 @@ func TestSidecarFollows(t *testing.T) {
 	if r := do[*kmsg.ListGroupsResponse](c, 3, kmsg.NewPtrListGroupsRequest()); r.ErrorCode != 0 || len(r.Groups) != 0 {
 		t.Errorf("ListGroups: %+v", r)
 	}
-	if do[*kmsg.DeleteTopicsResponse](c, 4, kmsg.NewPtrDeleteTopicsRequest()); leader.changes.Load() != 1 {
+	do[*kmsg.DeleteTopicsResponse](c, 4, kmsg.NewPtrDeleteTopicsRequest())
+	if leader.changes.Load() != 1 {
 		t.Error("the leader was not told about DeleteTopics")
 	}
 }

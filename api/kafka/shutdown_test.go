@@ -150,7 +150,8 @@ func TestShutdownWhileHandlingJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	here.drain()
-	if here.mu.Lock(); k.ready {
+	here.mu.Lock()
+	if k.ready {
 		t.Error("the response did not wait for the handler")
 	}
 	here.mu.Unlock()

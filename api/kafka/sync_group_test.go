@@ -43,7 +43,8 @@ func TestNullAssignmentsAreRefused(t *testing.T) {
 	if _, err := c.nc.Write(lost); err != nil {
 		t.Fatal(err)
 	}
-	if c.closed(); s.coordinator.count() != 0 {
+	c.closed()
+	if s.coordinator.count() != 0 {
 		t.Error("the group was asked")
 	}
 }

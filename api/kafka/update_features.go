@@ -289,8 +289,11 @@ func updateFeaturesResponse(k *call.Call, resp group.Response, err error) kmsg.R
 	}
 	if first == "" {
 		out.ErrorMessage = new(string)
-	} else if first = "The update failed for all features since the following feature had an error: " + first; k.Version >= 2 {
-		out.ErrorCode, out.ErrorMessage = u.code, &first
+	} else {
+		first = "The update failed for all features since the following feature had an error: " + first
+		if k.Version >= 2 {
+			out.ErrorCode, out.ErrorMessage = u.code, &first
+		}
 	}
 	for i := range u.req.FeatureUpdates {
 		r := kmsg.NewUpdateFeaturesResponseResult()

@@ -84,7 +84,8 @@ func TestCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c, _ := connect(t)
 		time.Sleep(time.Minute) // pings keep an idle session open
-		if ask(s, end); len(c.ended) != 0 {
+		ask(s, end)
+		if len(c.ended) != 0 {
 			t.Error("a write of another session was ended")
 		}
 		if v := ask(s, begin).(txn.WriteVerdict); !v.Counted || !v.Missing.Has("t", 0) {

@@ -128,7 +128,8 @@ func (c *Conn) ReadArrived(b []byte) (n int) {
 	defer func() { c.socket.isPolling = false }()
 	for n < len(b) {
 		got, err := c.Read(b[n:])
-		if n += got; err != nil {
+		n += got
+		if err != nil {
 			break
 		}
 	}

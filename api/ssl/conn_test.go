@@ -100,7 +100,8 @@ func TestProtocolsAndSuites(t *testing.T) {
 	} {
 		tc.server.KeystoreLocation, tc.client.TruststoreLocation = keystore, ca.Truststore
 		in, _, err := handshake(t, ssltest.Open(t, tc.server), ssltest.Open(t, tc.client).Connect)
-		if checkError(t, err, tc.err); err == nil && in.ConnectionState().Version != tc.version {
+		checkError(t, err, tc.err)
+		if err == nil && in.ConnectionState().Version != tc.version {
 			t.Errorf("%+v: got %s", tc, tls.VersionName(in.ConnectionState().Version))
 		}
 	}

@@ -97,7 +97,8 @@ func TestErrorsNameTheSetting(t *testing.T) {
 	} {
 		s.Prefix = "x."
 		_, err := ssl.Open(s)
-		if checkError(t, err, want); err != nil && (strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "\n")) {
+		checkError(t, err, want)
+		if err != nil && (strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "\n")) {
 			t.Errorf("the error has a secret or several lines: %v", err)
 		}
 	}

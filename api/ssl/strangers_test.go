@@ -47,7 +47,8 @@ func TestStalledHandshakes(t *testing.T) {
 		}
 		start := time.Now()
 		check(t, tls.Client(dial(), &tls.Config{InsecureSkipVerify: true}).Handshake())
-		if synctest.Wait(); accepted.Load() != 1 || time.Since(start) > 2*time.Second {
+		synctest.Wait()
+		if accepted.Load() != 1 || time.Since(start) > 2*time.Second {
 			t.Errorf("%d clients were accepted after %s", accepted.Load(), time.Since(start))
 		}
 	})

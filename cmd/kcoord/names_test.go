@@ -53,7 +53,8 @@ func deleteAndUndo(t *testing.T, ts *testscript.TestScript, shell string) {
 	ts.Setenv("KCOORD_ADMIN", ts.Getenv("ADMIN"))
 	for _, found := range regexp.MustCompile(`undo"?[:=]("((?:[^"\\]|\\.)*)")`).FindAllStringSubmatch(ts.ReadFile("log"), -1) {
 		var decoded string
-		if ts.Check(json.Unmarshal([]byte(found[1]), &decoded)); decoded != found[2] {
+		ts.Check(json.Unmarshal([]byte(found[1]), &decoded))
+		if decoded != found[2] {
 			ts.Fatalf("the log shows %s as %s", decoded, found[2])
 		}
 		ts.Check(ts.Exec(shell, "-c", found[2]))

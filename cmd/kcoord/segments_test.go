@@ -125,7 +125,8 @@ func TestDumpAgreesWithKafka(t *testing.T) {
 					if len(byFile[file]) == 0 {
 						t.Fatalf("lines of %s are missing", file)
 					}
-					if line, byFile[file] = byFile[file][0], byFile[file][1:]; len(byFile[file]) == 0 {
+					line, byFile[file] = byFile[file][0], byFile[file][1:]
+					if len(byFile[file]) == 0 {
 						delete(byFile, file)
 					}
 					return line
@@ -247,7 +248,8 @@ func TestImportAgreesWithKafka(t *testing.T) {
 			got = slices.DeleteFunc(got, func(line string) bool { return !slices.Contains(want, line) })
 		}
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) || len(want) == 0 {
+		slices.Sort(want)
+		if !slices.Equal(got, want) || len(want) == 0 {
 			t.Fatalf("imported:\n%s\nKafka has:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	})
@@ -283,7 +285,8 @@ func TestRollbackReportAgreesWithKafka(t *testing.T) {
 			payload, _ := r["payload"].(object)
 			version, _ := payload["version"].(string)
 			isOldType := slices.Contains([]any{"0", "1", "2"}, r["key"].(object)["type"])
-			if all++; !isOldType || version == "4" || topic == "__transaction_state" && version == "1" {
+			all++
+			if !isOldType || version == "4" || topic == "__transaction_state" && version == "1" {
 				tooNew++
 			}
 		})

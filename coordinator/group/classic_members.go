@@ -153,7 +153,8 @@ func (m *Machine) fireClassic(out *output) {
 		return
 	}
 	e := m.dir.Find(t.Of.Group.ID())
-	if m.revive(e); e.classic() == t.Of.Group {
+	m.revive(e)
+	if e.classic() == t.Of.Group {
 		t.Of.Group.Fire(&m.step, t)
 		m.end(e, out)
 		m.remember(e, nil, out)

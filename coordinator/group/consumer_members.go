@@ -167,7 +167,8 @@ func (m *Machine) fireConsumer(out *output) {
 	t := m.consumers.Timers.First()
 	m.consumers.Timers.Cancel(t)
 	e := m.dir.Find(t.Of.Group.ID())
-	if m.revive(e); e.consumer() == t.Of.Group {
+	m.revive(e)
+	if e.consumer() == t.Of.Group {
 		t.Of.Group.Fire(t.Of)
 		m.end(e, out)
 		m.remember(e, nil, out)

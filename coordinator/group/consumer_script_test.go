@@ -61,7 +61,8 @@ func (s *script) topics() {
 		topics = append(topics, Topic{Name: name, ID: idOf(name), Partitions: int32(s.Int(name, 0))})
 	}
 	s.h.catalogs++
-	if s.h.catalog = NewCatalog(s.h.catalogs, topics); s.Has("unknown") {
+	s.h.catalog = NewCatalog(s.h.catalogs, topics)
+	if s.Has("unknown") {
 		s.h.catalog = nil
 	}
 }
@@ -266,12 +267,14 @@ func (h *harness) consumerRecord(r state.Record) string {
 	case *groupmeta.ConsumerGroupMetadataValue:
 		s += fmt.Sprint(" ", v.Epoch)
 	case *groupmeta.ConsumerGroupTargetAssignmentMetadataValue:
-		if s += fmt.Sprint(" ", v.AssignmentEpoch, " at "); v.AssignmentTimestamp <= 1 {
+		s += fmt.Sprint(" ", v.AssignmentEpoch, " at ")
+		if v.AssignmentTimestamp <= 1 {
 			return s + fmt.Sprint(v.AssignmentTimestamp)
 		}
 		s += shardtest.Elapsed(time.UnixMilli(v.AssignmentTimestamp))
 	case *groupmeta.ConsumerGroupMemberMetadataValue:
-		if s += fmt.Sprintf(" %.60s%s", fmt.Sprint(v.SubscribedTopicNames), v.SubscribedTopicRegex.String); v.ClassicMemberMetadata != nil {
+		s += fmt.Sprintf(" %.60s%s", fmt.Sprint(v.SubscribedTopicNames), v.SubscribedTopicRegex.String)
+		if v.ClassicMemberMetadata != nil {
 			s += " classic"
 		}
 	case *groupmeta.ConsumerGroupTargetAssignmentMemberValue:

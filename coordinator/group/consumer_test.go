@@ -87,7 +87,8 @@ func TestLargeConsumerGroup(t *testing.T) {
 	b.do(job.Run()) // it knows only the first member
 	beat(1, 1)
 	result := job.Run()
-	if b.do(result); len(b.out.Records) != members+1 || b.Limit(result) <= 2*machine.MaxBatch {
+	b.do(result)
+	if len(b.out.Records) != members+1 || b.Limit(result) <= 2*machine.MaxBatch {
 		t.Fatalf("the assignment has %d records, and a limit of %d bytes", len(b.out.Records), b.Limit(result))
 	}
 	for i := range members {

@@ -60,7 +60,8 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	case Discard:
 		ev.Kind, ev.By, ev.Detail = history.GivenBack, r.By, r.Detail
 	case Check:
-		if ev.Kind = history.GroupExpired; e.members != nil {
+		ev.Kind = history.GroupExpired
+		if e.members != nil {
 			ev.Kind, isOfGroup = history.OffsetsExpired, false
 		}
 	case SetOffsets:

@@ -221,7 +221,8 @@ func TestEndlessCommitsHaveFewEvents(t *testing.T) {
 			r := commitOf("g", 1)
 			r.Topics[0].Partitions[0].Offset = int64(tc.offset(i))
 			s.h.Advance(time.Minute)
-			if s.h.do(id, &CommitBy{Commit{r}, NewSender(history.Actor{ClientID: id}, uint64(connection+1))}); tc.isEvicted {
+			s.h.do(id, &CommitBy{Commit{r}, NewSender(history.Actor{ClientID: id}, uint64(connection+1))})
+			if tc.isEvicted {
 				s.h.Machine.Unload("g")
 			}
 			s.h.Log = slices.DeleteFunc(s.h.Log, func(r state.Record) bool { return r.Kind == state.KindOffset && r.Offset.Offset < int64(tc.offset(i)) })
@@ -253,7 +254,8 @@ func TestScriptsLoseNoReset(t *testing.T) {
 		for i := range tc.partitions * tc.rounds {
 			r, connection := commitOf("g", 1), uint64(2)
 			p := &r.Topics[0].Partitions[0]
-			if p.Partition, p.Offset = int32(i%tc.partitions), 100+i; tc.isBack {
+			p.Partition, p.Offset = int32(i%tc.partitions), 100+i
+			if tc.isBack {
 				p.Offset = 100 - i
 			}
 			if tc.reconnects {

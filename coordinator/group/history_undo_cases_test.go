@@ -77,7 +77,8 @@ func (s *story) play(words []string) {
 	switch words[0] {
 	case "member", "assign":
 		t := &task{client: words[1], connection: s.connect()}
-		if s.tasks = []*task{t}; words[0] == "member" {
+		s.tasks = []*task{t}
+		if words[0] == "member" {
 			s.join(t)
 			defer s.leave(t)
 		}

@@ -34,7 +34,8 @@ func TestUndoSeldomRefuses(t *testing.T) {
 			total++
 		}
 	}
-	if t.Logf("refusals in %d runs: %v", runs, refusals); total >= runs/20 {
+	t.Logf("refusals in %d runs: %v", runs, refusals)
+	if total >= runs/20 {
 		t.Errorf("undo has refused in %d of %d runs", total, runs)
 	}
 }
@@ -102,7 +103,8 @@ func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
 	s.interval, s.pace = pick(s, 100*time.Millisecond, 5*time.Second, time.Minute), pick[int64](s, 3, 50, 5000)
 	partitions := 1 + s.IntN(4)
 	s.positions, s.ends, s.starts = make([]int64, partitions), make([]int64, partitions), make([]int64, partitions)
-	if s.tasks = make([]*task, 1); s.style != "assign" {
+	s.tasks = make([]*task, 1)
+	if s.style != "assign" {
 		s.tasks = make([]*task, 1+s.IntN(partitions))
 	}
 	s.tell("%d %s with %s client ids commit %d records every %s", len(s.tasks), s.style, s.naming, s.pace, s.interval)
@@ -182,7 +184,8 @@ func (s *story) join(tasks ...*task) {
 	for i, t := range tasks {
 		s.h.seen = func(_ string, resp Response) {
 			if j, is := resp.(*kmsg.JoinGroupResponse); is {
-				if s.generation = j.Generation; !slices.ContainsFunc(tasks[:i], func(t *task) bool { return t.member == j.MemberID }) {
+				s.generation = j.Generation
+				if !slices.ContainsFunc(tasks[:i], func(t *task) bool { return t.member == j.MemberID }) {
 					t.member = j.MemberID
 				}
 			}
@@ -283,7 +286,8 @@ func (s *story) haveAccident() {
 	for _, p := range s.Perm(len(s.ends))[:1+s.IntN(len(s.ends))] {
 		s.before[int32(p)] = s.stored(int32(p))
 		s.ends[p] += 1000 * s.pace // the backlog that makes an operator act
-		if to[int32(p)] = s.ends[p]; isBack {
+		to[int32(p)] = s.ends[p]
+		if isBack {
 			to[int32(p)] = 0
 		}
 		if s.isSubtle {

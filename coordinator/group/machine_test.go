@@ -35,7 +35,8 @@ func TestEvictOnlyDurable(t *testing.T) {
 	end = step(end, Commit{commitOf("b", 1)})
 	later := epoch.Add(time.Second)
 	for durable := range end {
-		if m.Evict(durable, later); durable <= 3 && !m.Has("a") {
+		m.Evict(durable, later)
+		if durable <= 3 && !m.Has("a") {
 			t.Fatalf("a was evicted when %d records were durable", durable)
 		}
 	}

@@ -67,7 +67,8 @@ func (m *Machine) revive(e *entry) {
 	defer m.setSessionGrace(0)
 	switch hard := m.hard.Group(e.id); e.kind {
 	case kindClassic:
-		if e.members = m.noMembers; hard.Classic() != nil {
+		e.members = m.noMembers
+		if hard.Classic() != nil {
 			e.members = &classicMembers{classic.Load(&m.step, e.id, hard.Classic()), &m.step}
 		}
 	case kindConsumer:

@@ -43,7 +43,8 @@ func (m *FetchMemory) Reset(parts int) {
 
 // add adds a partition to the last topic. There must be space for it.
 func (m *FetchMemory) add(p kmsg.OffsetFetchResponseGroupTopicPartition, metadata string) {
-	if p.Metadata = &noMetadata; metadata != "" {
+	p.Metadata = &noMetadata
+	if metadata != "" {
 		if len(m.metadata) == 0 { // allocate all of it now, because partitions will point into it
 			m.metadata = slices.Grow(m.metadata, cap(m.parts))
 		}

@@ -27,7 +27,8 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	req, _ = splitSender(req)
 	switch r := req.(type) {
 	case Commit, TxnCommit, Fetch, Heartbeat, ConsumerHeartbeat, ConsumerDescribe, Join, Sync, Leave, DeleteOffsets, Describe, Observe, Delete:
-		if err = e.own.Admit(now, e.exists()); e.isDraining() && m.waitsForBroker(e, req) {
+		err = e.own.Admit(now, e.exists())
+		if e.isDraining() && m.waitsForBroker(e, req) {
 			err = ownership.ErrHeld
 		}
 	case SetOffsets:

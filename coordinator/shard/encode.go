@@ -42,7 +42,8 @@ func encode[Rec any](e *encoder, codec machine.Codec[Rec], recs []Rec, now time.
 		if ownership.IsPrivate(e.key[keyAt:]) {
 			continue
 		}
-		if counted = i + 1; sp.key+sp.value > limit {
+		counted = i + 1
+		if sp.key+sp.value > limit {
 			return nil, false
 		}
 	}

@@ -56,7 +56,8 @@ func TestRandomScripts(t *testing.T) {
 			outer, before := asked, loads
 			asked = name
 			h.Ask(name, a)
-			if asked = outer; loads == before { // during a load, other requests may have written records
+			asked = outer
+			if loads == before { // during a load, other requests may have written records
 				gates[name] = max(gates[name], h.End())
 			}
 			return name

@@ -102,7 +102,8 @@ func PassOf(req Request) Pass {
 	case Init:
 		p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActInit
 	case AddPartitions:
-		if p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActAddPartitions; r.VerifyOnly {
+		p.Producer, p.Action = of(r.ProducerID, r.ProducerEpoch), ActAddPartitions
+		if r.VerifyOnly {
 			p.Action = ActWrite
 		} else if r.Broker {
 			p.Action = ActAddImplicit
@@ -116,11 +117,13 @@ func PassOf(req Request) Pass {
 	case VerifyOffsets:
 		p.Producer, p.Action = r.Producer, ActCommitOffsets
 	case BeginOffsets:
-		if p.Producer, p.Action = r.Producer, ActCommitOffsets; r.Implicit {
+		p.Producer, p.Action = r.Producer, ActCommitOffsets
+		if r.Implicit {
 			p.Action, p.IsOffsets = ActAddImplicit, true
 		}
 	case End:
-		if p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAbort, r.TransactionVersion; r.Commit {
+		p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAbort, r.TransactionVersion
+		if r.Commit {
 			p.Action = ActCommit
 		}
 	}

@@ -209,7 +209,8 @@ func deleteConsumerGroups(t *testing.T, to metadataversion.Target) {
 		}
 	})
 	done, err := n.Versions.Change(t.Context(), upgrade.Change{To: to, Force: true})
-	if members.Wait(); err != nil {
+	members.Wait()
+	if err != nil {
 		t.Fatal(err)
 	}
 	awaitRewrite(t, n)

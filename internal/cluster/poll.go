@@ -61,7 +61,8 @@ func poll[T any](ctx context.Context, c *Client, brokers []int32, r rigor, ask f
 		case <-timeout:
 			isLate = true
 		case got := <-results:
-			if delete(pending, got.node); got.err != nil {
+			delete(pending, got.node)
+			if got.err != nil {
 				failure = cmp.Or(failure, fmt.Errorf("broker %d: %w", got.node, got.err))
 			} else if answers = append(answers, got.answer); len(answers) == 1 {
 				timeout = time.After(secondWait)

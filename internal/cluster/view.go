@@ -107,7 +107,8 @@ func (v view) witnesses(preferred []int32) []int32 {
 	rank, inRack := map[int32]int{}, map[string]int{}
 	for _, b := range slices.SortedFunc(slices.Values(v.brokers), func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }) {
 		rack := *cmp.Or(b.Rack, new(""))
-		if inRack[rack]++; !slices.Contains(preferred, b.NodeID) {
+		inRack[rack]++
+		if !slices.Contains(preferred, b.NodeID) {
 			rank[b.NodeID] = inRack[rack]
 		}
 	}

@@ -37,7 +37,8 @@ func (s *Refusable) Accept() (net.Conn, error) {
 		}
 		s.mu.Unlock()
 		nc, err := l.Accept()
-		if s.mu.Lock(); err == nil || s.l == l {
+		s.mu.Lock()
+		if err == nil || s.l == l {
 			return nc, err
 		}
 	}
@@ -49,7 +50,8 @@ func (s *Refusable) Close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.changed.Broadcast()
-	if s.isClosed = true; s.l != nil {
+	s.isClosed = true
+	if s.l != nil {
 		err, s.l = s.l.Close(), nil
 	}
 	return err

@@ -237,7 +237,8 @@ func eachField(b []byte, visit func(field protowire.Number, n int64, text []byte
 		}
 		var n uint64
 		var text []byte
-		switch b = b[size:]; wireType {
+		b = b[size:]
+		switch wireType {
 		case protowire.VarintType:
 			n, size = protowire.ConsumeVarint(b)
 		case protowire.BytesType:

@@ -132,7 +132,8 @@ func (r *changeReader) position(p *Position) (flags byte) {
 	if flags&hasTopicID != 0 {
 		copy(p.TopicID[:], r.take(int64(len(p.TopicID))))
 	}
-	if p.Metadata = ""; flags&hasMetadata != 0 {
+	p.Metadata = ""
+	if flags&hasMetadata != 0 {
 		p.Metadata = string(r.take(r.int()))
 	}
 	return flags

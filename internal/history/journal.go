@@ -71,7 +71,8 @@ func (j *Journal) Repeat(name entity.Name, e Event) (Record, Written) {
 		}
 	}
 	rec, w := written(r.key, e, r.rec.size())
-	if r.rec = rec; rec.size() <= maxRunBytes {
+	r.rec = rec
+	if rec.size() <= maxRunBytes {
 		j.runs = append(slices.Delete(j.runs, 0, max(len(j.runs)+1-maxRuns, 0)), r)
 	}
 	return rec, w

@@ -64,7 +64,8 @@ func TestBestDoesNotWaitInVain(t *testing.T) {
 		time.Sleep(time.Minute)
 		ctx, cancel := context.WithTimeout(t.Context(), s.takes/2)
 		defer cancel()
-		if expectRun(t, c.Best(ctx, s), 1); ctx.Err() != nil {
+		expectRun(t, c.Best(ctx, s), 1)
+		if ctx.Err() != nil {
 			t.Error("it has waited")
 		}
 		time.Sleep(2 * s.takes)
@@ -120,7 +121,8 @@ func TestFailedShardLeavesTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := &Cache{}, &fakeSource{groups: 1, takes: time.Second, shardErr: errors.New("unreadable")}
 		result := c.Quick(t.Context(), s)
-		if expectRun(t, result, 1); result.IsComplete() || !errors.Is(result.GroupsUnknown, s.shardErr) {
+		expectRun(t, result, 1)
+		if result.IsComplete() || !errors.Is(result.GroupsUnknown, s.shardErr) {
 			t.Errorf("the result is complete: %t, %v", result.IsComplete(), result.GroupsUnknown)
 		}
 		expectRun(t, c.Quick(t.Context(), s), 1) // scrapes do not wait for a lasting failure again and again

@@ -247,7 +247,8 @@ func (c *computation) findLines(source Source, workers int) error {
 		return err
 	}
 	for i, line := range source.Lines(queries) {
-		if asked[i].line = line; line.IsDenied() && asked[i].End > asked[i].Start {
+		asked[i].line = line
+		if line.IsDenied() && asked[i].End > asked[i].Start {
 			c.Denied++
 		}
 	}
@@ -395,7 +396,8 @@ func (c *computation) lagOf(topic, offset int64, l *log, g *Group) (one Total) {
 	case offset == Unsubscribed:
 		one.partitions = 1
 	case offset >= 0:
-		if one = Of(offset, l.Range, l.line, c.now); offset > l.End {
+		one = Of(offset, l.Range, l.line, c.now)
+		if offset > l.End {
 			g.BeyondEnd++
 		} else if one.age == unknownAge && c.HasAges {
 			g.WithoutAge++

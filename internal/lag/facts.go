@@ -95,7 +95,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 				}
 			}
 		}
-		if f.Past, f.IsPastUnread = past.Past, past.ReadAt.IsZero(); past.Position != PositionOf(&f.Slowest) || !past.Rebalanced.Equal(f.Rebalanced) {
+		f.Past, f.IsPastUnread = past.Past, past.ReadAt.IsZero()
+		if past.Position != PositionOf(&f.Slowest) || !past.Rebalanced.Equal(f.Rebalanced) {
 			f.Past.Progress = diagnosis.Progress{}
 		}
 		if g.Members == 0 && g.rebalanced == 0 {

@@ -147,7 +147,8 @@ func (g *Group) follow(previous *Group) {
 		return
 	}
 	g.waitingSince = max(g.waitingSince, previous.waitingSince)
-	if g.old, g.older = previous.old, previous.older; g.now-g.old.at >= trendStep {
+	g.old, g.older = previous.old, previous.older
+	if g.now-g.old.at >= trendStep {
 		g.old, g.older = current, g.old
 	}
 	a, b := &g.slowest, &previous.slowest

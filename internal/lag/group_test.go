@@ -116,7 +116,8 @@ func TestUnknownAges(t *testing.T) {
 		for _, order := range [][]Total{{tc.a, tc.b}, {tc.b, tc.a}} {
 			var sum Total
 			sum.Add(order[0])
-			if sum.Add(order[1]); sum.age != tc.want {
+			sum.Add(order[1])
+			if sum.age != tc.want {
 				t.Errorf("%v has the age %d, not %d", order, sum.age, tc.want)
 			}
 		}

@@ -132,7 +132,8 @@ func (s *State) At(key []byte) int64 {
 // Apply applies a private record of the name, with its offset in the log.
 func (s *State) Apply(at int64, key, value []byte) {
 	if bytes.HasPrefix(key, []byte(MovePrefix)) {
-		if s.move = nil; value != nil {
+		s.move = nil
+		if value != nil {
 			s.move = new(Move)
 			if err := json.Unmarshal(value, s.move); err != nil {
 				*s.move = Move{Phase: "unreadable", Problem: err.Error()} // holds the name, because either side may have it

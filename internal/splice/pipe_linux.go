@@ -42,7 +42,8 @@ func From(src *net.TCPConn, n int) (p *Pipe, err error) {
 			return true
 		}
 		p.release()
-		switch p = nil; errno {
+		p = nil
+		switch errno {
 		case 0:
 			failure = io.EOF
 		case unix.EAGAIN, unix.EINVAL, unix.ENOSYS, unix.EPERM:

@@ -32,7 +32,8 @@ func pair(t *testing.T) (near, far *net.TCPConn) {
 func limitToOne(t *testing.T) {
 	Limit(1)
 	t.Cleanup(func() {
-		if Limit(MaxPipes); pool.open != 0 {
+		Limit(MaxPipes)
+		if pool.open != 0 {
 			t.Errorf("%d pipes are still open", pool.open)
 		}
 	})
@@ -69,11 +70,13 @@ func TestStream(t *testing.T) {
 			t.Fatalf("no pipe: %v", err)
 		}
 		n, err := p.To(dst)
-		if left -= n; err != nil {
+		left -= n
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if dst.Close(); !bytes.Equal(<-received, sent) {
+	dst.Close()
+	if !bytes.Equal(<-received, sent) {
 		t.Error("the bytes have changed")
 	}
 }

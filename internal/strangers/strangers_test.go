@@ -18,7 +18,8 @@ func TestLimit(t *testing.T) {
 		}
 		check := func(p *Place, waited time.Duration, want ...int) {
 			t.Helper()
-			if p.Wait(t.Context()); time.Since(start) != waited || !slices.Equal(evicted, want) {
+			p.Wait(t.Context())
+			if time.Since(start) != waited || !slices.Equal(evicted, want) {
 				t.Errorf("after %s: evicted %v, want %v", time.Since(start), evicted, want)
 			}
 		}

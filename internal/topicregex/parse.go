@@ -261,7 +261,8 @@ func (p *parser) repeat(o operand, least, most int) operand {
 		branches = 1
 	}
 	size := o.size*copies + branches*branchSize
-	if p.grow(size - o.size); p.fault != "" {
+	p.grow(size - o.size)
+	if p.fault != "" {
 		return o
 	}
 	if o.isRepeated { // as in a*(?i)*

@@ -73,7 +73,8 @@ func testLatest(t *testing.T, f Factory) {
 	put(t, log, d, []storage.Record{{Key: []byte{9, 8}, Value: []byte{}}, {Key: []byte{9, 9, 1}, Value: []byte{}}, {Key: []byte{9, 10}, Value: []byte{}}}) // 10–12
 	var got []storage.Offset
 	err = skipping.LatestExcept(0, []byte{9, 9}, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
-	if slices.Sort(got); err != nil || !slices.Equal(got, []storage.Offset{2, 4, 5, 7, 9, 10, 12}) {
+	slices.Sort(got)
+	if err != nil || !slices.Equal(got, []storage.Offset{2, 4, 5, 7, 9, 10, 12}) {
 		t.Errorf("LatestExcept visits the offsets %v: %v", got, err)
 	}
 }

@@ -278,7 +278,8 @@ func TestKillDuringStart(t *testing.T) {
 	for i, killed := range kills {
 		b := mustOpen(t, "data", damageOptions(killed))
 		got, err := served(b)
-		if succeed(t, err, b.Close()); got != k.acknowledged {
+		succeed(t, err, b.Close())
+		if got != k.acknowledged {
 			t.Fatalf("after kill %d, served:\n%sacknowledged:\n%s", i, got, k.acknowledged)
 		}
 	}

@@ -50,7 +50,8 @@ func TestDeferral(t *testing.T) {
 				t.Fatalf("room for %d: e%d has %q, error %v", room, entity, got, err)
 			}
 		}
-		if check(log, 9); room == entities && rows() != 20 {
+		check(log, 9)
+		if room == entities && rows() != 20 {
 			t.Errorf("the load of the tenth entity has written %d rows", rows())
 		}
 

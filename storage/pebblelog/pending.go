@@ -53,7 +53,8 @@ func (p *pendingRecords) add(producer int64, key, entity []byte, class storage.C
 }
 
 func (p *pendingRecords) remove(producer int64, key string, r *pendingRow) {
-	if delete(p.byProducer[producer], key); len(p.byProducer[producer]) == 0 {
+	delete(p.byProducer[producer], key)
+	if len(p.byProducer[producer]) == 0 {
 		delete(p.byProducer, producer)
 	}
 	decrement(p.keyCount, key)

@@ -56,7 +56,8 @@ func (s *shard) hasMisplacedRow(iter *pebble.Iterator) bool {
 			if err != nil {
 				return true
 			}
-			if scratch = stored; isPresence {
+			scratch = stored
+			if isPresence {
 				continue
 			}
 			entity, class := s.b.index(s.id, key)

@@ -77,7 +77,8 @@ func TestOffsetSet(t *testing.T) {
 		var want [end]bool
 		folded := 0
 		for _, at := range rapid.SliceOf(rapid.IntRange(0, end-1)).Draw(t, "offsets") {
-			if at = max(at, folded); rapid.IntRange(0, 5).Draw(t, "action") == 5 {
+			at = max(at, folded)
+			if rapid.IntRange(0, 5).Draw(t, "action") == 5 {
 				folded = at
 				set.dropBelow(storage.Offset(at))
 			} else {

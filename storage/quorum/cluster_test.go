@@ -80,7 +80,8 @@ func member(node int32, disk byte) Member {
 func simulate(t *testing.T, voters int, tune func(*Options), test func(c *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, voters, tune)
-		if c.startAll(); voters > 0 {
+		c.startAll()
+		if voters > 0 {
 			c.settle()
 		}
 		test(c)
@@ -336,7 +337,8 @@ func (c *cluster) expectError(got, want error) {
 
 func (c *cluster) expectNoLeader() {
 	c.t.Helper()
-	if time.Sleep(5 * time.Second); c.findLeader() != nil {
+	time.Sleep(5 * time.Second)
+	if c.findLeader() != nil {
 		c.t.Fatalf("node %d leads", c.findLeader().node)
 	}
 }

@@ -47,7 +47,8 @@ func (o *Options) probe(ctx context.Context, address string, own *hello) (*hello
 	if err != nil {
 		return nil, withoutPorts(err)
 	}
-	if c.Close(); reply.ClusterID != o.ClusterID {
+	c.Close()
+	if reply.ClusterID != o.ClusterID {
 		return nil, fmt.Errorf("it has the cluster id %s, and not %s", reply.ClusterID, o.ClusterID)
 	}
 	return reply, nil

@@ -25,7 +25,8 @@ func (c *cluster) discover() (waitsFor string) {
 		return c.dial(dial, &process{alive: ctx}, address)
 	}
 	voters, err := Discover(ctx, o, func(reason error) { waitsFor = reason.Error() })
-	if n.options.Voters = voters; err == nil {
+	n.options.Voters = voters
+	if err == nil {
 		return ""
 	}
 	return waitsFor
@@ -90,7 +91,8 @@ func TestDiskIsLostWhileQuorumBegins(t *testing.T) {
 				first := c.start(c.nodes[0])
 				c.until("an election begins", func() bool { return first.Status().Elections > 0 })
 				time.Sleep(time.Duration(steps*steps) * c.latency)
-				if hasBegun = c.findLeader() != nil; victim > 0 {
+				hasBegun = c.findLeader() != nil
+				if victim > 0 {
 					c.replaceDisk(c.nodes[victim])
 				} else if reason := c.discover(); reason != "" {
 					t.Fatal(reason)

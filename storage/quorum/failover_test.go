@@ -25,7 +25,8 @@ func TestFailoverTime(t *testing.T) {
 			time.Sleep(maxPromise)
 			c.expect(fmt.Sprint(i))
 		}
-		if slices.Sort(times); times[10] > 500*time.Millisecond {
+		slices.Sort(times)
+		if times[10] > 500*time.Millisecond {
 			t.Errorf("failovers took %v", times)
 		}
 	})
@@ -35,7 +36,8 @@ func TestCloseHandsOver(t *testing.T) {
 	simulate(t, 3, patient, func(c *cluster) {
 		began := time.Now()
 		must(c.leader().Close())
-		if c.write("a"); time.Since(began) > 40*time.Millisecond {
+		c.write("a")
+		if time.Since(began) > 40*time.Millisecond {
 			t.Errorf("the handover took %v", time.Since(began))
 		}
 	})
@@ -72,7 +74,8 @@ func TestLeaseEndsBeforeNextTerm(t *testing.T) {
 			must(c.leader().Transfer(l.alive, l.node))
 			c.settle()
 			old := l.registers.Load()
-			if c.isolate(l.node); restarts { // the followers forget their promises
+			c.isolate(l.node)
+			if restarts { // the followers forget their promises
 				a.options.FetchTimeout, b.options.FetchTimeout = 30*time.Millisecond, 30*time.Millisecond
 				c.start(a)
 				c.start(b)
@@ -95,7 +98,8 @@ func TestCutOffFollowerDoesNotDisturb(t *testing.T) {
 		c.cut(l.node, a.node)
 		time.Sleep(5 * time.Second)
 		c.heal()
-		if c.settle(); a.Status().Term != term {
+		c.settle()
+		if a.Status().Term != term {
 			t.Error("the term has changed")
 		}
 	})
@@ -106,7 +110,8 @@ func TestDeafLeaderResigns(t *testing.T) {
 		l, a, b := c.roles()
 		c.cut(a.node, l.node)
 		c.cut(b.node, l.node)
-		if time.Sleep(4200 * time.Millisecond); l.Status().Role != Leader {
+		time.Sleep(4200 * time.Millisecond)
+		if l.Status().Role != Leader {
 			t.Error("the leader has resigned earlier than Kafka's")
 		}
 		c.write("a")
@@ -117,7 +122,8 @@ func TestStalledLeaderHandsOver(t *testing.T) {
 	simulate(t, 3, nil, func(c *cluster) {
 		c.leader().syncDelay.Store(int64(time.Hour))
 		began := time.Now()
-		if c.write("a"); time.Since(began) > 4*time.Second {
+		c.write("a")
+		if time.Since(began) > 4*time.Second {
 			t.Errorf("the write took %v", time.Since(began))
 		}
 	})

@@ -34,7 +34,8 @@ func TestSecondQuorumNeverLeads(t *testing.T) {
 		simulate(t, voters, nil, func(c *cluster) {
 			c.write("a")
 			n := c.startStandalone(c.newNode())
-			if c.expectYields(n); n.Status().Elections > 0 {
+			c.expectYields(n)
+			if n.Status().Elections > 0 {
 				t.Error("the empty node has elected itself")
 			}
 			c.expect("a")

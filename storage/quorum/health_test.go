@@ -95,7 +95,8 @@ func TestServicesCheckTheCluster(t *testing.T) {
 
 		a.options.ServeService = nil // like an older release
 		_, err = l.DialService(l.alive, l.addressOf(c.start(a).options.Self), 'm')
-		if c.expectError(err, ErrNoServices); !l.HasMemberWithoutServices() {
+		c.expectError(err, ErrNoServices)
+		if !l.HasMemberWithoutServices() {
 			t.Error("the leader would refuse the older node")
 		}
 	})

@@ -132,7 +132,8 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	if m.GetType() == pb.MsgHeartbeatResp {
 		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
-		if f.clockOffset, f.hasClock = 0, n.clock != 0; f.hasClock {
+		f.clockOffset, f.hasClock = 0, n.clock != 0
+		if f.hasClock {
 			f.clockOffset = r.clockOffset(n)
 		}
 		if n.flags&flagLacksMatch != 0 {

@@ -33,7 +33,8 @@ func TestLevels(t *testing.T) {
 		c.expectError(b.Transfer(b.alive, a.node), ErrInvalid)
 		for range 4 {
 			leader := c.leader()
-			if must(leader.Transfer(leader.alive, anyNode)); c.leader() == a {
+			must(leader.Transfer(leader.alive, anyNode))
+			if c.leader() == a {
 				t.Fatal("the older node got a handover")
 			}
 			c.settle()

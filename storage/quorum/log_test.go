@@ -92,7 +92,8 @@ func TestProtocolOfOtherRelease(t *testing.T) {
 			m := member(7, 0)
 			must(link.WriteJSON(client, hello{Protocol: versions, intent: intent{Purpose: purposeRegister}, ClusterID: "cluster", ID: raftID(m, false), Member: m}))
 			must(link.ReadJSON(client, &hello{}))
-			if time.Sleep(time.Second); len(l.Status().Observers) != i {
+			time.Sleep(time.Second)
+			if len(l.Status().Observers) != i {
 				t.Errorf("protocols %v: the observers are %v", versions, l.Status().Observers)
 			}
 		}

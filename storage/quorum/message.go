@@ -65,7 +65,8 @@ func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
 		if size <= 0 {
 			return nil, n, errMalformed
 		}
-		if b = b[size:]; i < len(fields) {
+		b = b[size:]
+		if i < len(fields) {
 			*fields[i] = value
 		}
 	}
@@ -91,7 +92,8 @@ func (r *Replica) noteFor(m *pb.Message) note {
 		n.stamp, n.committed, n.last = uint64(r.now()), r.log.committed, r.log.last
 		if l := r.leading; l != nil && l.followers[m.GetTo()] != nil {
 			n.cut, n.match = l.cut(), l.followers[m.GetTo()].match
-			if n.matchTerm = l.term; n.match < l.first {
+			n.matchTerm = l.term
+			if n.match < l.first {
 				n.matchTerm = r.log.termOf(n.match)
 			}
 		}

@@ -76,7 +76,8 @@ func injectFault(c *cluster, rng *rand.Rand) {
 	n, other := pick(rng, c.nodes...), pick(rng, c.nodes...).options.Self
 	leader, hitsLeader := n.process, rng.IntN(2) == 0
 	if l := c.findLeader(); l != nil {
-		if leader = l.process; hitsLeader {
+		leader = l.process
+		if hitsLeader {
 			n = l
 		}
 	}

@@ -60,7 +60,8 @@ func (r *registers) swap(shard int, value string) (old string, err error) {
 	s := &r.shards[shard]
 	s.Lock()
 	defer s.Unlock()
-	switch old = s.value; {
+	old = s.value
+	switch {
 	case value != "" && s.isWriting:
 		return "", errNoAnswer
 	case value != "":
@@ -68,7 +69,8 @@ func (r *registers) swap(shard int, value string) (old string, err error) {
 		if err = s.log.Append(record(value)); err == nil {
 			err = r.await(s, s.done)
 		}
-		if s.isWriting = false; err == nil {
+		s.isWriting = false
+		if err == nil {
 			s.value = value
 		}
 	case !s.log.Current():

@@ -85,7 +85,8 @@ func (r *Replica) publish() {
 	v := *old
 	v.term, v.hasLeader, v.changed = storage.Term(r.term), r.leaderID != raft.None, make(chan struct{})
 	if v.hasLeader {
-		if v.leader = r.members.Members[r.leaderID]; r.leaderID == r.id {
+		v.leader = r.members.Members[r.leaderID]
+		if r.leaderID == r.id {
 			v.leader = r.self
 		} else if p := r.peer(r.leaderID); p.isNewer || len(v.leader.Endpoints) == 0 {
 			v.leader = p.member

@@ -195,7 +195,8 @@ func TestStrangersAreRefused(t *testing.T) {
 			change(&n.options)
 			c.start(n)
 			c.awaitLog(text)
-			if time.Sleep(time.Second); n.Status().HasLeader {
+			time.Sleep(time.Second)
+			if n.Status().HasLeader {
 				t.Errorf("%s: the node has joined", text)
 			}
 		})

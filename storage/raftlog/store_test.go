@@ -179,7 +179,8 @@ func TestCrashAtEveryWrite(t *testing.T) {
 	term := c.serve(0)
 	var snapshot []byte
 	for index := 2; index <= 12; index++ {
-		if write(t, term, "a", fmt.Sprint(index)); index == 9 {
+		write(t, term, "a", fmt.Sprint(index))
+		if index == 9 {
 			snapshot = stream(c.stores[0])
 		}
 	}

@@ -35,7 +35,8 @@ func withChecksums(set []byte, magic int8) []byte {
 		if size == 0 {
 			return set
 		}
-		if rest[atMagic] = byte(magic); magic == 2 {
+		rest[atMagic] = byte(magic)
+		if magic == 2 {
 			binary.BigEndian.PutUint32(rest[atCRC:], crc32.Checksum(rest[atAttributes:size], castagnoli))
 		} else {
 			binary.BigEndian.PutUint32(rest[atMessageCRC:], crc32.ChecksumIEEE(rest[atMagic:size]))

@@ -59,7 +59,8 @@ func (c *converter) up(dst, set []byte, maxPlain int) ([]byte, error) {
 	case codec == codecNone:
 		out = upConvertRecords(out, &h, in)
 	default:
-		if c.pending = upConvertRecords(c.pending, &h, in); in.err == nil {
+		c.pending = upConvertRecords(c.pending, &h, in)
+		if in.err == nil {
 			out = c.codecs.compress(out, c.pending, codec, 2)
 		}
 	}

@@ -51,7 +51,8 @@ func (m *mirrored) await(client *kadm.Client, want ...int64) {
 		offsets, err := client.FetchOffsets(m.t.Context(), m.name)
 		var got []int64
 		for _, o := range offsets.Sorted() {
-			if got = append(got, o.At); o.LeaderEpoch != 0 || o.Metadata != "note" {
+			got = append(got, o.At)
+			if o.LeaderEpoch != 0 || o.Metadata != "note" {
 				return fmt.Errorf("got %+v", o)
 			}
 		}

@@ -71,7 +71,8 @@ func TestGroupOfTheBrokerPassesThroughAFollower(t *testing.T) {
 	resp, err := rig.Ask[*kmsg.OffsetFetchResponse](follower.Address, &kmsg.OffsetFetchRequest{
 		Group: g.ID, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: g.Subscription, Partitions: []int32{0}}},
 	})
-	if rig.Check(t, err); resp.Topics[0].Partitions[0].Offset <= 0 {
+	rig.Check(t, err)
+	if resp.Topics[0].Partitions[0].Offset <= 0 {
 		t.Errorf("OffsetFetch in version 0: %+v", resp)
 	}
 

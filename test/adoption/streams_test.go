@@ -112,7 +112,8 @@ func checkBrokerGroups(t *testing.T, broker *rig.Broker, c *rig.Cluster, crash f
 		rig.Check(t, joinStreamsGroup(t, seed, stopped, topic))
 		resp, err := askCoordinator(t, broker.Direct, stopped, &kmsg.OffsetFetchRequest{Version: 7, Group: stopped},
 			func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })
-		if rig.Check(t, err); len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].Offset != 7 {
+		rig.Check(t, err)
+		if len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].Offset != 7 {
 			t.Errorf("the broker has these offsets of %s: %+v", stopped, resp.Topics)
 		}
 		streamsGroups = append(streamsGroups, fresh, stopped)
@@ -147,7 +148,8 @@ func shareRecords(t *testing.T, broker *rig.Broker, c *rig.Cluster, group string
 			rig.Check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: group, Partition: p}).FirstErr())
 		}
 		fetches := consumer.PollFetches(nil) //nolint:staticcheck // without a context, franz-go does not wait
-		if fetches.EachRecord(func(r *kgo.Record) { seen[r.Partition] = true }); len(seen) < partitions {
+		fetches.EachRecord(func(r *kgo.Record) { seen[r.Partition] = true })
+		if len(seen) < partitions {
 			return fmt.Errorf("they have come from %v, errors: %v", seen, fetches.Errors())
 		}
 		return nil

@@ -201,7 +201,8 @@ func (b *bench) prepareConvergence(s *server, topics []string, size int) func() 
 					return err
 				}
 				mu.Lock()
-				if delete(ready, m); !m.OwesAck && m.Partitions() == partitionsPerMember {
+				delete(ready, m)
+				if !m.OwesAck && m.Partitions() == partitionsPerMember {
 					ready[m] = true
 				}
 				if len(ready) == size {
@@ -271,7 +272,8 @@ func (b *bench) startWithMembers(results *table, servers []*server) {
 			began := b.relaunch(s)
 			conn := b.connect(s)
 			for g, members := range groups[:min(sampledGroups, len(groups))] {
-				if b.checkServer(s, beat(conn, members[storedSize-1])); g == 0 {
+				b.checkServer(s, beat(conn, members[storedSize-1]))
+				if g == 0 {
 					results.add("After a start, the first group is served (s)", i, time.Since(began).Seconds())
 				}
 			}

@@ -146,7 +146,8 @@ func (b *bench) awaitIdle(s *server) {
 	window := b.turn / 20
 	for range 40 {
 		before := b.cpuTime(s)
-		if time.Sleep(window); b.cpuTime(s)-before < window/5 {
+		time.Sleep(window)
+		if b.cpuTime(s)-before < window/5 {
 			return
 		}
 	}

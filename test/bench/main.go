@@ -170,7 +170,8 @@ func parseOptions(args []string) (options, error) {
 }
 
 func (o *options) selectModes(names []string) error {
-	if o.minorWarmup = o.warmup; slices.Equal(names, []string{"all"}) {
+	o.minorWarmup = o.warmup
+	if slices.Equal(names, []string{"all"}) {
 		o.modes, o.minorWarmup = modes, o.warmup/3
 		return nil
 	}
@@ -210,7 +211,8 @@ func run(t rig.T, o options, out io.Writer) error {
 		}
 		began, s := time.Now(), newScope(t)
 		fmt.Fprintf(out, "## %s\n\n", m.name)
-		if b.t, b.common, b.env = s, nil, nil; !m.sharesKafka {
+		b.t, b.common, b.env = s, nil, nil
+		if !m.sharesKafka {
 			b.stopKafka()
 		}
 		if !s.run(func() { m.run(b) }) {

@@ -35,7 +35,8 @@ func (b *bench) watch() {
 	began := time.Now()
 	n.Start()
 	for !strings.Contains(n.Log(), "has read __consumer_offsets") {
-		if time.Sleep(20 * time.Millisecond); !n.Runs() || time.Since(began) > 10*time.Minute {
+		time.Sleep(20 * time.Millisecond)
+		if !n.Runs() || time.Since(began) > 10*time.Minute {
 			b.t.Fatalf("the first read has not ended")
 		}
 	}

@@ -23,7 +23,8 @@ func TestEmptyViews(t *testing.T) {
 
 	b.setScheme("light")
 	light := b.eval(`getComputedStyle(document.body).backgroundColor`)
-	if b.setScheme("dark"); b.eval(`getComputedStyle(document.body).backgroundColor`) == light {
+	b.setScheme("dark")
+	if b.eval(`getComputedStyle(document.body).backgroundColor`) == light {
 		t.Errorf("the dark scheme has the light background %s", light)
 	}
 
@@ -97,7 +98,8 @@ func TestKeyboard(t *testing.T) {
 	b.navigate(func() { b.press("Enter") })
 	b.expect(`$$("#groups tbody a").map(a => a.textContent)`, "shipping")
 	for presses := 0; b.eval(`document.activeElement.textContent`) != "shipping"; presses++ {
-		if b.press("Tab"); presses > 20 {
+		b.press("Tab")
+		if presses > 20 {
 			t.Fatal("the key Tab does not reach the group")
 		}
 		b.expect(`getComputedStyle(document.activeElement).outlineStyle`, "solid")
@@ -237,7 +239,8 @@ func TestHostileNames(t *testing.T) {
 		b.open("/" + link)
 		b.see("#undo", "^The group was deleted")
 		name := b.eval(`$("h1 .name").textContent`)
-		if shown[name] = true; name == names[8] {
+		shown[name] = true
+		if name == names[8] {
 			check("group-deleted")
 		}
 		b.see("#undo code", "^kcoord groups restore ")
@@ -315,7 +318,8 @@ func TestAddressOfDev(t *testing.T) {
 	node.Settings["http"] = printed[1]
 	b := newTab(t, node)
 	b.open("/")
-	if b.see("h1", "^Now$"); node.Probe("/metrics") == nil {
+	b.see("h1", "^Now$")
+	if node.Probe("/metrics") == nil {
 		t.Error("the port of the page serves metrics")
 	}
 }

@@ -109,7 +109,8 @@ func (k *child) readCommitted(topic string) (values []string) {
 		fs := c.PollFetches(k.t.Context())
 		last := int64(-1)
 		fs.EachRecord(func(r *kgo.Record) {
-			if last = r.Offset; !r.Attrs.IsControl() {
+			last = r.Offset
+			if !r.Attrs.IsControl() {
 				values = append(values, string(r.Value))
 			}
 		})

@@ -135,7 +135,8 @@ func wantListed(t *testing.T, a admin, want ...string) {
 	t.Helper()
 	rig.Retry(t, "the groups can be listed", func() error {
 		got, err := a.list()
-		if slices.Sort(got); err == nil && !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err == nil && !slices.Equal(got, want) {
 			return fmt.Errorf("listed is %v, want %v", got, want)
 		}
 		return err

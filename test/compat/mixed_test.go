@@ -131,7 +131,8 @@ func commitInBackground(t *testing.T, c *rig.Cluster, topic string) (stop func()
 			for node := 0; ; {
 				select {
 				case <-done:
-					if t.Logf("group %s: %d commits", group, acknowledged); acknowledged == 0 {
+					t.Logf("group %s: %d commits", group, acknowledged)
+					if acknowledged == 0 {
 						t.Errorf("group %s never committed", group)
 					}
 					return

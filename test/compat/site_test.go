@@ -63,7 +63,8 @@ func newSite(t *testing.T, dir string, isQuorum bool) *site {
 		"group.initial.rebalance.delay.ms": "0", "offsets.retention.minutes": century,
 		abortInterval: never, "transaction.remove.expired.transaction.cleanup.interval.ms": never,
 	})
-	if s.Cluster = rig.Alone(s.node); isQuorum {
+	s.Cluster = rig.Alone(s.node)
+	if isQuorum {
 		s.Cluster = rig.QuorumOf(s.node)
 	}
 	return s

@@ -151,7 +151,8 @@ func (s suite) runSelected(t *testing.T) bool {
 	subtest := func(sc scenario.Scenario) {
 		t.Run(sc.Name, func(t *testing.T) {
 			ran.Store(true)
-			if s.runOne(t, sc); s.afterEach != nil {
+			s.runOne(t, sc)
+			if s.afterEach != nil {
 				s.afterEach(t)
 			}
 		})

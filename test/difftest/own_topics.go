@@ -107,7 +107,8 @@ func (s *sequence) changeAt(j, which int, what string, partitions int32, direct 
 	if err := s.awaitTopic(j, name, &t.own[which], gone, was.id); err != nil {
 		return err
 	}
-	if delete(t.ids, name); partitions > 0 {
+	delete(t.ids, name)
+	if partitions > 0 {
 		t.ids[name] = t.own[which].id
 	}
 	switch {

@@ -123,12 +123,14 @@ func (d *draw) produce() kmsg.Request {
 				break
 			}
 		}
-		if t.TopicID = d.t.ids[t.Topic]; d.misbehaves(25) {
+		t.TopicID = d.t.ids[t.Topic]
+		if d.misbehaves(25) {
 			t.TopicID = pick(d, [16]byte{}, [16]byte{1, 2, 3})
 		}
 		for j := range 1 + d.IntN(2) {
 			at := kmsg.NewProduceRequestTopicPartition()
-			if at.Partition = int32((first + j) % logPartitions); d.misbehaves(12) {
+			at.Partition = int32((first + j) % logPartitions)
+			if d.misbehaves(12) {
 				at.Partition = pick[int32](d, -1, logPartitions)
 			}
 			at.Records = d.records(p, t.Topic, at.Partition)

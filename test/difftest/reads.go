@@ -34,7 +34,8 @@ func (d *draw) offsets() kmsg.Request {
 func (d *draw) read() kmsg.Request {
 	r := kmsg.NewPtrFetchRequest()
 	r.MaxBytes, r.SessionEpoch = 1<<20, -1
-	if r.IsolationLevel = 1; d.misbehaves(4) {
+	r.IsolationLevel = 1
+	if d.misbehaves(4) {
 		r.IsolationLevel = 0
 	}
 	t := kmsg.NewFetchRequestTopic()

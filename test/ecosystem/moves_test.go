@@ -85,7 +85,8 @@ func (c *cluster) move(args ...string) {
 	c.t.Helper()
 	rig.Retry(c.t, strings.Join(args, " "), func() error {
 		out, err := c.kcoord.Admin(append(args, "--yes")...)
-		if c.t.Log(out); err != nil {
+		c.t.Log(out)
+		if err != nil {
 			time.Sleep(time.Second)
 		}
 		return err

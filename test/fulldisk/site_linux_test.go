@@ -73,7 +73,8 @@ func (s *site) addGroup() (isAdded bool) {
 		if err == nil {
 			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}
-		if isAdded = err == nil; errors.Is(err, kerr.CoordinatorLoadInProgress) && hasMetric(leader, "kcoord_disk_full 1") {
+		isAdded = err == nil
+		if errors.Is(err, kerr.CoordinatorLoadInProgress) && hasMetric(leader, "kcoord_disk_full 1") {
 			return nil
 		}
 		return err

@@ -110,7 +110,8 @@ func consumerLog(t *testing.T, data string) (file string) {
 		}))
 	}
 	file = filepath.Join(t.TempDir(), "log")
-	if rig.Check(t, errors.Join(b.Close(), os.WriteFile(file, lines, 0o600))); len(missing) > 0 {
+	rig.Check(t, errors.Join(b.Close(), os.WriteFile(file, lines, 0o600)))
+	if len(missing) > 0 {
 		t.Errorf("the log lacks the types %v", missing)
 	}
 	return file

@@ -220,7 +220,8 @@ func expectSameReports(t *testing.T, release, address string, folders ...string)
 	rig.Retry(t, "the same reports", func() error {
 		r = checkRollback(t, release, address)
 		stored := checkRollback(t, release, folders...)
-		if stored.Verdict, stored.From, stored.Steps = r.Verdict, r.From, r.Steps; !reflect.DeepEqual(r, stored) {
+		stored.Verdict, stored.From, stored.Steps = r.Verdict, r.From, r.Steps
+		if !reflect.DeepEqual(r, stored) {
 			return fmt.Errorf("%s has\n%+v\nand the folders have\n%+v", address, r, stored)
 		}
 		return nil

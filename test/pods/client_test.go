@@ -54,7 +54,8 @@ func startClient(t *testing.T) *client {
 			err := commit(ctx, group)
 			cancel()
 			c.mu.Lock()
-			if c.lastErr = err; err == nil {
+			c.lastErr = err
+			if err == nil {
 				c.acknowledged = append(c.acknowledged, group)
 			}
 			c.mu.Unlock()

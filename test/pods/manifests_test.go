@@ -193,7 +193,8 @@ func decodeManifests(t *testing.T, text []byte) manifests {
 			m.secrets[h.Metadata.Name] = f.Data
 		case "Service":
 			var s service
-			if decode(&s); s.Spec.ClusterIP != "None" {
+			decode(&s)
+			if s.Spec.ClusterIP != "None" {
 				t.Fatalf("teach test/pods about the Service %s, which is not headless", h.Metadata.Name)
 			}
 			m.services = append(m.services, s)

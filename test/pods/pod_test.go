@@ -66,7 +66,8 @@ func (k *kubernetes) newPod(ordinal int) *pod {
 		}
 	}()
 	k.t.Cleanup(func() {
-		if p.stop(syscall.SIGKILL); k.t.Failed() {
+		p.stop(syscall.SIGKILL)
+		if k.t.Failed() {
 			log := p.output()
 			k.t.Logf("the log of %s at %s ends with:\n%s", p.name, p.address, log[max(0, len(log)-5000):])
 		}

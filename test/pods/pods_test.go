@@ -211,11 +211,13 @@ func (q quorum) check() (leader int) {
 			if node >= len(want) || !strings.Contains(want[node], row[3]) {
 				return fmt.Errorf("the voter %d has no pod with its folder:\n%s", node, out)
 			}
-			if voters = append(voters, node); row[1] == "leader" {
+			voters = append(voters, node)
+			if row[1] == "leader" {
 				leader = node
 			}
 		}
-		if slices.Sort(voters); !slices.Equal(voters, q.ordinals()) {
+		slices.Sort(voters)
+		if !slices.Equal(voters, q.ordinals()) {
 			return fmt.Errorf("a pod does not vote:\n%s", out)
 		}
 		return nil

@@ -56,7 +56,8 @@ func project(t *testing.T, dir string, files map[string]string, p projection) {
 	if len(p.Items) > 0 {
 		selected := map[string]string{}
 		for _, item := range p.Items {
-			if selected[item.Path] = files[item.Key]; files[item.Key] == "" {
+			selected[item.Path] = files[item.Key]
+			if files[item.Key] == "" {
 				t.Fatalf("the object for the volume %s has no key %s", filepath.Base(dir), item.Key)
 			}
 		}

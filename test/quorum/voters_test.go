@@ -21,7 +21,8 @@ func TestRemoveLiveVoter(t *testing.T) {
 	resp, err := rig.Ask[*kmsg.RemoveRaftVoterResponse](c.Leader().QuorumPort(), &kmsg.RemoveRaftVoterRequest{
 		VoterID: int32(live.ID), VoterDirectoryID: c.Voters()[live.ID].ReplicaDirectoryID,
 	})
-	if rig.Check(t, err); resp.ErrorCode == 0 {
+	rig.Check(t, err)
+	if resp.ErrorCode == 0 {
 		t.Fatal("the leader has removed the voter")
 	}
 	c.Commit(group, topic, 1001)

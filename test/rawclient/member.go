@@ -43,7 +43,8 @@ func (m *Member) Heartbeat(w *Conn) error {
 	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err != nil {
 		return fmt.Errorf("heartbeat of %s in group %s: %w", m.ID, m.Group, err)
 	}
-	if m.Epoch, m.OwesAck = resp.MemberEpoch, resp.Assignment != nil; m.OwesAck {
+	m.Epoch, m.OwesAck = resp.MemberEpoch, resp.Assignment != nil
+	if m.OwesAck {
 		m.Owned = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		for _, t := range resp.Assignment.Topics {
 			m.Owned = append(m.Owned, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})

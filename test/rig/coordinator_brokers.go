@@ -53,7 +53,8 @@ func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Split 
 		n.mayRelay = true
 		nodes = append(nodes, n)
 	}
-	if s.Kcoord = Alone(nodes[0]); coordinators > 1 {
+	s.Kcoord = Alone(nodes[0])
+	if coordinators > 1 {
 		s.Kcoord = QuorumOf(nodes...)
 	}
 	return s

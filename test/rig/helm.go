@@ -74,7 +74,8 @@ func ParseManifests(t T, text []byte) (all []Manifest) {
 			Metadata struct{ Name string }
 		}
 		m.Decode(t, &head)
-		if m.Kind, m.Name = head.Kind, head.Metadata.Name; m.Kind != "" {
+		m.Kind, m.Name = head.Kind, head.Metadata.Name
+		if m.Kind != "" {
 			all = append(all, m)
 		}
 	}

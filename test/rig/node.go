@@ -92,7 +92,8 @@ func newNode(t T, verb string, layers ...Settings) *Node {
 	n.Address = Address(n.Settings["listen"])
 	t.Cleanup(func() {
 		n.Kill()
-		if checkNoPanic(t, n.String(), n.log.String()); t.Failed() {
+		checkNoPanic(t, n.String(), n.log.String())
+		if t.Failed() {
 			t.Logf("the log of %s:\n%s", n, &n.log)
 		}
 	})
@@ -132,7 +133,8 @@ func (n *Node) Admin(args ...string) (string, error) {
 
 // wrap returns the program and the arguments that run a kcoord command inside the Wrapper.
 func (n *Node) wrap(args []string) (file string, all []string) {
-	if file = n.Executable; len(n.Wrapper) == 0 {
+	file = n.Executable
+	if len(n.Wrapper) == 0 {
 		return file, args
 	}
 	if file == "" {

@@ -28,7 +28,8 @@ func Background(t T, name string, cmd *exec.Cmd) *Process {
 	}()
 	t.Cleanup(func() {
 		p.Kill()
-		if checkNoPanic(t, name, p.Log()); t.Failed() {
+		checkNoPanic(t, name, p.Log())
+		if t.Failed() {
 			log := p.Log()
 			t.Logf("the log of %s ends with:\n%s", name, log[max(0, len(log)-8000):])
 		}

@@ -38,7 +38,8 @@ func Program(body func(T)) {
 		os.Exit(1)
 	}()
 	defer func() {
-		if program.end(); program.Failed() {
+		program.end()
+		if program.Failed() {
 			os.Exit(1)
 		}
 	}()

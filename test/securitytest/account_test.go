@@ -68,7 +68,8 @@ func TestAccountCannotLogIn(t *testing.T) {
 			}
 			n := newNode(t, settings)
 			n.Start()
-			if n.awaitStatus(t, want); strings.Contains(n.Log(), "hunter2") {
+			n.awaitStatus(t, want)
+			if strings.Contains(n.Log(), "hunter2") {
 				t.Error("the log contains the password")
 			}
 		})

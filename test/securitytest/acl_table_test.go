@@ -99,7 +99,8 @@ func (l tableLine) request(t *testing.T) kmsg.Request {
 	var h wire.Header
 	body := frame[h.Parse(frame):]
 	req := kmsg.RequestForKey(h.Key)
-	if req.SetVersion(h.Version); req.IsFlexible() {
+	req.SetVersion(h.Version)
+	if req.IsFlexible() {
 		body = body[1:]
 	}
 	rig.Check(t, req.ReadFrom(body))

@@ -55,7 +55,8 @@ func TestExpiredSession(t *testing.T) {
 		}
 		renewed, youngest := conns[0], conns[3]
 		changed, direct = conns[1], conns[2]
-		if awaitExpiry(t, youngest); time.Since(began) < rig.ShortSession {
+		awaitExpiry(t, youngest)
+		if time.Since(began) < rig.ShortSession {
 			t.Fatal("kcoord closed the connection before the end of its session")
 		}
 		return withinSession(t, func() error { return errors.Join(alice.authenticate(renewed), commitOffset(renewed, "renewed")) })

@@ -29,7 +29,8 @@ func TestHistoryNamesPrincipals(t *testing.T) {
 			})
 		}
 		out, err := n.Admin("offsets", "history", group, "-o", "json")
-		if rig.Check(t, err); !strings.Contains(out, "alice") {
+		rig.Check(t, err)
+		if !strings.Contains(out, "alice") {
 			t.Errorf("%s: the history does not name the principal:\n%s", i, out)
 		}
 	}

@@ -58,7 +58,8 @@ func TestOwnersInAQuorumOfSidecars(t *testing.T) {
 			if offsets, err := kadm.NewClient(cl).FetchOffsets(testContext(t), old); offsets[commitTopic][0].At != 1000 {
 				t.Errorf("%s has %v, %v", old, offsets, err)
 			}
-			if commitWith(t, cl, fresh, 7); !leader.ownsGroup(t, fresh) {
+			commitWith(t, cl, fresh, 7)
+			if !leader.ownsGroup(t, fresh) {
 				t.Errorf("kcoord does not own %s", fresh)
 			}
 		}
@@ -88,7 +89,8 @@ func TestOwnersInAQuorumOfSidecars(t *testing.T) {
 		impostor := alice.client(t, follower.at, kgo.ClientID(brokers.ClientID))
 		for i := range groups {
 			group := fmt.Sprint("mirrored-", i)
-			if commitWith(t, impostor, group, 8); !leader.ownsGroup(t, group) {
+			commitWith(t, impostor, group, 8)
+			if !leader.ownsGroup(t, group) {
 				t.Errorf("kcoord does not own %s", group)
 			}
 			await(t, "the mirror", func(ctx context.Context) error {

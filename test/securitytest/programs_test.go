@@ -60,7 +60,8 @@ func inProgram(settings func(identity) []string, command func(context.Context) *
 				delete(pending, name)
 			}
 		}
-		if _ = cmd.Wait(); len(pending) > 0 {
+		_ = cmd.Wait()
+		if len(pending) > 0 {
 			return fmt.Errorf("%v, without a result for %v:\n%s", cmd.ProcessState, slices.Sorted(maps.Keys(pending)), log.String()[max(0, log.Len()-2000):])
 		}
 		return nil

@@ -24,7 +24,8 @@ func (k *cluster) startMember(t *testing.T, id int, port string, more rig.Settin
 		"quorum.node.id": fmt.Sprint(id), "quorum.listen": port,
 		"quorum.request.timeout.ms": "60000", "quorum.fetch.timeout.ms": "30000", // for a busy machine
 	})
-	if n.ID = id; id == 1 {
+	n.ID = id
+	if id == 1 {
 		n.Format("--standalone")
 	} else {
 		n.Format("--no-initial-controllers")

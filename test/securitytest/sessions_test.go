@@ -108,7 +108,8 @@ func TestFailedLogins(t *testing.T) {
 		defer c.Close()
 		checkClosed(t, c, when)
 	}
-	if check(); strings.Contains(n.Log(), secret) {
+	check()
+	if strings.Contains(n.Log(), secret) {
 		t.Error("the log shows a password")
 	}
 }
@@ -191,7 +192,8 @@ func TestStrangers(t *testing.T) {
 	strangers.Wait()
 	check()
 	grown := n.metric(t, allocated) - before
-	if t.Logf("kcoord has allocated %.1f MB", grown/1e6); grown > size/2 {
+	t.Logf("kcoord has allocated %.1f MB", grown/1e6)
+	if grown > size/2 {
 		t.Error("the strangers cost too much memory")
 	}
 }

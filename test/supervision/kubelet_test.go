@@ -122,7 +122,8 @@ func (p *pod) start(ctx context.Context, c *container) {
 		if c.spec.Startup != nil && !p.probe(ctx, r, c.spec.Startup, func() bool { return true }) {
 			return
 		}
-		if r.isUp.Store(true); c.spec.Liveness != nil {
+		r.isUp.Store(true)
+		if c.spec.Liveness != nil {
 			p.probe(ctx, r, c.spec.Liveness, func() bool {
 				if c.name == "sidecar" {
 					p.checks.Add(1)
@@ -139,7 +140,8 @@ func (p *pod) probe(ctx context.Context, r *run, spec *probe, isDone func() bool
 	<-time.After(seconds(spec.Delay))
 	for failures, tick := 0, time.Tick(spec.period()); ctx.Err() == nil && r.Runs(); <-tick {
 		if get(p.host.addresses[spec.Get.Port], spec.Get.Path, spec.timeout()) == nil {
-			if failures = 0; isDone() {
+			failures = 0
+			if isDone() {
 				return true
 			}
 		} else if failures++; failures == spec.failures() {

@@ -122,7 +122,8 @@ func (g group) offsetKeys() (keys []byte) {
 			}
 			return nil
 		})(p.RecordBatches, next)
-		if rig.Check(g.t, err); next >= p.HighWatermark {
+		rig.Check(g.t, err)
+		if next >= p.HighWatermark {
 			return keys
 		}
 	}

@@ -41,7 +41,8 @@ func commandConfig(t *testing.T, user string) string {
 // newSecuredWatch returns a watch that is not started, and a group that has read 100 records.
 func newSecuredWatch(t *testing.T, user string, rights ...rig.Right) (*rig.Node, group) {
 	b := secured().Brokers[0].For(t)
-	if t.Cleanup(func() { secured().Revoke(t, user) }); rights != nil {
+	t.Cleanup(func() { secured().Revoke(t, user) })
+	if rights != nil {
 		secured().Grant(t, user, rights...)
 	}
 	n, g := rig.NewWatch(b, rig.Settings{"upstream": secureAddress()}), newGroup(t, b, user)

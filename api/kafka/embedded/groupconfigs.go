@@ -120,7 +120,8 @@ func (g *groupConfigs) value(values map[string]int64, name string) int64 {
 }
 
 func (g *groupConfigs) store(id string, values map[string]int64) error {
-	if g.values[id] = values; len(values) == 0 {
+	g.values[id] = values
+	if len(values) == 0 {
 		delete(g.values, id)
 	}
 	if g.file == "" {

@@ -156,7 +156,8 @@ func TestRecovery(t *testing.T) {
 					}
 				})
 			}
-			if slices.Sort(got); !slices.Equal(got, []string{"committed", "open, then committed"}) {
+			slices.Sort(got)
+			if !slices.Equal(got, []string{"committed", "open, then committed"}) {
 				t.Errorf("%q", got)
 			}
 		})

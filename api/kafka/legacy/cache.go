@@ -80,7 +80,8 @@ func (all *caches) remove(c *Cache, tp topicPartition) {
 func (all *caches) removeLocked(c *Cache, tp topicPartition) {
 	if element := c.entries[tp]; element != nil {
 		all.bytes -= all.byUse.Remove(element).(*cacheEntry).size()
-		if delete(c.entries, tp); len(c.entries) == 0 {
+		delete(c.entries, tp)
+		if len(c.entries) == 0 {
 			c.entries = nil // maps do not shrink
 		}
 	}

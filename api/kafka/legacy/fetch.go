@@ -213,7 +213,8 @@ func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) (
 	to := recordbatch.Down{Magic: int8(f.old.Version / 2), From: p.offset, MaxBytes: f.room(p), MaxPlain: maxPlainBytes}
 	var set []byte
 	f.convert(func() { set, p.offset, err = recordbatch.DownConvert(nil, from.RecordBatches, to) })
-	if p.done = len(set) > 0 || err != nil; len(set) == 0 {
+	p.done = len(set) > 0 || err != nil
+	if len(set) == 0 {
 		if err != nil { // if messages precede a bad batch, the client's next request reports the error
 			p.result.ErrorCode = f.refuse(p.topicPartition, err)
 		}
@@ -221,7 +222,8 @@ func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) (
 	}
 	set = f.cut(p, set)
 	if err := f.memory.cover(2 * (f.size + len(set))); err != nil {
-		if f.isFull = true; f.size > 0 {
+		f.isFull = true
+		if f.size > 0 {
 			err = nil
 		}
 		return to.From, err

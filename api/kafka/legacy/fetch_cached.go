@@ -165,7 +165,8 @@ func (f *fetch) keep(p *fetchPartition, records []byte, from int64) {
 		if !ok { // old formats have no leader epoch
 			return
 		}
-		if end += len(batch); h.NextOffset() <= from {
+		end += len(batch)
+		if h.NextOffset() <= from {
 			start = end
 		}
 		e.end, e.leaderEpoch = h.NextOffset(), h.LeaderEpoch

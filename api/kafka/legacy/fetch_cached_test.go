@@ -124,7 +124,8 @@ func TestBatchesAreFetchedOnce(t *testing.T) {
 			if b.sent > 2*stored {
 				t.Errorf("version %d, compressed %t: the broker has sent %d bytes for %d", version, isCompressed, b.sent, stored)
 			}
-			if c.cache.Clear(); c.tr.caches.bytes != 0 {
+			c.cache.Clear()
+			if c.tr.caches.bytes != 0 {
 				t.Errorf("%d bytes stay cached", c.tr.caches.bytes)
 			}
 		}

@@ -130,7 +130,8 @@ func TestClientsReadEverything(t *testing.T) {
 				if size += n; !mayExceed && (n > int(p.PartitionMaxBytes) || req.Version == 3 && size > int(req.MaxBytes)) {
 					t.Fatalf("partition %d has %d bytes, and the response %d", i, n, size)
 				}
-				if read[i] = append(read[i], offsets...); len(offsets) > 0 {
+				read[i] = append(read[i], offsets...)
+				if len(offsets) > 0 {
 					p.FetchOffset = offsets[len(offsets)-1] + 1
 				} else if n > 0 {
 					p.PartitionMaxBytes *= 2

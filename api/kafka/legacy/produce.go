@@ -141,7 +141,8 @@ func (t *translation) batchOf(tp topicPartition, set []byte, acks int16) (batch 
 		return nil, kerr.InvalidRequiredAcks.Code
 	}
 	var err error
-	if t.convert(func() { batch, err = recordbatch.UpConvert(nil, set, maxPlainBytes) }); err != nil {
+	t.convert(func() { batch, err = recordbatch.UpConvert(nil, set, maxPlainBytes) })
+	if err != nil {
 		return nil, t.refuse(tp, err)
 	}
 	return batch, 0

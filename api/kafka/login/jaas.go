@@ -57,7 +57,8 @@ func unescapeJAAS(escape string) string {
 func parseJAAS(entry string) (map[string]string, error) {
 	options := map[string]string{}
 	text := jaasText(entry)
-	if text.next(jaasSkip); text == "" {
+	text.next(jaasSkip)
+	if text == "" {
 		return options, nil
 	}
 	text.next(jaasName)

@@ -65,7 +65,8 @@ func unsecuredTokens(s Settings, options map[string]string) (tokenSource, error)
 		claims[name] = value
 	}
 	for name, value := range withPrefix(options, "unsecuredLoginListClaim_") {
-		if claims[name] = []string{}; len(value) > 1 {
+		claims[name] = []string{}
+		if len(value) > 1 {
 			claims[name] = strings.Split(value[1:], value[:1]) // the first character is the delimiter
 		}
 	}

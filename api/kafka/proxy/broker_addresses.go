@@ -90,8 +90,10 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) (_ []byte, 
 		}
 		b.end = w.Pos
 		address, ok := a.gateway.Address(id, a.host)
-		if b.address = address; ok && w.Err == nil {
-			if all = append(all, b); !isFenced {
+		b.address = address
+		if ok && w.Err == nil {
+			all = append(all, b)
+			if !isFenced {
 				usable = append(usable, id)
 			}
 		}
@@ -151,7 +153,8 @@ func (a addresses) appendMetadata(version int16, w *wire.Walker, out []byte) []b
 	if version >= 2 {
 		w.SkipString(l.flexible) // cluster id
 	}
-	if w.Skip(4); w.Err != nil {
+	w.Skip(4)
+	if w.Err != nil {
 		return out
 	}
 	out = append(out, w.Walked()[start:]...)
@@ -168,7 +171,8 @@ func (a addresses) appendCluster(version int16, w *wire.Walker, out []byte) []by
 		w.Skip(1) // endpoint type
 	}
 	w.SkipString(true) // cluster id
-	if w.Skip(4); w.Err != nil {
+	w.Skip(4)
+	if w.Err != nil {
 		return out
 	}
 	out = append(out, w.Walked()...)
@@ -185,7 +189,8 @@ func replaceController(field []byte, usable []int32) {
 	if id < 0 || slices.Contains(usable, id) {
 		return
 	}
-	if id = -1; len(usable) > 0 {
+	id = -1
+	if len(usable) > 0 {
 		id = usable[0]
 	}
 	binary.BigEndian.PutUint32(field, uint32(id))
@@ -241,18 +246,21 @@ func skipSharePartitions(key, version int16, w *wire.Walker) {
 		w.SkipString(true)
 	}
 	w.Skip(4) // throttle time
-	if skipError(); key == keyShareFetch || version >= 2 {
+	skipError()
+	if key == keyShareFetch || version >= 2 {
 		w.Skip(4) // timeout of the acquisition locks
 	}
 	w.Array(true, func() {
 		w.Skip(16)
 		w.Array(true, func() {
 			w.Skip(4)
-			if skipError(); key == keyShareFetch {
+			skipError()
+			if key == keyShareFetch {
 				skipError() // of the acknowledgements
 			}
 			w.Skip(4 + 4) // current leader
-			if w.SkipTags(); key == keyShareFetch {
+			w.SkipTags()
+			if key == keyShareFetch {
 				w.SkipString(true)     // records
 				w.Array(true, func() { // acquired records
 					w.Skip(8 + 8 + 2)

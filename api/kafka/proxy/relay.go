@@ -84,7 +84,8 @@ func (b *BrokerConn) relayBrokers(r Response, client net.Conn, out *[]byte, size
 	start := len(*out)
 	a := b.addresses(client)
 	a.extra = r.ExtraBrokers
-	if *out = r.appendHead(*out, 0); r.Key == keyMetadata {
+	*out = r.appendHead(*out, 0)
+	if r.Key == keyMetadata {
 		*out = a.appendMetadata(r.Version, w, *out)
 	} else {
 		*out = a.appendCluster(r.Version, w, *out)
@@ -113,7 +114,8 @@ func (b *BrokerConn) relayEndpoints(r Response, client net.Conn, out *[]byte, si
 	if w.Err != nil {
 		return w.Err
 	}
-	if *out = r.appendHead(*out, 0); t.isEmpty() {
+	*out = r.appendHead(*out, 0)
+	if t.isEmpty() {
 		*out = append(*out, w.Walked()...)
 	} else {
 		*out = t.appendTo(append(*out, w.Walked()[:tailStart]...))
@@ -127,7 +129,8 @@ func (b *BrokerConn) relayEndpoints(r Response, client net.Conn, out *[]byte, si
 // length is sent before the addresses arrive.
 func (b *BrokerConn) streamEndpoints(r Response, client net.Conn, out *[]byte, size int) error {
 	w := &wire.Walker{In: &b.in, Left: size, Out: client, Lead: r.appendHead(*out, size), ChunkSize: chunkSize}
-	if skipToTail(r.Key, r.Version, w); w.Err == nil {
+	skipToTail(r.Key, r.Version, w)
+	if w.Err == nil {
 		w.Flush(w.Pos)
 	}
 	if w.Lead == nil {

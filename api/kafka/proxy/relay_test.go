@@ -159,7 +159,8 @@ func (d dice) describeCluster(r, want *kmsg.DescribeClusterResponse, version int
 		r.Brokers = append(r.Brokers, b)
 		if id != 7 {
 			b.Host, b.Port = advertised(id).Host, int32(advertised(id).Port)
-			if want.Brokers = append(want.Brokers, b); version < 2 || !b.IsFenced {
+			want.Brokers = append(want.Brokers, b)
+			if version < 2 || !b.IsFenced {
 				usable = append(usable, id)
 			}
 		}

@@ -89,7 +89,8 @@ func (b *Broker) ClientOptions() []kgo.Opt {
 			l.dial = b.dialUpstream
 		}
 		err := l.open(ctx) // checks the cluster; franz-go needs a new connection for its own login
-		if l.close(); err != nil {
+		l.close()
+		if err != nil {
 			return nil, err
 		}
 		return l.dial(ctx)

@@ -131,7 +131,8 @@ func TestHiddenTopic(t *testing.T) {
 		defer markers.Close()
 		b.with(func() {
 			b.odd = func(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
-				if resp.Topics = nil; req.Topics != nil {
+				resp.Topics = nil
+				if req.Topics != nil {
 					resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new("a"), ErrorCode: kerr.TopicAuthorizationFailed.Code}}
 				}
 				return true

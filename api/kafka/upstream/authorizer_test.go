@@ -68,7 +68,8 @@ func TestAuthorizerChangesWithRestart(t *testing.T) {
 			awaitState(t, "the new answer", func() bool { return !c.restarts.Load() && up.Down() == nil && up.MayHaveAuthorizer() == (id >= 0) })
 		}
 		c.Close()
-		if awaitState(t, "the loss of the broker", func() bool { return up.Down() != nil }); brokers == 1 && up.MayHaveAuthorizer() {
+		awaitState(t, "the loss of the broker", func() bool { return up.Down() != nil })
+		if brokers == 1 && up.MayHaveAuthorizer() {
 			t.Error("commits depend on a broker that had no authorizer")
 		}
 	}

@@ -27,7 +27,8 @@ func TestCatalogChangesOnlyOnProof(t *testing.T) {
 		b := newBroker(Topic{"a", id(1), 2})
 		b.down = true
 		v := b.open(t, Options{}).Topics()
-		if synctest.Wait(); v.Catalog() != nil {
+		synctest.Wait()
+		if v.Catalog() != nil {
 			t.Fatal("there is a catalog before the broker has answered")
 		}
 		deny := func(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
@@ -70,11 +71,13 @@ func TestSubscriptionsUpdateCatalog(t *testing.T) {
 		v := b.open(t, Options{Refresh: time.Hour}).Topics()
 		synctest.Wait()
 		b.with(func() { b.topics["a"], b.topics["b"] = Topic{"a", id(1), 1}, Topic{"b", id(2), 1} })
-		if v.UpdateCatalog(t.Context(), []string{"a", "none"}); listed(v) != "a/1/1" {
+		v.UpdateCatalog(t.Context(), []string{"a", "none"})
+		if listed(v) != "a/1/1" {
 			t.Errorf("after a subscription by name: %q", listed(v))
 		}
 		time.Sleep(time.Millisecond) // fake time
-		if v.RefreshCatalog(t.Context()); listed(v) != "a/1/1 b/2/1" {
+		v.RefreshCatalog(t.Context())
+		if listed(v) != "a/1/1 b/2/1" {
 			t.Errorf("after a subscription by regular expression: %q", listed(v))
 		}
 	})

@@ -179,7 +179,8 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
 		k.ApiKey, k.MaxVersion = 27, b.markers
 		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
-		if k.ApiKey = 61; b.producers != nil {
+		k.ApiKey = 61
+		if b.producers != nil {
 			resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
 		}
 	case *kmsg.DescribeProducersRequest:

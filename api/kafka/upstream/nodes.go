@@ -168,11 +168,13 @@ func (n *Node) check(ctx context.Context, l *link) {
 	if errors.Is(err, ErrOtherBroker) && !errors.Is(n.down, ErrOtherBroker) {
 		n.b.o.Log.Error().Err(err).Int32("node", n.ID).Str("broker", l.addr).Msg("kcoord forwards nothing to this address")
 	}
-	if n.down = err; err == nil && !reflect.DeepEqual(n.versions, l.versions) { // callers compare the pointers
+	n.down = err
+	if err == nil && !reflect.DeepEqual(n.versions, l.versions) { // callers compare the pointers
 		n.versions = l.versions
 	}
 	close(n.checked)
-	if n.checked = nil; len(n.wake) > 0 {
+	n.checked = nil
+	if len(n.wake) > 0 {
 		n.checked = make(chan struct{})
 	}
 }

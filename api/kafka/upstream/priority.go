@@ -226,7 +226,8 @@ func (c *gatedConn) Read(b []byte) (int, error) {
 		return n, err
 	}
 	if !c.isAnswered.Load() {
-		if c.isAnswered.Store(true); c.isEssential {
+		c.isAnswered.Store(true)
+		if c.isEssential {
 			c.gate.accepted()
 		}
 	}

@@ -189,7 +189,8 @@ func TestMarkersOfAnotherSidecarBesideManyClients(t *testing.T) {
 			}
 			defer l.close()
 			for range 4 {
-				if time.Sleep(time.Second); l.open(t.Context()) == nil {
+				time.Sleep(time.Second)
+				if l.open(t.Context()) == nil {
 					return true
 				}
 			}

@@ -45,7 +45,8 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), changes)
 	b.topics.refreshTook = time.Since(began)
 	if b.gateway() && !b.hasCompared { // the first catalog must not come from a broker that lags
-		if b.hasCompared = true; b.moveToBetter(ctx, l, nil, nil, &unknownTopics{}) {
+		b.hasCompared = true
+		if b.moveToBetter(ctx, l, nil, nil, &unknownTopics{}) {
 			return b.refresh(ctx, l)
 		}
 	}

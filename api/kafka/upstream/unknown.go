@@ -24,7 +24,8 @@ func (u *unknownTopics) add(name *string, id [16]byte, err error) {
 	if u.names == nil {
 		u.names, u.ids = map[string]error{}, map[[16]byte]error{}
 	}
-	if err = fmt.Errorf("%w: %w", ErrUnavailable, err); name != nil {
+	err = fmt.Errorf("%w: %w", ErrUnavailable, err)
+	if name != nil {
 		u.names[*name] = err
 	}
 	if id != ([16]byte{}) {

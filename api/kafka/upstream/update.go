@@ -49,7 +49,8 @@ func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (re
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, topic := range found {
-		if t.show(topic, replaced); t.deleting[topic.Name] > 0 {
+		t.show(topic, replaced)
+		if t.deleting[topic.Name] > 0 {
 			unknown.addDeleting(topic.Name, topic.ID)
 		}
 	}

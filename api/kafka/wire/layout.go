@@ -119,7 +119,8 @@ func layout(text string) []field {
 func parseFields(text string) (fields []field, rest string) {
 	for text != "" && text[0] != ']' && text[0] != '}' {
 		f := field{kind: text[0], max: math.MaxInt16}
-		if text = text[1:]; f.kind == '[' {
+		text = text[1:]
+		if f.kind == '[' {
 			f.elements, text = parseFields(text)
 			text, f.nullable = strings.CutPrefix(strings.TrimPrefix(text, "]"), "?")
 		} else if f.kind == '{' {
@@ -191,7 +192,8 @@ func (d *Decoder) skipList(f *field, version int16) {
 	n, null := d.NullableArrayLen(1)
 	d.Malformed = d.Malformed || null && !f.nullable
 	for ; n > 0 && !d.Malformed; n-- {
-		if d.skipFields(f.elements, version); len(f.elements) > 1 { // a list of plain values has no tags
+		d.skipFields(f.elements, version)
+		if len(f.elements) > 1 { // a list of plain values has no tags
 			d.SkipTags()
 		}
 	}

@@ -94,12 +94,14 @@ func (d *Decoder) requiredLists(fields []field, version int16, n int) (all [][2]
 		f, from := fields[i:i+1], n-len(d.body)
 		if inside := *d; f[0].kind == '[' && version >= f[0].min && version <= f[0].max {
 			for left := inside.ArrayLen(1); left > 0; left-- {
-				if all = append(all, inside.requiredLists(f[0].elements, version, n)...); len(f[0].elements) > 1 {
+				all = append(all, inside.requiredLists(f[0].elements, version, n)...)
+				if len(f[0].elements) > 1 {
 					inside.SkipTags()
 				}
 			}
 		}
-		if d.skipFields(f, version); n-len(d.body) > from && (f[0].kind == '[' && !f[0].nullable || f[0].kind == 'b') {
+		d.skipFields(f, version)
+		if n-len(d.body) > from && (f[0].kind == '[' && !f[0].nullable || f[0].kind == 'b') {
 			all = append(all, [2]int{from, n - len(d.body)})
 		}
 	}
@@ -115,7 +117,8 @@ func TestLongArraysAllocateNothing(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	err := DecodeRequest(req, body)
-	if runtime.ReadMemStats(&after); err == nil || after.TotalAlloc-before.TotalAlloc > 1<<20 {
+	runtime.ReadMemStats(&after)
+	if err == nil || after.TotalAlloc-before.TotalAlloc > 1<<20 {
 		t.Errorf("%v, and %d bytes were allocated", err, after.TotalAlloc-before.TotalAlloc)
 	}
 }

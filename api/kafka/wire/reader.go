@@ -100,7 +100,8 @@ func (r *Reader) makeRoom() error {
 		to = newReadBuffer(size)
 	}
 	r.end = copy(to, from[r.start:r.end])
-	if r.buf, r.start = to, 0; len(to) > len(from) {
+	r.buf, r.start = to, 0
+	if len(to) > len(from) {
 		releaseReadBuffer(from)
 	}
 	return nil
@@ -183,7 +184,8 @@ func (r *Reader) StreamTo(dst io.Writer, prefix []byte, n int) error {
 		if !r.HasBuffered() && len(prefix) == 0 {
 			if n > largeBuffer {
 				got, err := r.copyTo(dst, n)
-				if n -= got; err != nil {
+				n -= got
+				if err != nil {
 					return err
 				}
 				continue

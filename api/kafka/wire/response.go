@@ -22,7 +22,8 @@ func AppendResponse(out []byte, correlationID int32, resp kmsg.Response) []byte 
 // DecodeResponse reads a response in the version that resp has. The bytes begin after the correlation id.
 func DecodeResponse(resp kmsg.Response, b []byte) error {
 	d := NewDecoder(b, resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions))
-	if d.SkipTags(); d.Malformed || resp.ReadFrom(d.body) != nil {
+	d.SkipTags()
+	if d.Malformed || resp.ReadFrom(d.body) != nil {
 		return ErrMismatch
 	}
 	return nil

@@ -59,7 +59,8 @@ func (w *Walker) Skip(n int) {
 // Flush writes the next n bytes of the response to Out, whether they were walked over or not.
 func (w *Walker) Flush(n int) {
 	w.Err = w.In.StreamTo(w.Out, w.Lead, n)
-	if w.Lead = nil; w.Err == nil {
+	w.Lead = nil
+	if w.Err == nil {
 		w.Left -= n
 		w.Pos = max(0, w.Pos-n)
 	}
@@ -76,7 +77,8 @@ func (w *Walker) Uvarint() int {
 	var v uint64
 	for i := 0; i < 5 && w.Err == nil; i++ {
 		b := w.next(1)[0]
-		if v |= uint64(b&0x7f) << (7 * i); b < 0x80 {
+		v |= uint64(b&0x7f) << (7 * i)
+		if b < 0x80 {
 			if v > 1<<31-1 {
 				break
 			}

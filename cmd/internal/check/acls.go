@@ -116,7 +116,8 @@ func isWildcard(r kmsg.DescribeACLsResponseResource) bool {
 func (s Scope) exceptions(b access.Broker, acls []kmsg.DescribeACLsResponseResource) (found []Exception, err error) {
 	names := make([]string, len(acls))
 	for i, r := range acls {
-		if names[i] = r.ResourceName; r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
+		names[i] = r.ResourceName
+		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
 			names[i] += randomName()
 		}
 	}

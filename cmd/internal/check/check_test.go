@@ -221,7 +221,8 @@ func TestOtherSidecars(t *testing.T) {
 			at := netip.MustParseAddrPort(fake.ListenAddrs()[0])
 			brokers = append(brokers, kmsg.MetadataResponseBroker{Host: at.Addr().String(), Port: int32(at.Port())})
 		}
-		if c.otherSidecars(t.Context(), config.Listener{}, brokers); c.found[0].Level != want {
+		c.otherSidecars(t.Context(), config.Listener{}, brokers)
+		if c.found[0].Level != want {
 			t.Errorf("%q: %v", instances, c.found)
 		}
 	}

@@ -33,7 +33,8 @@ func TestEach(t *testing.T) {
 				time.Sleep(time.Second - time.Duration(i%c.width)) // fake time; later calls overtake earlier ones
 				mu.Lock()
 				defer mu.Unlock()
-				if inFlight--; i == c.failing {
+				inFlight--
+				if i == c.failing {
 					return i, errRefused
 				}
 				return i, nil

@@ -66,7 +66,8 @@ func (w *messageWriter) list(f protoreflect.FieldDescriptor, list protoreflect.L
 		if i > 0 {
 			w.b.WriteByte(',')
 		}
-		if w.value(f, list.Get(i)); w.b.Len() > 64<<10 {
+		w.value(f, list.Get(i))
+		if w.b.Len() > 64<<10 {
 			w.flush()
 		}
 	}

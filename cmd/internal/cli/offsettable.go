@@ -77,7 +77,8 @@ func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnkno
 				topics = append(topics, table.Plain(o.GetTopic()))
 			}
 		}
-		if slices.Sort(topics); topics != nil {
+		slices.Sort(topics)
+		if topics != nil {
 			fmt.Fprintf(os.Stderr, format, strings.Join(slices.Compact(topics), ", "))
 		}
 	}

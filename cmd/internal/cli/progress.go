@@ -36,7 +36,8 @@ func (p *Progress) Add(n int64) {
 	}
 	p.shown = time.Now()
 	percent := int(min(max(100*p.Done/max(p.Total, 1), 0), 100))
-	if p.Draw(percent, 100, "%s", p.what); p.Out == nil {
+	p.Draw(percent, 100, "%s", p.what)
+	if p.Out == nil {
 		fmt.Fprintf(os.Stderr, "kcoord: %s: %d%%\n", p.what, percent)
 	}
 }

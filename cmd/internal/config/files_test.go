@@ -79,7 +79,8 @@ func TestPlaceholdersWithoutValidValue(t *testing.T) {
 		if _, err := Load(sources); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %q", value, err, want)
 		}
-		if sources.Flags = flags("group.max.size=5"); value != "${env:A_PASSWORD}" {
+		sources.Flags = flags("group.max.size=5")
+		if value != "${env:A_PASSWORD}" {
 			load(t, sources)
 		}
 	}

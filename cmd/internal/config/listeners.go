@@ -207,7 +207,8 @@ func (c *Config) configure(l *Listener, isFirst bool) error {
 	// Errors name the listener's own keys if it has its own key store, trust store or login.
 	for _, f := range []sslFamily{listenerSSL, upstreamSSL, issuerSSL} {
 		mine, general := *f.of(&own), *f.of(c)
-		if mine.ClientAuth = general.ClientAuth; mine != general {
+		mine.ClientAuth = general.ClientAuth
+		if mine != general {
 			f.of(&own).Prefix = l.Prefix() + f.prefix
 		}
 	}

@@ -76,7 +76,8 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 			o.ignored = append(o.ignored, ShownKey(s.Key))
 		}
 	}
-	if slices.Sort(variables); variables != nil {
+	slices.Sort(variables)
+	if variables != nil {
 		o.warnings = append(o.warnings, "ignoring environment variables that are not settings: "+strings.Join(variables, " "))
 	}
 	return known, nil

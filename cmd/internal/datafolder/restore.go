@@ -119,7 +119,8 @@ func (s *Staged) Commit() (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = s.log.Commit(); next == nil {
+	err = s.log.Commit()
+	if next == nil {
 		return nil, stageError(err)
 	}
 	if err == nil {

@@ -98,14 +98,17 @@ func (s *segmentReader) read(visit func(*Batch) error) error {
 			if s.err != nil {
 				return s.err
 			}
-			if err := s.scanner.Scan(data, maxBatch, keep); err == nil {
+			err := s.scanner.Scan(data, maxBatch, keep)
+			if err == nil {
 				batch.Position = position
 				if err := s.accept(&batch, data, visit); err != nil {
 					return err
 				}
 				position += size
 				continue
-			} else if problem = wrongChecksum; recordbatch.HasValidChecksum(data) {
+			}
+			problem = wrongChecksum
+			if recordbatch.HasValidChecksum(data) {
 				problem = fmt.Sprintf("the records of the batch cannot be decoded (%v)", err)
 			}
 		}
@@ -199,7 +202,8 @@ func (s *segmentReader) skip(position, size int64, problem string) (int64, error
 		return 0, s.err
 	case position >= s.end: // preallocated
 	case resume == s.size && s.isLast && isCut:
-		if d.Size, d.Problem = s.end-position, "the last batch is torn, as after a crash"; s.OnTorn != nil {
+		d.Size, d.Problem = s.end-position, "the last batch is torn, as after a crash"
+		if s.OnTorn != nil {
 			s.OnTorn(d)
 		}
 	case resume < s.size && problem == incomplete:

@@ -148,7 +148,8 @@ func TestEndsOfSegments(t *testing.T) {
 		"a batch in a torn one is not read":        {[][]byte{a, batchOf(1, 0, string(a)+"more")[:len(a)+70]}, nil, []string{"a"}, 0},
 	} {
 		folder := t.TempDir()
-		if write(t, filepath.Join(folder, nameOf(0, "")), tc.first...); tc.second != nil {
+		write(t, filepath.Join(folder, nameOf(0, "")), tc.first...)
+		if tc.second != nil {
 			write(t, filepath.Join(folder, nameOf(2, "")), tc.second...)
 		}
 		if got := readAll(t, folder); !slices.Equal(got.values, tc.values) || len(got.damaged) != tc.damaged {

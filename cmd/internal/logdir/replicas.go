@@ -161,7 +161,8 @@ func (r *Reader) end(ctx context.Context, l Log) (End, error) {
 		}
 		end.damage = cmp.Or(end.damage, e.damage)
 		end.isEmpty = end.damage == nil && e.Offset <= s.Base
-		if end.LeaderEpoch, end.Offset = e.LeaderEpoch, max(end.Offset, e.Offset); e.Offset > s.Base {
+		end.LeaderEpoch, end.Offset = e.LeaderEpoch, max(end.Offset, e.Offset)
+		if e.Offset > s.Base {
 			break
 		}
 	}
@@ -187,7 +188,8 @@ func (r *Reader) endOf(ctx context.Context, s Segment) (End, error) {
 		return nil
 	}}
 	err := quiet.Read(ctx, Log{Segments: []Segment{s}}, func(b *Batch) error {
-		if end.Offset, end.damage = b.Next, nil; b.Frame().Magic == 2 {
+		end.Offset, end.damage = b.Next, nil
+		if b.Frame().Magic == 2 {
 			end.LeaderEpoch = b.LeaderEpoch
 		}
 		return nil

@@ -12,7 +12,8 @@ func TestNodeIDOfHost(t *testing.T) {
 		"kcoord.zone1:9096": -1, "10.0.0.1:9096": -1, "[fe80::a1]:9096": -1, "kc12345678901:9096": -1, "": -1,
 	} {
 		var c config.Config
-		if c.Quorum.Advertise = address; NodeIDOfHost(c) != want {
+		c.Quorum.Advertise = address
+		if NodeIDOfHost(c) != want {
 			t.Errorf("%s: the id is %d, want %d", address, NodeIDOfHost(c), want)
 		}
 	}

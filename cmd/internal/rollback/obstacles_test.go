@@ -61,7 +61,8 @@ func (b *brokers) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	name := *req.Topics[0].Topic
-	if b.asked = append(b.asked, name); req.AllowAutoTopicCreation {
+	b.asked = append(b.asked, name)
+	if req.AllowAutoTopicCreation {
 		b.t.Errorf("the request creates %s", name)
 	}
 	t := kmsg.MetadataResponseTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: []int32{1, 2}}}}

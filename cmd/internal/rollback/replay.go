@@ -68,7 +68,8 @@ func (p *Replay) Visit(b *recordbatch.Scanned) error {
 			isTombstone: r.Value == nil, key: r.Key, value: r.Value,
 		}
 		rec.entity, rec.hasEntity = entityOf(p.log, r.Key)
-		if p.count(&rec, frame, r); rec.lost|rec.ignored == 0 {
+		p.count(&rec, frame, r)
+		if rec.lost|rec.ignored == 0 {
 			rec.key, rec.value = nil, nil
 		}
 		rec.key, rec.value = bytes.Clone(rec.key), bytes.Clone(rec.value)
@@ -118,7 +119,8 @@ func (p *Replay) Finish() []string {
 	isLost := map[string]bool{}
 	for i := range latest {
 		rec := &latest[i]
-		if p.countLatest(rec); rec.hasEntity {
+		p.countLatest(rec)
+		if rec.hasEntity {
 			isLost[rec.entity] = isLost[rec.entity] || p.failure != nil && (p.failure.outcome != mv.PartialPartition || rec.offset >= p.failure.offset)
 		}
 	}

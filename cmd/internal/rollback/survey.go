@@ -104,7 +104,8 @@ func (s *Survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Rec
 		s.stopsTolerant = stopsLoad(s.tolerant.outcome(rec.log, f, stored))
 	}
 	s.eachTally(rec, func(t *tally) {
-		if t.Records++; rec.isTombstone {
+		t.Records++
+		if rec.isTombstone {
 			t.Tombstones++
 		} else {
 			t.Superseded++
@@ -129,7 +130,8 @@ func (s *Survey) countLatest(rec *record) {
 	if rec.isTombstone {
 		return
 	}
-	if s.Superseded--; rec.lost != 0 {
+	s.Superseded--
+	if rec.lost != 0 {
 		s.planner.Visit(rec.log, rec.partition, rec.key, rec.value)
 		s.noteEffects(rec)
 	}
@@ -175,7 +177,8 @@ func (s *Survey) Finish() *Report {
 		slices.SortFunc(t.Top, func(a, b EntityRecords) int {
 			return cmp.Or(cmp.Compare(min(b.Latest, 1), min(a.Latest, 1)), cmp.Compare(b.Records, a.Records), cmp.Compare(a.Entity, b.Entity))
 		})
-		if t.Reason = t.reason(); stopsLoad(key.outcome) || !key.isIgnored && t.Records > t.Superseded+t.Tombstones {
+		t.Reason = t.reason()
+		if stopsLoad(key.outcome) || !key.isIgnored && t.Records > t.Superseded+t.Tombstones {
 			s.Losses = append(s.Losses, t.Loss)
 		} else {
 			s.Ignored = append(s.Ignored, t.Loss)

@@ -131,10 +131,12 @@ func TestLagMetrics(t *testing.T) {
 				t.Errorf("%s: has an age: %t", name, hasAge)
 			}
 			maps.DeleteFunc(got, func(name string, _ float64) bool { return strings.HasPrefix(name, gaugeFindings.name) })
-			if delete(got, "kcoord_lag_read_denied_partitions"); got[unread] == 0 {
+			delete(got, "kcoord_lag_read_denied_partitions")
+			if got[unread] == 0 {
 				delete(got, unread)
 			}
-			if delete(got, "kcoord_lag_age_seconds"); !maps.Equal(got, tc.want) {
+			delete(got, "kcoord_lag_age_seconds")
+			if !maps.Equal(got, tc.want) {
 				t.Errorf("%s: %v, not %v", name, got, tc.want)
 			}
 		}

@@ -232,7 +232,8 @@ func TestMostVotersDecideTheCluster(t *testing.T) {
 		}
 		var stopped []int
 		for i, v := range s.Voters {
-			if s.Self, s.Leader = v, s.Voters[0]; checkCluster(infoOf(v).Cluster, s) != nil {
+			s.Self, s.Leader = v, s.Voters[0]
+			if checkCluster(infoOf(v).Cluster, s) != nil {
 				stopped = append(stopped, i)
 			}
 		}
@@ -256,7 +257,8 @@ func TestAwaitLeader(t *testing.T) {
 		waits := func(want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			if q.AwaitLeader(t.Context()); time.Since(began) != want {
+			q.AwaitLeader(t.Context())
+			if time.Since(began) != want {
 				t.Errorf("waited %s, not %s", time.Since(began), want)
 			}
 		}
@@ -282,7 +284,8 @@ func TestStandbyListsNoGroupsForKafkajs(t *testing.T) {
 		listed := 0
 		for _, n := range all {
 			resp := ask[*kmsg.ListGroupsResponse](t, n, 2, kmsg.NewPtrListGroupsRequest())
-			if listed += len(resp.Groups); resp.ErrorCode != 0 {
+			listed += len(resp.Groups)
+			if resp.ErrorCode != 0 {
 				return kerr.ErrorForCode(resp.ErrorCode)
 			}
 		}

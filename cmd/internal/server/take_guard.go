@@ -48,7 +48,8 @@ func (l *layout) forTake() *sidecars.Facts {
 	brokers := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
 	values, errs := l.recent.of(brokers)
 	for i, broker := range brokers {
-		switch f.Settings[broker] = values[i]; {
+		f.Settings[broker] = values[i]
+		switch {
 		case brokersettings.IsRefusal(errs[i]):
 			f.HidesSettings = true
 		case errs[i] != nil:

@@ -42,7 +42,8 @@ func ParseDuration(value string) (time.Duration, error) {
 		if !ok || length > math.MaxInt64-total {
 			return 0, fmt.Errorf("%q is not a duration: use the form 90m, 12h, 1d or PT1H", value)
 		}
-		if total, text = total+length, rest; text == "" {
+		total, text = total+length, rest
+		if text == "" {
 			return total, nil
 		}
 	}

@@ -204,7 +204,8 @@ func TestCommandsReachThisKcoord(t *testing.T) {
 		"find-hanging --admin localhost:9094 --tls": {Access: admin.Access{TLS: &tls.Config{}}, Address: onLoopback.Address, Host: "localhost"},
 	} {
 		r := request("/transactions")
-		if r.SetBasicAuth("", secret); a.Tokens != nil {
+		r.SetBasicAuth("", secret)
+		if a.Tokens != nil {
 			r.Host = "kc.example:9095"
 		}
 		newHarness(t, a).serve(r).expect(200, want)

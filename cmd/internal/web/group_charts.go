@@ -101,7 +101,8 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 			if _, isKnown := offsets[id]; isKnown || chosen != nil && id != (partitionID{chosen[0].Topic, chosen[0].Partitions[0]}) {
 				continue
 			}
-			if offsets[id] = m.Before; e.GetKind() == "progress" {
+			offsets[id] = m.Before
+			if e.GetKind() == "progress" {
 				offsets[id] = m.After
 			}
 		}

@@ -52,7 +52,8 @@ func TestUndoNeedsAPlan(t *testing.T) {
 		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(time.Minute), Kind: "reset"})
 		h.answers["PlanRestore"] = failure(codes.FailedPrecondition, "the consumers have gone on")
 		r := h.get("/group?id=a")
-		if r.expect(200, "Offsets were reset", "The consumers have gone on.", "!"+command); strings.Contains(r.html, "callout bad") {
+		r.expect(200, "Offsets were reset", "The consumers have gone on.", "!"+command)
+		if strings.Contains(r.html, "callout bad") {
 			h.t.Error("the banner is red")
 		}
 		h.answers["PlanRestore"] = nil

@@ -46,7 +46,8 @@ func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) (lanes 
 			if s.from > axis.From {
 				l.Joins++
 			}
-			if l.left = max(l.left, s.until); len(merged) == 0 || s.from >= merged[len(merged)-1].until {
+			l.left = max(l.left, s.until)
+			if len(merged) == 0 || s.from >= merged[len(merged)-1].until {
 				merged = append(merged, s)
 			}
 			merged[len(merged)-1].until = l.left

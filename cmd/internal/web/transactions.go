@@ -90,8 +90,11 @@ func (t *transactionsView) loadOne(ctx context.Context, id string) (open []*admi
 		atBroker := listed.GetBrokerTransactions()
 		if i := slices.IndexFunc(atBroker, func(d *adminpb.DescribedTransaction) bool { return d.GetTransactionalId() == id }); i >= 0 {
 			t.One, t.Unknown = atBroker[i], ""
-		} else if t.BrokerUnknown = listed.GetBrokerUnknown(); int(listed.GetBrokerTotal()) > len(atBroker) {
-			t.BrokerUnknown = "the page reads only the oldest " + number(maxTransactions)
+		} else {
+			t.BrokerUnknown = listed.GetBrokerUnknown()
+			if int(listed.GetBrokerTotal()) > len(atBroker) {
+				t.BrokerUnknown = "the page reads only the oldest " + number(maxTransactions)
+			}
 		}
 	}
 	if t.Unknown != "" && t.IsComplete() && t.BrokerUnknown == "" {

@@ -147,7 +147,8 @@ func (v *view) With(pairs ...any) string {
 	query := maps.Clone(v.query)
 	for pair := range slices.Chunk(pairs, 2) {
 		name, value := fmt.Sprint(pair[0]), fmt.Sprint(pair[1])
-		if query.Set(name, value); value == "" {
+		query.Set(name, value)
+		if value == "" {
 			query.Del(name)
 		}
 	}

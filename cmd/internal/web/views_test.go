@@ -38,7 +38,8 @@ func TestNowAsksForOnePage(t *testing.T) {
 	h.get("/?wait&page=-1&sort=nonsense").expect(200, "[ lag 0 25]", "1 to 25 of 100,001")
 	h.get("/?wait&page=99999999999").expect(200, "[ lag 100000 25]", "100,001 to 100,001 of")
 	r := h.get("/?wait=true&page=3&sort=name&q=a%26b")
-	if r.expect(200, "[a&b name 50 25]"); !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name&amp;wait=true#groups"`) {
+	r.expect(200, "[a&b name 50 25]")
+	if !strings.Contains(r.html, `rel="next" href="?page=4&amp;q=a%26b&amp;sort=name&amp;wait=true#groups"`) {
 		t.Errorf("the link to the next page lacks the search: %s", r.html)
 	}
 }

@@ -82,7 +82,8 @@ func (g *Group) mayGrow(s *Step, n, members int, c Client) bool {
 	if s.Config.MaxMemberBytes == 0 || r.Bytes <= 0 {
 		return true
 	}
-	if r.Used = s.UsedMemberBytes(); kind.Exceeds(r, members, s.Config.MaxMemberBytes) {
+	r.Used = s.UsedMemberBytes()
+	if kind.Exceeds(r, members, s.Config.MaxMemberBytes) {
 		s.Refused = &r
 	}
 	return s.Refused == nil

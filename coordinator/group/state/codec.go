@@ -100,7 +100,8 @@ func (c *Codec) Decode(rec storage.Record) Record {
 		return Record{Kind: KindMarker, Txn: rec.Txn, CoordinatorEpoch: storage.CoordinatorEpoch(rec.Value)}
 	}
 	r := c.decode(rec.Key, rec.Value, rec.Txn.Kind)
-	if r.Txn = rec.Txn; r.Kind == KindOther {
+	r.Txn = rec.Txn
+	if r.Kind == KindOther {
 		r.Offset.Committed = rec.Time
 	}
 	return r

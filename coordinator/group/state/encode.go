@@ -29,7 +29,8 @@ func (e *offsetEncoder) appendKey(dst []byte, r *Record) ([]byte, error) {
 	if len(e.key) == 0 || r.Group != e.group || r.Topic != e.topic {
 		k := groupmeta.OffsetCommitKey{Group: r.Group, Topic: r.Topic}
 		key, err := k.AppendTo(e.key[:0])
-		if e.key = key; err != nil {
+		e.key = key
+		if err != nil {
 			e.key = nil
 			return dst, err
 		}
@@ -49,7 +50,8 @@ func (e *offsetEncoder) appendValue(dst []byte, o *Offset, version int16) ([]byt
 			TopicID:         o.TopicID,
 		}
 		value, err := v.AppendTo(e.value[:0], version)
-		if e.value = value; err != nil {
+		e.value = value
+		if err != nil {
 			e.value = nil
 			return dst, err
 		}

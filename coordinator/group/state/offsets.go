@@ -132,7 +132,8 @@ func (g *Group) putCurrent(offset storage.Offset, name string, partition int32, 
 	before := t.size()
 	i, found := t.find(partition)
 	if !found {
-		if t.parts = insert(t.parts, i); t.details != nil {
+		t.parts = insert(t.parts, i)
+		if t.details != nil {
 			t.details = insert(t.details, i)
 		}
 		g.count++
@@ -152,7 +153,8 @@ func (g *Group) deleteCurrent(name string, partition int32) {
 	if t == nil {
 		return
 	}
-	if t.parts = slices.Delete(t.parts, i, i+1); t.details != nil {
+	t.parts = slices.Delete(t.parts, i, i+1)
+	if t.details != nil {
 		g.bytes -= len(t.details[i].metadata)
 		t.details = slices.Delete(t.details, i, i+1)
 	}

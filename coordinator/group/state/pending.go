@@ -103,7 +103,8 @@ func (s *Groups) deletePending(g *Group, key recordKey) {
 	for id, p := range g.pending {
 		if rec, has := p[key]; has {
 			g.countPending(rec, -1)
-			if delete(p, key); len(p) == 0 {
+			delete(p, key)
+			if len(p) == 0 {
 				s.removeProducer(g, id)
 			}
 		}
@@ -112,10 +113,12 @@ func (s *Groups) deletePending(g *Group, key recordKey) {
 
 // removeProducer removes a producer's pending records from a group.
 func (s *Groups) removeProducer(g *Group, id int64) {
-	if delete(g.pending, id); len(g.pending) == 0 {
+	delete(g.pending, id)
+	if len(g.pending) == 0 {
 		g.pending = nil
 	}
-	if delete(s.producers[id].groups, g.id); len(s.producers[id].groups) == 0 {
+	delete(s.producers[id].groups, g.id)
+	if len(s.producers[id].groups) == 0 {
 		delete(s.producers, id)
 	}
 }

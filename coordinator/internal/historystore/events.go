@@ -39,7 +39,8 @@ func (c *chunk) appendEvents(all []event) []event {
 	for r := c.open(); len(r.rest) > 0; {
 		e.at += r.int()
 		e.sequence += uint64(r.int())
-		if e.value = r.sized(); !r.isDamaged {
+		e.value = r.sized()
+		if !r.isDamaged {
 			all = append(all, e)
 		}
 	}

@@ -312,7 +312,8 @@ func TestDeletedGroups(t *testing.T) {
 		w.crash()
 		var got []string
 		err := w.DeletedGroups(w.Context(), func(id string, e history.Event) { got = append(got, id+" by "+e.By.User) })
-		if slices.Sort(got); err != nil || fmt.Sprint(got) != "[gone by ann twice by ann]" {
+		slices.Sort(got)
+		if err != nil || fmt.Sprint(got) != "[gone by ann twice by ann]" {
 			w.Errorf("got %v, %v", got, err)
 		}
 	})

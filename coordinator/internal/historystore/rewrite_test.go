@@ -41,7 +41,8 @@ func drawHistory(t *rapid.T) (records []record, events []history.Event, now time
 		if e.Kind != history.Rebalanced {
 			e.Changes = drawChanges(t)
 		}
-		if events = append(events, e); e.Kind != history.Progress {
+		events = append(events, e)
+		if e.Kind != history.Progress {
 			r, w := journal.Add(testName, e)
 			records = append(records, record{w.Key, r.Value})
 			continue
@@ -207,7 +208,8 @@ func TestSharesFitTheLimit(t *testing.T) {
 		}
 		shares, sum := names.divide(limit), int64(0)
 		for i, size := range sizes {
-			if sum += min(size, shares.of(i%5)); shares.of(i%5) < min(limit/2/int64(len(sizes)), maxShare) {
+			sum += min(size, shares.of(i%5))
+			if shares.of(i%5) < min(limit/2/int64(len(sizes)), maxShare) {
 				t.Fatalf("%+v gives a name less than half of an equal share", shares)
 			}
 		}

@@ -68,7 +68,8 @@ func TestSimulation(t *testing.T) {
 				c := commitOf(fmt.Sprintf("simulated-%07d", i), offsets[i][:]...)
 				c.Topics[0].Topic = "bench"
 				w.Group(c, func(_ group.Response, err error) {
-					if replies.Done(); err != nil {
+					replies.Done()
+					if err != nil {
 						t.Error(err)
 					}
 				})

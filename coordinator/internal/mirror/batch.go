@@ -66,7 +66,8 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 	found, err := m.brokers.Locate(ctx, entity.Group, ids)
 	byNode = map[int32][]*round{}
 	for i, r := range asking {
-		if r.err = err; err == nil {
+		r.err = err
+		if err == nil {
 			r.err = kerr.ErrorForCode(found[i].ErrorCode)
 		}
 		if r.err = failure(&kmsg.FindCoordinatorRequest{}, r.err); r.err == nil {
@@ -88,7 +89,8 @@ func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpo
 	b.fetch(ctx, rounds)
 	var fetched []*round
 	for _, r := range rounds {
-		if r.broker = b; r.err == nil {
+		r.broker = b
+		if r.err == nil {
 			fetched = append(fetched, r)
 		}
 	}

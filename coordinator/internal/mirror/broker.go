@@ -167,7 +167,8 @@ func (b *broker) fetch(ctx context.Context, rounds []*round) {
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				o := Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset}
-				if code = cmp.Or(code, p.ErrorCode); p.Metadata != nil {
+				code = cmp.Or(code, p.ErrorCode)
+				if p.Metadata != nil {
 					o.Metadata = *p.Metadata
 				}
 				r.atBroker = append(r.atBroker, o)

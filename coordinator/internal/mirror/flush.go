@@ -38,7 +38,8 @@ func (r *round) flush(ctx context.Context, now time.Time) error {
 		return err
 	}
 	again := &round{id: r.id}
-	if r.broker.fetch(ctx, []*round{again}); again.err != nil {
+	r.broker.fetch(ctx, []*round{again})
+	if again.err != nil {
 		return again.err
 	}
 	if extra := without(again.atBroker, r.Offsets); len(extra) > 0 {
@@ -140,7 +141,8 @@ func (m missingRight) Error() string {
 func (r *round) checkTopics(ctx context.Context) error {
 	req, last := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}, map[string]int32{}
 	for i, o := range r.Offsets {
-		if last[o.Topic] = o.Partition; i == 0 || r.Offsets[i-1].Topic != o.Topic {
+		last[o.Topic] = o.Partition
+		if i == 0 || r.Offsets[i-1].Topic != o.Topic {
 			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &o.Topic})
 		}
 	}

@@ -71,7 +71,8 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 		default:
 			r.description = description{form: classic}
 		}
-		if r.hasMembers = len(g.Members) > 0; r.form != simple || r.IsConsumer {
+		r.hasMembers = len(g.Members) > 0
+		if r.form != simple || r.IsConsumer {
 			unclear = append(unclear, g.Group)
 		}
 	}

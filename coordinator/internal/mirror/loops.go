@@ -63,7 +63,8 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 		size := batchSize(c.Rate)
 		groups := m.queue.take(l, size)
 		o := m.runBatch(ctx, groups, p, 1)
-		if pause = m.pauseAfter(o, p); len(groups) < size {
+		pause = m.pauseAfter(o, p)
+		if len(groups) < size {
 			pause = max(pause, min(poll, c.Interval))
 		}
 		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // retries may be of bypassed groups only

@@ -121,7 +121,8 @@ func (r *round) finish(ctx context.Context) {
 		r.note = note{sent: r.note.sent, unanswered: r.note.unanswered}
 		r.note.forgetOldWrites(now)
 		isBypassed := errors.Is(r.err, ErrBypassed)
-		if r.isDone, r.err = r.note.encode() == nil, nil; isBypassed && r.purpose == command {
+		r.isDone, r.err = r.note.encode() == nil, nil
+		if isBypassed && r.purpose == command {
 			r.err = errors.New("a client that bypasses kcoord has used the group, so it continues at the broker")
 		}
 	}
@@ -291,7 +292,8 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []write, now time.Time) error {
 	written, err := r.commit(ctx, offsets)
 	if isAnswer(err) {
-		if r.note.sent = earlier; len(written) > 0 && len(offsets) == len(r.Offsets) {
+		r.note.sent = earlier
+		if len(written) > 0 && len(offsets) == len(r.Offsets) {
 			r.note.refreshed = now.UnixMilli()
 		}
 	}

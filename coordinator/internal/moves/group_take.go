@@ -130,7 +130,8 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 			}
 			t.source.forget(id)
 		}
-		if ids, older = waiting, position; len(ids) == 0 {
+		ids, older = waiting, position
+		if len(ids) == 0 {
 			return nil
 		}
 		if err = backoff.Sleep(ctx); err == nil {

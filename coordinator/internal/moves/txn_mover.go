@@ -343,7 +343,8 @@ var errInterrupted = errors.New("the move was interrupted, and kcoord will finis
 // drive logs the move, and waits for its end. It returns nil if the id has moved.
 func (v *txnMove) drive(ctx context.Context, d txnData) error {
 	first := nextTxnPhase(phaseCheck, d)
-	if first.To = v.To; v.To == ownership.Broker {
+	first.To = v.To
+	if v.To == ownership.Broker {
 		first.Phase = phaseInit
 	}
 	last, err := v.Owners.Move(ctx, txnName(v.id), first, func(m ownership.Move, _ error) {

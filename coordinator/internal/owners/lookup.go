@@ -199,7 +199,8 @@ func (l *lookup) take(q *queue) (batch []query) {
 	for left := q.bytes - maxBatchBytes; n < len(q.waiting) && q.bytes > left; n++ {
 		q.bytes -= q.waiting[n].size()
 	}
-	if batch, q.waiting = q.waiting[:n], q.waiting[n:]; n == 0 {
+	batch, q.waiting = q.waiting[:n], q.waiting[n:]
+	if n == 0 {
 		q.waiting, q.isRunning = nil, false
 	}
 	return batch

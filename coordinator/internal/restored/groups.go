@@ -57,7 +57,8 @@ type ownGroup struct {
 }
 
 func (c *Comparer) readGroup(name entity.Name) (g ownGroup, err error) {
-	if g.Copied, err = as[group.Copied](c.Group(group.Copy{Group: name.ID, Label: mirror.Label})); g.IsQuarantined {
+	g.Copied, err = as[group.Copied](c.Group(group.Copy{Group: name.ID, Label: mirror.Label}))
+	if g.IsQuarantined {
 		return g, errUnreadable
 	}
 	for _, o := range g.Offsets {

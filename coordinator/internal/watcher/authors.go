@@ -89,7 +89,8 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 		}
 		isMatch := (len(n.Marks) == 0) == (len(entries) == 0) && at.time().Sub(n.at).Abs() < maxNoteAge && !slices.ContainsFunc(entries, lacks)
 		if isMatch && (found == nil || found.Outcome == history.InFlight && n.Outcome == history.Accepted) {
-			if found = n; n.Outcome == history.Accepted {
+			found = n
+			if n.Outcome == history.Accepted {
 				break
 			}
 		}

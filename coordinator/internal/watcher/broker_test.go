@@ -59,7 +59,8 @@ func must[T any](value T, err error) T {
 }
 
 func record(key groupmeta.Key, value groupmeta.Value, version int16) (r recordbatch.Record) {
-	if r.Key = must(key.AppendTo(nil)); value != nil {
+	r.Key = must(key.AppendTo(nil))
+	if value != nil {
 		r.Value = must(value.AppendTo(nil, version))
 	}
 	return r
@@ -150,7 +151,8 @@ func (b *broker) elect(group string, lost int) {
 	b.epoch++
 	if p := entity.Partition(group, partitions); lost > 0 && len(b.logs[p]) > 0 {
 		kept := max(len(b.logs[p])-lost, b.cleaned[p])
-		if b.ends[p], b.logs[p] = 0, b.logs[p][:kept]; kept > 0 {
+		b.ends[p], b.logs[p] = 0, b.logs[p][:kept]
+		if kept > 0 {
 			b.ends[p] = b.logs[p][kept-1].next
 		}
 	}
@@ -207,11 +209,13 @@ func (b *broker) groups() map[string]brokerGroup {
 			value, _, _ := groupmeta.DecodeValue(key.Type(), r.Value)
 			switch key := key.(type) {
 			case *groupmeta.OffsetCommitKey:
-				if delete(g.offsets, key.Partition); value != nil {
+				delete(g.offsets, key.Partition)
+				if value != nil {
 					g.offsets[key.Partition] = value.(*groupmeta.OffsetCommitValue).Offset
 				}
 			case *groupmeta.GroupMetadataKey:
-				if g.GroupMetadataValue = (groupmeta.GroupMetadataValue{}); value != nil {
+				g.GroupMetadataValue = (groupmeta.GroupMetadataValue{})
+				if value != nil {
 					g.GroupMetadataValue = *value.(*groupmeta.GroupMetadataValue)
 				}
 			}

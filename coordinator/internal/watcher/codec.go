@@ -56,7 +56,8 @@ func number[N ~int | ~int32 | ~int64 | ~uint8 | ~uint64](c *codec, all ...*N) {
 // relative handles a number that is close to base.
 func relative[N ~int64](c *codec, n *N, base N) {
 	by := *n - base
-	if number(c, &by); c.isReading {
+	number(c, &by)
+	if c.isReading {
 		*n = base + by
 	}
 }
@@ -76,7 +77,8 @@ func (c *codec) flags(all ...*bool) {
 
 // count handles the number of the items that follow. Each of them takes at least one byte.
 func (c *codec) count(n int) int {
-	if number(c, &n); c.isReading && (n < 0 || n > len(c.b) || c.isDamaged) {
+	number(c, &n)
+	if c.isReading && (n < 0 || n > len(c.b) || c.isDamaged) {
 		c.b, c.isDamaged = nil, true
 		return 0
 	}
@@ -162,7 +164,8 @@ func (c *codec) offset(o, previous *offset) *offset {
 	number(c, &o.session)
 	habit, hasOwnMetadata := o.habit.Bits()^previous.habit.Bits(), o.metadata != previous.metadata
 	number(c, &habit)
-	if c.flags(&o.isDoubted, &hasOwnMetadata); c.isReading {
+	c.flags(&o.isDoubted, &hasOwnMetadata)
+	if c.isReading {
 		o.habit, o.metadata = history.HabitOf(habit^previous.habit.Bits()), previous.metadata
 	}
 	if hasOwnMetadata {
@@ -176,7 +179,8 @@ func (c *codec) member(p **member) {
 	if c.isReading {
 		m = new(member)
 	}
-	if c.text(&m.id, &m.clientID, &m.host); c.isReading {
+	c.text(&m.id, &m.clientID, &m.host)
+	if c.isReading {
 		m = newMember(m.id, m.clientID, m.host)
 		*p = m
 	}

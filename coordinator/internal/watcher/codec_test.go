@@ -65,7 +65,8 @@ func TestStoredProgress(t *testing.T) {
 	var got progress
 	r, w := newReader([]byte(storedProgress), nil), newWriter()
 	r.progress(&got)
-	if w.progress(&want); r.err() != nil || !reflect.DeepEqual(got, want) || string(w.b) != storedProgress {
+	w.progress(&want)
+	if r.err() != nil || !reflect.DeepEqual(got, want) || string(w.b) != storedProgress {
 		t.Errorf("read as %+v, %v, and written as %+q", got, r.err(), w.b)
 	}
 }

@@ -41,7 +41,8 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 	isDeletion := d.Kind == history.OffsetsDeleted || d.Kind == history.GroupDeleted
 	switch {
 	case hasAuthor && d.note.IsPlan:
-		if d.By, d.Detail, d.IsCommit, d.Presumed = d.note.By, d.note.Detail, false, (history.Actor{}); isDeletion {
+		d.By, d.Detail, d.IsCommit, d.Presumed = d.note.By, d.note.Detail, false, (history.Actor{})
+		if isDeletion {
 			d.Kind = history.OffsetsDeleted
 		}
 	case hasAuthor:

@@ -129,7 +129,8 @@ func (s *session) newFetch(leader int32, partitions []*partition, ticket uint64)
 	f := fetched{topic: s.topic, leader: leader, partitions: partitions, began: time.Now(), ticket: ticket}
 	for _, p := range partitions {
 		part := &topiclog.Part{Partition: p.number, From: p.Offset}
-		if p.isBusy = true; p.verified != s.topic.Leader(p.number).Epoch {
+		p.isBusy = true
+		if p.verified != s.topic.Leader(p.number).Epoch {
 			part.Verify = p.furthest
 		}
 		f.parts = append(f.parts, part)
@@ -167,7 +168,8 @@ func (s *session) receive(ctx context.Context, f fetched) error {
 	var current []*partition
 	for i, part := range f.parts {
 		p := f.partitions[i]
-		if p.isBusy = false; int(p.number) >= len(s.partitions) || s.partitions[p.number] != p || f.topic.ID() != s.topic.ID() || s.isBlocked {
+		p.isBusy = false
+		if int(p.number) >= len(s.partitions) || s.partitions[p.number] != p || f.topic.ID() != s.topic.ID() || s.isBlocked {
 			continue // the source has changed meanwhile
 		}
 		before, err := p.Offset, part.Err
@@ -231,7 +233,8 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 		s.now, p.from, p.end = now(), max(p.from, part.Start), part.End
 		_, err = apply(part.Batches, p.Offset)
 		if err == nil && p.Offset < part.Start { // the log is empty
-			if err = errHole; p.gap != nil || p.furthest.Offset == 0 {
+			err = errHole
+			if p.gap != nil || p.furthest.Offset == 0 {
 				p.Offset, p.gap, err = part.Start, cmp.Or(p.gap, new(gap)), nil
 			}
 		}

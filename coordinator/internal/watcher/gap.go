@@ -115,7 +115,8 @@ func (s *session) compare(p *partition, g, survivor *group, hasLost bool) {
 	}
 	for t, o := range g.all {
 		if _, kept := survivor.find(t.name, o.partition); kept == nil || kept.at != o.at {
-			if o.isDoubted = true; g.lostSince == 0 {
+			o.isDoubted = true
+			if g.lostSince == 0 {
 				g.lostSince = max(g.latest, p.at)
 			}
 			if o.at >= p.furthest.Offset { // it must not win over a transaction that the log still has

@@ -82,7 +82,8 @@ func newClassicMember(id, clientID, host, protocolType string, subscription, ass
 	var topics kmsg.ConsumerMemberMetadata
 	var partitions kmsg.ConsumerMemberAssignment
 	m.mayReadOthers = protocolType != consumerProtocol || topics.ReadFrom(subscription) != nil
-	if m.topics = topics.Topics; protocolType == consumerProtocol && partitions.ReadFrom(assigned) == nil {
+	m.topics = topics.Topics
+	if protocolType == consumerProtocol && partitions.ReadFrom(assigned) == nil {
 		for _, t := range partitions.Topics {
 			m.assigned = append(m.assigned, assignment{topic: t.Topic, partitions: t.Partitions})
 		}
@@ -103,7 +104,8 @@ func (g *group) findReaders(topics *kgroup.Catalog) {
 			continue
 		}
 		i, isMember := g.searchMember(o.reader.id)
-		if o.reader = nil; isMember {
+		o.reader = nil
+		if isMember {
 			o.reader = g.members[i]
 		}
 	}
@@ -128,7 +130,8 @@ type turnover struct {
 }
 
 func (t *turnover) begin(g *group) {
-	if g.isStale = true; !t.isChanged {
+	g.isStale = true
+	if !t.isChanged {
 		t.isChanged, t.before = true, g.membership
 		t.before.members = nil
 	}
@@ -136,7 +139,8 @@ func (t *turnover) begin(g *group) {
 
 // setKind prepares a group for a record of a kind. A group that changes its kind gets all its members anew.
 func (t *turnover) setKind(g *group, k kind) {
-	if t.begin(g); g.kind == k {
+	t.begin(g)
+	if g.kind == k {
 		return
 	}
 	t.setMembers(g, nil)

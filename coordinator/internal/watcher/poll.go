@@ -46,7 +46,8 @@ func (s *session) pollIfDue(ctx context.Context) error {
 	}
 	var listed listing
 	began := time.Now()
-	if s.answered = ticket; isDue {
+	s.answered = ticket
+	if isDue {
 		listed = s.list(ctx)
 	}
 	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come with the first group, and has exact events
@@ -132,10 +133,12 @@ func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error
 		return err
 	}
 	s.locked(func() {
-		if s.failure = nil; failure != nil {
+		s.failure = nil
+		if failure != nil {
 			s.failure = fmt.Errorf("polling the broker's groups: %w", failure)
 		}
-		if s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second); l.err == nil {
+		s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second)
+		if l.err == nil {
 			s.polledAt, s.pollAt = began, time.Now().Add(max(pollInterval, pollFactor*s.pollTook))
 		}
 	})
@@ -240,7 +243,8 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time)
 		has[t.Topic] = map[int32]bool{}
 		for _, p := range t.Partitions {
 			e := entry{topic: s.decoder.intern([]byte(t.Topic)), offset: offset{partition: p.Partition, offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: *cmp.Or(p.Metadata, new(""))}}
-			if has[t.Topic][p.Partition] = true; !isFirstSight {
+			has[t.Topic][p.Partition] = true
+			if !isFirstSight {
 				e.committed = st.at
 			}
 			if _, o := g.find(t.Topic, p.Partition); o == nil || o.offset != p.Offset {
@@ -258,13 +262,15 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time)
 		st.remove(e.topic, e.partition)
 	}
 	isSame := len(st.entries)+len(gone)+len(st.joined)+len(st.left) == 0 && st.before.kind == g.kind && st.before.generation == g.generation
-	if st.apply(); isSame {
+	st.apply()
+	if isSame {
 		g.latest, g.isDirty = latest, wasDirty
 	}
 	for i := range st.events {
 		st.events[i].Since = max(st.previous, since).time()
 	}
-	if s.finish(&st); len(st.events) > 0 {
+	s.finish(&st)
+	if len(st.events) > 0 {
 		s.progress.polledUntil, s.out.hasProgress = s.now, true
 	}
 }
@@ -313,7 +319,8 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 		}
 		g.protocolType = cmp.Or(answer.ProtocolType, g.protocolType)
 	case *kmsg.DescribeGroupsResponseGroup:
-		if g.protocolType = d.ProtocolType; d.State != "Stable" && len(d.Members) > 0 && len(g.members) > 0 {
+		g.protocolType = d.ProtocolType
+		if d.State != "Stable" && len(d.Members) > 0 && len(g.members) > 0 {
 			return // it shows no assignments
 		}
 		for _, m := range d.Members {

@@ -89,7 +89,8 @@ func TestNoEventIsLostOrRepeated(t *testing.T) {
 			defer late.stop()
 			b.rebalance("first")
 			for range rapid.IntRange(5, 50).Draw(t, "steps") {
-				if changeGroup(t, b); rapid.IntRange(0, 2).Draw(t, "disturbs") == 0 {
+				changeGroup(t, b)
+				if rapid.IntRange(0, 2).Draw(t, "disturbs") == 0 {
 					disturb(t, w)
 				}
 			}
@@ -124,11 +125,13 @@ func TestOffsetsFollowTheBroker(t *testing.T) {
 			defer w.stop()
 			w.broker.rebalance("first")
 			for range rapid.IntRange(5, 50).Draw(t, "steps") {
-				switch changeGroup(t, w.broker); rapid.IntRange(0, 7).Draw(t, "disturbs") {
+				changeGroup(t, w.broker)
+				switch rapid.IntRange(0, 7).Draw(t, "disturbs") {
 				case 0, 1, 2:
 					disturb(t, w)
 				case 3:
-					if w.broker.compact(false); rapid.Bool().Draw(t, "drops tombstones") {
+					w.broker.compact(false)
+					if rapid.Bool().Draw(t, "drops tombstones") {
 						time.Sleep(time.Second) // delete.retention.ms lets a running read end
 						w.broker.compact(true)
 					}

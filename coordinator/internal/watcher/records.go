@@ -89,7 +89,8 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 		d.end()
 		d.step, d.id = d.begin(id, r), id
 	}
-	if d.entries = append(d.entries, e); txn.Kind == storage.Pending && d.step.g != nil {
+	d.entries = append(d.entries, e)
+	if txn.Kind == storage.Pending && d.step.g != nil {
 		d.step.producer, d.step.isPending = txn.Producer, true
 		p.addPending(txn.Producer, d.step.g)
 	}

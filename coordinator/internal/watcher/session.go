@@ -91,7 +91,8 @@ func (w *Watcher) runSession(ctx context.Context) error {
 // work starts the reads that are due.
 func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
 	if isFull := s.lacksSpace(); isFull || s.isBlocked {
-		if s.locked(func() { s.isBlocked = isFull }); isFull {
+		s.locked(func() { s.isBlocked = isFull })
+		if isFull {
 			return nil
 		}
 	}
@@ -136,7 +137,8 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	isOwn, isMoving, err := s.o.Owner(id)
 	if err != nil || isOwn && !isMoving {
-		if s.fatal = cmp.Or(s.fatal, err); g != nil && g.exists() && err == nil {
+		s.fatal = cmp.Or(s.fatal, err)
+		if g != nil && g.exists() && err == nil {
 			g.leaveToKcoord()
 		}
 		return step{}
@@ -210,7 +212,8 @@ func (s *session) finish(st *step) {
 	if g.wasOwn || g.isCopy || st.at <= max(g.quietUntil, s.progress.readUntil, s.progress.polledUntil) && g.partition != polled {
 		g.sampled = g.latest
 	}
-	if s.out.budget += len(st.entries); !g.isCopy && !st.isQuiet {
+	s.out.budget += len(st.entries)
+	if !g.isCopy && !st.isQuiet {
 		s.out.add(st.events)
 	}
 }

@@ -92,7 +92,8 @@ func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
 	was := s.progress
 	s.locked(func() {
 		s.topic, s.isDecided, s.reason, s.failure = topic, true, nil, nil
-		if s.progress.source, s.progress.topicID = sourceLog, topic.ID(); was.source != sourceLog {
+		s.progress.source, s.progress.topicID = sourceLog, topic.ID()
+		if was.source != sourceLog {
 			s.began, s.wasCurrent = time.Now(), false
 			s.forgetPolled()
 		}

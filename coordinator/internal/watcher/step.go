@@ -52,7 +52,8 @@ func (s *step) emit(e history.Event) *draft {
 	if s.isQuiet {
 		return new(draft)
 	}
-	if e.At, e.Source = s.at.time(), history.BrokerLog; s.g.partition == polled {
+	e.At, e.Source = s.at.time(), history.BrokerLog
+	if s.g.partition == polled {
 		e.Source = history.BrokerPoll
 	}
 	s.events = append(s.events, draft{Event: e, g: s.g, note: s.note})

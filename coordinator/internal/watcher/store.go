@@ -209,7 +209,8 @@ func (s *session) load(ctx context.Context) error {
 	}
 	for _, shard := range s.groups {
 		for _, g := range shard {
-			if s.attach(g); damage != nil {
+			s.attach(g)
+			if damage != nil {
 				g.forget()
 			}
 		}
@@ -248,7 +249,8 @@ func (g *group) weight() int {
 	const smallGroup, perOffset = 4 << 10, 16
 	size, previous := 0, ""
 	for _, o := range g.all {
-		if size += perOffset; o.metadata != previous {
+		size += perOffset
+		if o.metadata != previous {
 			size, previous = size+len(o.metadata), o.metadata
 		}
 	}
@@ -307,7 +309,8 @@ func (s *session) continueRound(ctx context.Context, most int, withSamples bool)
 	s.now = now()
 	for ; most > 0 && len(r.groups) > 0; r.groups = r.groups[1:] {
 		g := r.groups[0]
-		if most -= g.weight(); !g.exists() && s.isSettled(g) {
+		most -= g.weight()
+		if !g.exists() && s.isSettled(g) {
 			s.locked(func() { delete(s.groups[s.shardOf(g.id)], g.id) })
 			if g.isStored {
 				s.out.batch(s.shardOf(g.id)).Put(history.Record{Key: groupKey(g.id)})

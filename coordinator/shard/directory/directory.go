@@ -123,7 +123,8 @@ func (d *Directory[E]) Loaded(e E, idle bool) {
 	e.Base().InMemory = true
 	u := usageOf(e)
 	u.used = time.Time{}
-	if u.unlink(); idle {
+	u.unlink()
+	if idle {
 		d.unused.push(u)
 	}
 }

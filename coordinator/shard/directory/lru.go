@@ -27,7 +27,8 @@ type lru struct {
 //
 // REQUIRES: u is in no list.
 func (l *lru) push(u *usage) {
-	if u.list, u.prev = l, l.last; l.last == nil {
+	u.list, u.prev = l, l.last
+	if l.last == nil {
 		l.first = u
 	} else {
 		l.last.next = u

@@ -90,7 +90,8 @@ func (d *Driver[M, Req, Rec, Resp, Eff]) Advance(by time.Duration) {
 			d.Now = end
 			return
 		}
-		if fired++; at.After(d.Now) {
+		fired++
+		if at.After(d.Now) {
 			d.Now, fired = at, 0
 		}
 		if fired > 10_000 {

@@ -163,7 +163,8 @@ func (h *Harness[Req, Rec, Resp, Eff]) End() storage.Offset {
 // Replay calls apply for every durable record, in the order of the log.
 func (h *Harness[Req, Rec, Resp, Eff]) Replay(apply func(storage.Offset, *Rec)) error {
 	var err error
-	if h.enter(func() { err = h.Shard.Open() }); err != nil {
+	h.enter(func() { err = h.Shard.Open() })
+	if err != nil {
 		return err
 	}
 	return h.log.Read(0, func(at storage.Offset, r storage.Record) error {

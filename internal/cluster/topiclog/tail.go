@@ -98,7 +98,8 @@ func (t Topic) verify(ctx context.Context, leader kmsg.Requestor, unanswered map
 	for _, topic := range resp.Topics {
 		for _, answer := range topic.Partitions {
 			p := take(unanswered, answer.Partition)
-			if p.Err, p.End = kerr.ErrorForCode(answer.ErrorCode), answer.EndOffset; p.Err == nil && t.leaders[p.Partition].Epoch < p.Verify.Epoch {
+			p.Err, p.End = kerr.ErrorForCode(answer.ErrorCode), answer.EndOffset
+			if p.Err == nil && t.leaders[p.Partition].Epoch < p.Verify.Epoch {
 				p.Err = errOldLeader
 			}
 			p.IsTruncated = p.Err == nil && 0 <= p.End && p.End < p.Verify.Offset // -1: the leader does not know

@@ -76,7 +76,8 @@ func improve(known map[Partition]Target, events []history.Event, at time.Time) (
 	for _, e := range events {
 		for _, c := range e.Changes {
 			p := partitionOf(c)
-			if seen[p] = true; isDecided[p] {
+			seen[p] = true
+			if isDecided[p] {
 				continue
 			}
 			last, isKnown := known[p]

@@ -96,7 +96,8 @@ func (o *openChange) include(c *change, p Partition, since time.Time) (isInclude
 	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || !c.mayBeMistake() || c.isRepair()) {
 		return false
 	}
-	if o.included = append(o.included, m.Before.Offset); !isDeletion(own) {
+	o.included = append(o.included, m.Before.Offset)
+	if !isDeletion(own) {
 		own.After = m.After
 	}
 	o.moves[p] = own

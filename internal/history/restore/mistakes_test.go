@@ -54,14 +54,16 @@ func TestMistakes(t *testing.T) {
 		events, current := parse(text), map[Partition]int64{}
 		for _, e := range events {
 			for _, c := range e.Changes {
-				if current[partitionOf(c)] = c.After.Offset; c.After.Offset == history.None {
+				current[partitionOf(c)] = c.After.Offset
+				if c.After.Offset == history.None {
 					delete(current, partitionOf(c))
 				}
 			}
 		}
 		var got []string
 		for _, m := range Mistakes(events, time.Unix(10, 0), current) {
-			if got = append(got, fmt.Sprint(m.Reverses.At.Unix())); m.IsDefault {
+			got = append(got, fmt.Sprint(m.Reverses.At.Unix()))
+			if m.IsDefault {
 				got[len(got)-1] += "*"
 			}
 			if m.MaySkip {

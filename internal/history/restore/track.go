@@ -123,7 +123,8 @@ func (t track) countToolRuns(consumers map[client]bool) {
 			if runs[key] == nil {
 				runs[key] = new(toolRun)
 			}
-			if m.toolRun = runs[key]; m.isForward() {
+			m.toolRun = runs[key]
+			if m.isForward() {
 				m.toolRun.commits++
 			}
 			if m.isForward() && m.Committer == history.SameCommitter {
@@ -271,7 +272,8 @@ func (t track) oftenCommitsOnce() bool {
 		if m.event.Kind != history.Committed || m.Committer == history.SameCommitter {
 			continue
 		}
-		if senders++; !t.hasSuccessor(i) {
+		senders++
+		if !t.hasSuccessor(i) {
 			once++
 		}
 	}

@@ -161,7 +161,8 @@ func joinAny(later []*change, e *change) bool {
 		for p, m := range e.moves {
 			c.moves[p] = m
 		}
-		if c.times = append(c.times, e.At); e.Doubt < c.Doubt {
+		c.times = append(c.times, e.At)
+		if e.Doubt < c.Doubt {
 			c.Kind, c.Doubt, c.Detail = e.Kind, e.Doubt, e.Detail
 		}
 		return true

@@ -214,7 +214,8 @@ func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) 
 	if !f.isLate(f.Age, now) || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= maxAbsence {
 		return since, false
 	}
-	if since = f.Committed; f.haveMembersLeft() {
+	since = f.Committed
+	if f.haveMembersLeft() {
 		since = f.Rebalanced
 	}
 	return since, now.Sub(earlier(since, f.triedSince(now))) >= Late

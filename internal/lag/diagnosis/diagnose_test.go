@@ -129,7 +129,8 @@ func TestDiagnose(t *testing.T) {
 		tc.change(f)
 		var got, texts []string
 		for _, found := range Diagnose(f, now) {
-			if got = append(got, string(found.Kind)); !found.Since.IsZero() {
+			got = append(got, string(found.Kind))
+			if !found.Since.IsZero() {
 				got[len(got)-1] += fmt.Sprint(" ", now.Sub(found.Since))
 			}
 			text, command := Explain(f, found.Kind, now)

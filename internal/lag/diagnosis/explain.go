@@ -24,7 +24,8 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 		}
 		text, command = f.explainStuck(), events
 	case NoMembers:
-		if text, command = "has no members", events; f.hasOutsiderCommitted() {
+		text, command = "has no members", events
+		if f.hasOutsiderCommitted() {
 			text = "has no members and no longer commits"
 		}
 		text += fmt.Sprintf(", and is %s and %s behind", records(f.Records), span(f.Age))
@@ -36,13 +37,15 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
 	case WasReset:
 		r := &f.Past.Reset
-		if text, command = r.explain(), commits; r.CanUndo && r.Event != "" {
+		text, command = r.explain(), commits
+		if r.CanUndo && r.Event != "" {
 			return text + ".", shell.Command("kcoord offsets undo %s --event %s", f.Group, r.Event)
 		} else if r.CanUndo {
 			command = "kcoord offsets undo %s"
 		}
 	case FallingBehind:
-		if text, command = "is "+span(f.Age)+" behind, and reads more slowly than the records have arrived", commits; f.HasTrend {
+		text, command = "is "+span(f.Age)+" behind, and reads more slowly than the records have arrived", commits
+		if f.HasTrend {
 			text = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(f.Age), records(f.Trend))
 		}
 	case RepeatedRebalances:

@@ -119,7 +119,8 @@ func (f *Finder) Find(ctx context.Context, queries []Query) []*Line {
 	defer f.mu.Unlock()
 	lines := make([]*Line, len(queries))
 	for i, s := range searches {
-		if lines[i] = s.Line; !s.hasEnded {
+		lines[i] = s.Line
+		if !s.hasEnded {
 			lines[i] = f.known(s.Partition, s.Log, now)
 		}
 	}
@@ -233,7 +234,8 @@ func (f *Finder) plan(open []*search) (r *round, rest []*search) {
 		if wantsRead {
 			s.reads++
 		}
-		if s.rounds++; wantsRead || len(times) > 0 {
+		s.rounds++
+		if wantsRead || len(times) > 0 {
 			r.searches = append(r.searches, s)
 		} else {
 			s.prune(s.Query)

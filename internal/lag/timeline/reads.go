@@ -162,7 +162,8 @@ func (s *search) learnChunk(asked Span, c Chunk, now int64) {
 			r.next, r.since = waiting[0].Offset, now
 			continue
 		}
-		if r.next = c.Next; len(waiting) > 0 {
+		r.next = c.Next
+		if len(waiting) > 0 {
 			r.untimed++
 		}
 	}

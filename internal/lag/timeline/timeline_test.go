@@ -31,7 +31,8 @@ type fakeLog struct {
 func (f *fakeLog) log() Log { return Log{f.start, int64(len(f.times)), f.id, f.epoch} }
 
 func (f *fakeLog) Search(_ context.Context, asked map[Partition]int64) map[Partition]Record {
-	if f.requests.Add(1); f.isDown {
+	f.requests.Add(1)
+	if f.isDown {
 		return nil
 	}
 	i := slices.IndexFunc(f.times[f.start:], func(t int64) bool { return t >= asked[orders] })
@@ -45,7 +46,8 @@ func (f *fakeLog) Search(_ context.Context, asked map[Partition]int64) map[Parti
 const recordSize = minReadSize / 16
 
 func (f *fakeLog) Read(_ context.Context, asked map[Partition]Span) map[Partition]Chunk {
-	if f.requests.Add(1); f.isDown {
+	f.requests.Add(1)
+	if f.isDown {
 		return nil
 	}
 	span, end := asked[orders], f.log().End
@@ -54,7 +56,8 @@ func (f *fakeLog) Read(_ context.Context, asked map[Partition]Span) map[Partitio
 		return map[Partition]Chunk{orders: {IsDenied: true}}
 	}
 	for offset := span.Offset; offset < c.Next; offset++ {
-		if c.Size += recordSize; !f.markers[offset] {
+		c.Size += recordSize
+		if !f.markers[offset] {
 			c.Records = append(c.Records, Record{offset, f.times[offset]})
 		}
 	}
@@ -98,7 +101,8 @@ func TestPrecision(t *testing.T) {
 				}
 			}
 			before := f.requests.Load()
-			if finder.Find(context.Background(), queries); f.requests.Load() != before {
+			finder.Find(context.Background(), queries)
+			if f.requests.Load() != before {
 				t.Fatalf("the same query took %d more requests", f.requests.Load()-before)
 			}
 			for _, at := range ends {
@@ -146,7 +150,8 @@ func TestReads(t *testing.T) {
 				}
 			}
 			before := f.requests.Load()
-			if f.find(finder, now, offsets...); f.requests.Load() != before {
+			f.find(finder, now, offsets...)
+			if f.requests.Load() != before {
 				t.Fatalf("the same query took %d more requests", f.requests.Load()-before)
 			}
 		}
@@ -374,7 +379,8 @@ func TestCost(t *testing.T) {
 		for i := range int64(20_000) {
 			f.times, offsets = append(f.times, time.Now().UnixMilli()-(20_000-i)*second), append(offsets, i)
 		}
-		if f.find(finder, time.Now().UnixMilli(), offsets...); f.requests.Load() > 400 {
+		f.find(finder, time.Now().UnixMilli(), offsets...)
+		if f.requests.Load() > 400 {
 			t.Errorf("%d requests", f.requests.Load())
 		}
 		for range 100 {
@@ -386,7 +392,8 @@ func TestCost(t *testing.T) {
 			t.Errorf("%d knots", n)
 		}
 		time.Sleep(time.Hour)
-		if finder.Find(t.Context(), nil); len(finder.lines) > 0 {
+		finder.Find(t.Context(), nil)
+		if len(finder.lines) > 0 {
 			t.Error("an unused line is kept")
 		}
 	})

@@ -50,7 +50,8 @@ func (f *file) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		added := copy(f.buf[len(f.buf):cap(f.buf)], p[n:])
 		f.buf, f.isDirty = f.buf[:len(f.buf)+added], true
-		if n += added; len(f.buf) == cap(f.buf) {
+		n += added
+		if len(f.buf) == cap(f.buf) {
 			err = f.flush()
 		}
 	}

@@ -7,7 +7,8 @@ func setDirect(fd uintptr, isOn bool) error {
 	if err != nil {
 		return err
 	}
-	if flags &^= unix.O_DIRECT; isOn {
+	flags &^= unix.O_DIRECT
+	if isOn {
 		flags |= unix.O_DIRECT
 	}
 	_, err = unix.FcntlInt(fd, unix.F_SETFL, flags)

@@ -100,7 +100,8 @@ func (s *Sender) serve(ctx context.Context, c net.Conn) {
 	var frames []byte
 	for {
 		s.mu.Lock()
-		if frames, s.queue = s.queue, reuse(frames); len(frames) == 0 {
+		frames, s.queue = s.queue, reuse(frames)
+		if len(frames) == 0 {
 			s.idle = socket
 		}
 		s.mu.Unlock()

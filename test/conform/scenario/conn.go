@@ -174,7 +174,8 @@ func (f *Future) finalResponse() (resp kmsg.Response) {
 		init, ok := resp.(*kmsg.InitProducerIDResponse)
 		return !ok || init.ErrorCode != kerr.CoordinatorLoadInProgress.Code
 	}
-	if resp = f.response(); !isFinal() {
+	resp = f.response()
+	if !isFinal() {
 		f.c.r.Quiet(func() {
 			f.c.r.UntilStarted("the broker has new producer ids", func() bool {
 				resp = f.c.Send(f.version, f.req).response()

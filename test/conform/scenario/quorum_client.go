@@ -57,7 +57,8 @@ func (r *Run) startQuorum(n int, options ...string) *quorum {
 	r.UntilStarted("all are registered", func() bool {
 		for _, m := range q.nodes {
 			c := q.describeCluster(1, m, 2)
-			if q.clusterID = c.ClusterID; len(c.Brokers) != n {
+			q.clusterID = c.ClusterID
+			if len(c.Brokers) != n {
 				return false
 			}
 		}

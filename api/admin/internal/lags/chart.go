@@ -177,7 +177,8 @@ func (c *chart) askForEnds(logs lag.Ranges) {
 			isUsed := false
 			for _, p := range c.points {
 				offset, ok := p.offsetIn(q)
-				if isUsed = isUsed || ok; ok && offset < log.End && p.at < c.now {
+				isUsed = isUsed || ok
+				if ok && offset < log.End && p.at < c.now {
 					q.Ends = append(q.Ends, p.at)
 				}
 			}
@@ -251,7 +252,8 @@ func (c *chart) measure(p point) *adminpb.LagPoint {
 		total.Add(lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
 	}
 	if records, isKnown := total.Lag(); isKnown && (records > 0 || !slices.ContainsFunc(c.uncommitted, p.lacks)) {
-		if m.Lag = &records; c.hasAges || records == 0 {
+		m.Lag = &records
+		if c.hasAges || records == 0 {
 			m.LagSeconds = total.Seconds()
 		}
 	}

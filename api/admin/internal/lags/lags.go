@@ -55,7 +55,8 @@ func sumLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnd
 		case o.Lag != nil:
 			l.Lag, l.LagSeconds = new(l.GetLag()+max(o.GetLag(), 0)), new(max(l.GetLagSeconds(), o.GetLagSeconds()))
 			lost += o.GetLostRecords()
-			if isAgeUnknown = isAgeUnknown || o.LagSeconds == nil; o.LagSeconds == nil && hasAges || o.GetLag() < 0 {
+			isAgeUnknown = isAgeUnknown || o.LagSeconds == nil
+			if o.LagSeconds == nil && hasAges || o.GetLag() < 0 {
 				unknown++
 			}
 		case o.EndOffset == nil && lacksEnds && !o.GetUnsubscribed():

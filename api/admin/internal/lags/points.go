@@ -100,7 +100,8 @@ func (p *plot) followConsumers(e history.Event, needsPoint bool) {
 		return
 	}
 	at := e.At.UnixMilli()
-	if p.fill(at); needsPoint {
+	p.fill(at)
+	if needsPoint {
 		p.add(point{at - 1, p.current.offsets})
 	}
 	p.current.at, p.isIdle = max(at-1, p.current.at), false

@@ -76,7 +76,8 @@ type top struct {
 }
 
 func (t *top) add(r *row) {
-	if t.count++; t.last != nil && t.order(r, t.last) > 0 {
+	t.count++
+	if t.last != nil && t.order(r, t.last) > 0 {
 		return
 	}
 	if t.rows = append(t.rows, new(*r)); len(t.rows) >= 2*t.size {
@@ -160,7 +161,8 @@ func (s *Server) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequ
 	}
 
 	resp := v.response(skip, s.Backend)
-	if resp.BrokerPending = atBroker == nil; atBroker != nil {
+	resp.BrokerPending = atBroker == nil
+	if atBroker != nil {
 		resp.BrokerUnknown, resp.Sampled, resp.EndsUnknown = atBroker.BrokerUnknown, atBroker.Sampled, cmp.Or(resp.EndsUnknown, atBroker.EndsUnknown)
 	}
 	return resp, nil
@@ -212,7 +214,8 @@ func (v *survey) add(r *row, s *subject, isUnknown bool) {
 		if age, isKnown := g.Age(); isKnown {
 			r.age = age
 		}
-		if v.topics = appendTopics(v.topics[:0], &g); s.isAtBroker { // the list may be older
+		v.topics = appendTopics(v.topics[:0], &g)
+		if s.isAtBroker { // the list may be older
 			r.Members = g.Members
 		}
 	}
@@ -243,7 +246,8 @@ func (v *survey) add(r *row, s *subject, isUnknown bool) {
 // addFindings adds a group to "attention", and to the older forms of that field.
 func (v *survey) addFindings(r *row, findings []diagnosis.Finding) {
 	for i, f := range findings {
-		if r.since = max(f.Since.UnixMilli(), 0); i == 0 {
+		r.since = max(f.Since.UnixMilli(), 0)
+		if i == 0 {
 			v.attention.add(r)
 		}
 		switch {
@@ -252,7 +256,8 @@ func (v *survey) addFindings(r *row, findings []diagnosis.Finding) {
 		case f.Kind == diagnosis.LongRebalance:
 			v.rebalancing.add(r)
 		}
-		switch r.since = 0; {
+		r.since = 0
+		switch {
 		case f.Kind == diagnosis.FallingBehind && r.Members > 0:
 			v.growing.add(r)
 		case f.Kind == diagnosis.LostRecords:

@@ -28,7 +28,8 @@ func AddBrokersNames[T any](k *Call, kind entity.Kind, own *[]T, list func() ([]
 			*own = append(*own, listed[i])
 		}
 	}
-	if k.CountError(code); code != 0 {
+	k.CountError(code)
+	if code != 0 {
 		*own = nil
 	}
 	return code

@@ -31,7 +31,8 @@ func OfTxn(id string) Question { return Question{Name: entity.Name{Kind: entity.
 // empty. The caller adds the marks of a commit.
 func (k *Call) Announce(group, member string, generation int32) Question {
 	q, p := OfGroup(group, member), &history.Passage{ID: rand.Uint64(), By: k.Conn.Sender().Actor}
-	if q.Passage, p.Connection = p, k.Conn.Number(); member != "" {
+	q.Passage, p.Connection = p, k.Conn.Number()
+	if member != "" {
 		p.By.MemberID, p.By.Generation = member, generation
 	}
 	return q
@@ -44,7 +45,8 @@ func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool
 	if !isPassed {
 		return false
 	}
-	if k.Respond = nil; p.Err != nil {
+	k.Respond = nil
+	if p.Err != nil {
 		k.Respond = fail
 	}
 	k.Complete(p.Resp, p.Err)

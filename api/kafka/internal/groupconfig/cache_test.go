@@ -100,7 +100,8 @@ func TestBrokerThatHangs(t *testing.T) {
 		for _, wait := range []time.Duration{maxWait, 0} { // only the first join waits
 			time.Sleep(maxAge)
 			began := time.Now()
-			if expect(t, c, true, 7*time.Second); time.Since(began) != wait {
+			expect(t, c, true, 7*time.Second)
+			if time.Since(began) != wait {
 				t.Errorf("a join has waited for %s, want %s", time.Since(began), wait)
 			}
 		}
@@ -138,7 +139,8 @@ func TestLoadAndMemoryAreBounded(t *testing.T) {
 		for i := range 2000 {
 			c.Get(t.Context(), fmt.Sprint(long, i), time.Now(), true)
 		}
-		if expect(t, c, true, 7*time.Second); c.bytes > maxBytes {
+		expect(t, c, true, 7*time.Second)
+		if c.bytes > maxBytes {
 			t.Errorf("the cache has %d bytes", c.bytes)
 		}
 	})

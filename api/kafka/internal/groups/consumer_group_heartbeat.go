@@ -112,7 +112,8 @@ func decodeConsumerHeartbeat(k *call.Call, body []byte) error {
 			d.SkipTags()
 		}
 	}
-	if d.SkipTags(); d.Malformed {
+	d.SkipTags()
+	if d.Malformed {
 		return wire.ErrMalformed
 	}
 	return nil

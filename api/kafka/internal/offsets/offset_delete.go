@@ -80,7 +80,8 @@ func removeRefusedDeletions(k *call.Call, req *kmsg.OffsetDeleteRequest) (failur
 				failures = append(failures, failure{topic: t.Topic, partition: p.Partition, code: errorCode})
 			}
 		}
-		if t.Partitions = parts; len(parts) > 0 {
+		t.Partitions = parts
+		if len(parts) > 0 {
 			topics = append(topics, t)
 		}
 	}

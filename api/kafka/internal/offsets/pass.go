@@ -75,7 +75,8 @@ func (k *offsetCall) nameCommitTopics() error {
 	for _, t := range req.Topics {
 		lookup.AddID(t.TopicID)
 	}
-	if lookup.Ask(k.Conn.Context()); lookup.Err != nil {
+	lookup.Ask(k.Conn.Context())
+	if lookup.Err != nil {
 		return coordinator.ErrNotCoordinator
 	}
 	named := req.Topics[:0]
@@ -177,7 +178,8 @@ func (k *offsetCall) fetchByNames(groups []kmsg.OffsetFetchRequestGroup) ([]kmsg
 			lookup.AddID(t.TopicID)
 		}
 	}
-	if lookup.Ask(k.Conn.Context()); lookup.Err != nil {
+	lookup.Ask(k.Conn.Context())
+	if lookup.Err != nil {
 		return nil, coordinator.ErrNotCoordinator
 	}
 	unknown := map[string][]kmsg.OffsetFetchResponseGroupTopic{}

@@ -161,7 +161,8 @@ func txnOffsetCommitResponse(k *call.Call, req *kmsg.TxnOffsetCommitRequest, fai
 	}
 	for i := range out.Topics {
 		t := &out.Topics[i]
-		if t.TopicID = ids[t.Topic]; err != nil { // after a denial, the names of the ids are unknown
+		t.TopicID = ids[t.Topic]
+		if err != nil { // after a denial, the names of the ids are unknown
 			t.TopicID = req.Topics[i].TopicID
 		}
 		for j := range t.Partitions {

@@ -170,7 +170,8 @@ func (r *Resolver) matchAll(q *queue, j Job, result *group.ResolveRegex, held *i
 		case err != nil:
 			return err
 		default:
-			if *held += len(names); r.names.Add(int64(len(names))) > maxNames {
+			*held += len(names)
+			if r.names.Add(int64(len(names))) > maxNames {
 				return errTooMany
 			}
 			result.Topics[pattern] = names
@@ -202,7 +203,8 @@ func (r *Resolver) match(pattern string, catalog *group.Catalog, limit time.Dura
 			}
 			<-r.processors
 			r.processors <- struct{}{}
-			if began = time.Now(); r.ctx.Err() != nil {
+			began = time.Now()
+			if r.ctx.Err() != nil {
 				return nil, r.ctx.Err()
 			}
 		}

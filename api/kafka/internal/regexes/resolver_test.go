@@ -37,7 +37,8 @@ func TestResolve(t *testing.T) {
 	} {
 		r, got := New(t.Context(), tc.topics, zerolog.Nop()), ""
 		r.Start(Job{Group: "g", Patterns: []string{"a.", "a", "("}, Denied: tc.denied, Send: func(req group.Request, _ func(group.Response, error)) { got = fmt.Sprint(req) }})
-		if r.Wait(); got != tc.want {
+		r.Wait()
+		if got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
@@ -61,7 +62,8 @@ func TestSlowMembers(t *testing.T) {
 	<-resolved
 	slow(0, 2*maxJobs)
 	close(release)
-	if r.Wait(); sent.Load() != maxJobs {
+	r.Wait()
+	if sent.Load() != maxJobs {
 		t.Errorf("%d jobs have run", sent.Load())
 	}
 }
@@ -108,7 +110,8 @@ func (r *slowResolver) expectAfter(t *testing.T, d time.Duration, want ...string
 	<-time.After(d)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if slices.Sort(r.results); !slices.Equal(r.results, want) {
+	slices.Sort(r.results)
+	if !slices.Equal(r.results, want) {
 		t.Errorf("got %q, want %q", r.results, want)
 	}
 	r.results = nil

@@ -35,7 +35,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if l.OnlyWithFindings && !resp.GetJudged() {
 			return errors.New("the server runs an older release, which has no findings: upgrade it, or use --only-with-lag")
 		}
-		if resp.Judged = nil; !l.WantsKcoord() { // the output does not need that field
+		resp.Judged = nil
+		if !l.WantsKcoord() { // the output does not need that field
 			resp.Groups = nil
 		}
 		// An empty list tells an operator who moves out that kcoord can go.

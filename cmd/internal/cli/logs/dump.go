@@ -80,14 +80,16 @@ func (d *dump) visit(b *logdir.Batch) error {
 		needsHeader = false
 	}
 	for r := range b.All {
-		if d.decoder.decode(b, r); !d.filter.selects(b, &d.decoder) {
+		d.decoder.decode(b, r)
+		if !d.filter.selects(b, &d.decoder) {
 			continue
 		}
 		if needsHeader {
 			d.batch(b, header)
 			needsHeader = false
 		}
-		if d.record(b, r, &d.decoder.decoded); len(d.out) >= flushAt {
+		d.record(b, r, &d.decoder.decoded)
+		if len(d.out) >= flushAt {
 			if err := d.flush(); err != nil {
 				return err
 			}

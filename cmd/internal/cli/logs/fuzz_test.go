@@ -28,7 +28,8 @@ func FuzzRecordLine(f *testing.F) {
 			for range 2 { // the second time reuses fields
 				l := lines{isJSON: true}
 				d.decode(b, r)
-				if l.record(b, r, &d.decoded); !json.Valid(l.out) {
+				l.record(b, r, &d.decoded)
+				if !json.Valid(l.out) {
 					t.Fatalf("%s: %s", topic, l.out)
 				}
 			}

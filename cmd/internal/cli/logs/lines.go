@@ -41,7 +41,8 @@ func (l *lines) text(name, s string)         { l.out = recordbin.AppendJSONStrin
 
 // word appends a text that needs no escapes.
 func (l *lines) word(name, s string) {
-	if l.out = l.field(name); l.isJSON {
+	l.out = l.field(name)
+	if l.isJSON {
 		l.out = append(append(append(l.out, '"'), s...), '"')
 	} else {
 		l.out = append(l.out, s...)
@@ -100,7 +101,8 @@ func extentOf(b *logdir.Batch) extent {
 }
 
 func (l *lines) batch(b *logdir.Batch, e extent) {
-	if l.begin(b); l.isJSON {
+	l.begin(b)
+	if l.isJSON {
 		l.boolean("batch", true)
 	} else {
 		l.out = append(l.out, "batch"...)
@@ -131,7 +133,8 @@ func (l *lines) batch(b *logdir.Batch, e extent) {
 }
 
 func (l *lines) record(b *logdir.Batch, r *recordbatch.Record, d *decoded) {
-	if l.begin(b); l.isJSON {
+	l.begin(b)
+	if l.isJSON {
 		l.number("offset", r.Offset)
 		l.out = append(l.field("timestamp"), l.formatTime(r.Timestamp)...)
 	} else {
@@ -148,10 +151,12 @@ func (l *lines) record(b *logdir.Batch, r *recordbatch.Record, d *decoded) {
 		l.bytes("key", r.Key, d.problem == nil && !d.isControl)
 		l.bytes("value", r.Value, d.problem == nil && !d.isControl)
 	default:
-		if l.word("type", name); l.isJSON {
+		l.word("type", name)
+		if l.isJSON {
 			l.number("key_type", int64(id))
 		}
-		if l.out = d.appendKey(l.field("key")); d.hasValue() {
+		l.out = d.appendKey(l.field("key"))
+		if d.hasValue() {
 			l.number("version", int64(d.version))
 			l.out = d.appendValue(l.field("value"))
 		} else {
@@ -192,7 +197,8 @@ func (l *lines) formatTime(millis int64) []byte {
 func (l *lines) headers(stored []byte) {
 	next := func() []byte {
 		size, n := binary.Varint(stored)
-		if stored = stored[n:]; size < 0 {
+		stored = stored[n:]
+		if size < 0 {
 			return nil
 		}
 		field := stored[:size]

@@ -71,7 +71,8 @@ func (v *offsetValue) AppendJSON(dst []byte, version int16) []byte {
 		return append(dst, v.tailJSON...)
 	}
 	from := len(dst)
-	if dst = v.OffsetCommitValue.AppendJSON(dst, version); len(v.tail) > 0 {
+	dst = v.OffsetCommitValue.AppendJSON(dst, version)
+	if len(v.tail) > 0 {
 		v.tailJSON = append(v.tailJSON, dst[from+bytes.Index(dst[from:], []byte(`,"metadata":`)):]...)
 	}
 	return dst

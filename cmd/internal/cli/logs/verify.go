@@ -72,7 +72,8 @@ func (c *verifyCommand) Run(ctx context.Context) error {
 	reader := logdir.Reader{OnRead: progress.Add, OnTorn: func(d logdir.Damage) { add(&v.Torn, findingOf(d)) }}
 	reader.OnDamage = func(d logdir.Damage) error {
 		v.DamagedPlaces++
-		if add(&v.Damaged, findingOf(d)); c.SkipCorrupt {
+		add(&v.Damaged, findingOf(d))
+		if c.SkipCorrupt {
 			return nil
 		}
 		return errStopped
@@ -106,10 +107,12 @@ func (c *verifyCommand) Run(ctx context.Context) error {
 func (v *verdict) check(b *logdir.Batch, d *decoder, f *filter) {
 	v.Batches++
 	for r := range b.All {
-		if d.decode(b, r); !f.selects(b, d) {
+		d.decode(b, r)
+		if !f.selects(b, d) {
 			continue
 		}
-		if v.Records++; d.problem == nil {
+		v.Records++
+		if d.problem == nil {
 			continue
 		}
 		found := finding{File: b.File, Position: b.Position, Offset: new(r.Offset), Problem: d.problem.Error()}

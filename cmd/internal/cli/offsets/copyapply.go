@@ -54,7 +54,8 @@ func applyCopies(ctx context.Context, a *cli.AdminFlags, stage string, copies []
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if progress.Add(1); status.Code(results[i]) == codes.Unavailable {
+			progress.Add(1)
+			if status.Code(results[i]) == codes.Unavailable {
 				unavailable++
 			}
 			return nil

@@ -26,11 +26,13 @@ func TestCopyLimitsTheChangesInFlight(t *testing.T) {
 				calls.Add(1)
 				return <-answer
 			})
-			if synctest.Wait(); calls.Load() != want {
+			synctest.Wait()
+			if calls.Load() != want {
 				t.Errorf("%d groups with %d changes are in flight, want %d", calls.Load(), changes, want)
 			}
 			close(answer)
-			if synctest.Wait(); int(calls.Load()) != len(copies) {
+			synctest.Wait()
+			if int(calls.Load()) != len(copies) {
 				t.Errorf("%d of %d groups with %d changes were copied", calls.Load(), len(copies), changes)
 			}
 		})
@@ -58,7 +60,8 @@ func TestCopyEndsOnlyIfItCannotGoOn(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		var calls atomic.Int32
 		copied, errs := applyCopies(ctx, &cli.AdminFlags{}, "copying", copies, func(plan *adminpb.OffsetsPlan) error {
-			if calls.Add(1); tc.code == codes.Canceled {
+			calls.Add(1)
+			if tc.code == codes.Canceled {
 				cancel(errors.New("interrupted"))
 			}
 			if tc.fails == "all" || tc.fails == plan.GetGroup() {
@@ -66,7 +69,8 @@ func TestCopyEndsOnlyIfItCannotGoOn(t *testing.T) {
 			}
 			return nil
 		})
-		if cancel(nil); len(copied) != tc.copied || calls.Load() > tc.maxCalls || fmt.Sprint(errs) != tc.want {
+		cancel(nil)
+		if len(copied) != tc.copied || calls.Load() > tc.maxCalls || fmt.Sprint(errs) != tc.want {
 			t.Errorf("%+v: copied %d groups with %d calls: %v", tc, len(copied), calls.Load(), errs)
 		}
 	}

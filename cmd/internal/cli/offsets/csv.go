@@ -90,7 +90,8 @@ func parseCSV(text []byte, named []string) ([]csvOffset, error) {
 			cells[columns[i]] = cell
 		}
 		o, err := parseRow(cells)
-		switch o.line = r.line; {
+		o.line = r.line
+		switch {
 		case err != nil:
 			return nil, fmt.Errorf("line %d: %w", r.line, err)
 		case !hasGroup:

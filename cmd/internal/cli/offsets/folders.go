@@ -270,7 +270,8 @@ func (r *rescue) readCommits(ctx context.Context) error {
 						census.Add(k.TransactionalID, p[0].Partition)
 					}
 					v, _, err := txnlog.DecodeValue(txnlog.TypeTransactionLog, record.Value)
-					if delete(decided, string(record.Key)); err == nil && v != nil && txnstate.Status(v.TransactionStatus) == txnstate.PrepareCommit {
+					delete(decided, string(record.Key))
+					if err == nil && v != nil && txnstate.Status(v.TransactionStatus) == txnstate.PrepareCommit {
 						decided[string(record.Key)] = v
 					}
 				}

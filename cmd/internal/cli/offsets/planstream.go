@@ -75,7 +75,8 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 			text = append(text[:start], bytes.Repeat([]byte("\n"), breaks)...)
 			start, lines = len(text), lines+breaks
 		}
-		if text = append(text, line...); errors.Is(err, io.EOF) {
+		text = append(text, line...)
+		if errors.Is(err, io.EOF) {
 			return text, nil
 		} else if err != nil {
 			return nil, err

@@ -67,7 +67,8 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 				target, err = kcoordOffsets(ctx, api, id)
 				err = a.ConvertError(err)
 			}
-			if r.Add(1); ctx.Err() != nil {
+			r.Add(1)
+			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			} else if err != nil {
 				copies = append(copies, failedCopy(id, "", err))
@@ -76,7 +77,8 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 			copies = append(copies, planCopy(id, "", r.groups[id].offsets, target, i.Overwrite))
 			delete(r.groups, id)
 		}
-		if r.Clear(); isOffline {
+		r.Clear()
+		if isOffline {
 			return i.execute(ctx, a, copies, nil)
 		}
 		return i.execute(ctx, a, copies, kcoordTarget{api})

@@ -113,7 +113,8 @@ func (p *printer) failures(failed []rollback.FailedPartition) {
 			mv.EmptyPartition.String():   "would appear empty, because of offset %d",
 			mv.FailedPartition.String():  "would be unavailable, because of offset %d",
 		}[f.Outcome]
-		if p.line("  %s-%d "+effect, f.Log, f.Partition, f.Offset); f.Entities > 0 {
+		p.line("  %s-%d "+effect, f.Log, f.Partition, f.Offset)
+		if f.Entities > 0 {
 			p.line("    this affects %s", p.names(f.Log, f.Names, f.Entities))
 		}
 	})

@@ -73,7 +73,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 				}
 				return cmp.Or(err, fmt.Errorf("the list of the broker's transactional ids may be incomplete: %s", reason))
 			}
-			if empty = "no transactions at kcoord, and those of the broker are unknown"; !l.WantsKcoord() {
+			empty = "no transactions at kcoord, and those of the broker are unknown"
+			if !l.WantsKcoord() {
 				empty = "no transactions that kcoord's account may see"
 			}
 		}

@@ -31,7 +31,8 @@ func TestProgressBar(t *testing.T) {
 		}
 	}
 	out.Reset()
-	if b.Clear(); out.String() != "\r\x1b[K" {
+	b.Clear()
+	if out.String() != "\r\x1b[K" {
 		t.Errorf("clear printed %q", out.String())
 	}
 }

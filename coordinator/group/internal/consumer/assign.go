@@ -65,7 +65,8 @@ func (g *Group) assignorName() (best string) {
 
 // updateTarget computes the target assignment if it is out of date, or asks for it with a Job.
 func (g *Group) updateTarget(cat *Catalog) {
-	if g.noticeTopics(cat); g.isIncomplete {
+	g.noticeTopics(cat)
+	if g.isIncomplete {
 		g.raiseEpoch(cat, kind.ProtocolChanged, nil)
 	}
 	switch {

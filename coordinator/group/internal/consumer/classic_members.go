@@ -46,7 +46,8 @@ func (g *Group) ClassicJoin(r *kmsg.JoinGroupRequest, client kind.Client, needsI
 	}
 	resubscribed := g.update(cat, mb, next)
 	downgrades := wasConsumer && g.mayDowngrade(cat)
-	if g.noticeTopics(cat); !downgrades {
+	g.noticeTopics(cat)
+	if !downgrades {
 		g.updateTarget(cat)
 	}
 	if !downgrades || g.State() != assigning {
@@ -152,7 +153,8 @@ func (g *Group) ClassicSync(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	mb, code := g.findClassic(r.MemberID, r.InstanceID, r.Generation)
-	if resp.ErrorCode = code; code != none {
+	resp.ErrorCode = code
+	if code != none {
 		return resp
 	}
 	g.renewSession(mb)
@@ -194,7 +196,8 @@ func (g *Group) ClassicLeave(r *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse
 		if mb, failure := g.find(id, l.InstanceID); failure != nil {
 			answer.ErrorCode = failure.Code
 		} else if !seen[mb] {
-			if seen[mb], leaving = true, append(leaving, mb); len(leaving) == 1 {
+			seen[mb], leaving = true, append(leaving, mb)
+			if len(leaving) == 1 {
 				reason = l.Reason
 			}
 		}

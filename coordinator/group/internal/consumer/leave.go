@@ -105,7 +105,8 @@ func (g *Group) RestartTimers() {
 		g.stopTimers(mb)
 		g.renewSession(mb)
 		g.s.Timers.Set(&mb.session, mb.session.When().Add(g.s.SessionGrace))
-		if mb.restored = true; mb.state == unrevoked {
+		mb.restored = true
+		if mb.state == unrevoked {
 			g.setDeadline(mb, revocationTimeout)
 		}
 	}

@@ -119,7 +119,8 @@ func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 
 // checkGrowth checks whether some members may grow by r.Bytes together. If not, it reports the refusal.
 func (s *Step) checkGrowth(r kind.Refusal, members int) *Failure {
-	if r.Used = s.UsedMemberBytes(); kind.Exceeds(r, members, s.MaxMemberBytes) {
+	r.Used = s.UsedMemberBytes()
+	if kind.Exceeds(r, members, s.MaxMemberBytes) {
 		s.Out.Effect(r)
 		return fail(coordinatorNotAvailable, "The members of all groups have reached group.members.max.bytes.")
 	}

@@ -88,7 +88,8 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed
 	}
 	mb = newMember(m.ID)
 	mb.info = classicInfo(mb.info, sub, kind.Client{ID: m.ClientID, Host: m.ClientHost}, m.InstanceID, int32(m.RebalanceTimeout.Milliseconds()))
-	if mb.info.ClassicMemberMetadata = classic; hasLongString(&mb.info) {
+	mb.info.ClassicMemberMetadata = classic
+	if hasLongString(&mb.info) {
 		return nil, nil, malformed
 	}
 	add := func(hs holdings, topic string, numbers []int32) holdings {

@@ -85,7 +85,8 @@ func (g *Group) withoutUnsubscribed(cat *Catalog, mb *member, owned claims) curr
 func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 	next := current{epoch: mb.epoch, previous: mb.epoch, tags: mb.tags}
 	kept, lost := mb.assigned.split(func(p partition) bool { return mb.isTarget(p) && g.wants(cat, mb, p) })
-	if next.assigned = kept; len(lost) > 0 && owned.mayInclude(lost.has) {
+	next.assigned = kept
+	if len(lost) > 0 && owned.mayInclude(lost.has) {
 		next.state, next.revoking = unrevoked, lost
 		return next
 	}

@@ -30,7 +30,8 @@ func (c *client) forgetDeleted() {
 
 func (c *client) joinGroup() {
 	// A consumer group cannot tell a fenced member from a new one, so the join would not report the fencing.
-	if c.revoke(); !c.w.cooperative || len(c.owned) > 0 && c.isFenced() {
+	c.revoke()
+	if !c.w.cooperative || len(c.owned) > 0 && c.isFenced() {
 		c.dropAll()
 	}
 	meta := kmsg.ConsumerMemberMetadata{Version: 3, Topics: c.topics, UserData: fmt.Append(nil, c.userData), Generation: c.epoch}
@@ -128,7 +129,8 @@ func (c *client) syncGroup() {
 			}
 		}
 		return func() {
-			if c.sync = nil; c.succeeded(synced.ErrorCode) {
+			c.sync = nil
+			if c.succeeded(synced.ErrorCode) {
 				maps.DeleteFunc(assigned, func(p partition, _ bool) bool { return !c.w.exists(p) })
 				c.accept(assigned)
 			}

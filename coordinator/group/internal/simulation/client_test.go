@@ -118,7 +118,8 @@ func (c *client) subscribed() partitions {
 
 func (c *client) subscribe() {
 	c.topics = pick(c.w, []string{"a"}, []string{"a"}, []string{"a", "b"}, []string{"b", "c"})
-	if c.regex = ""; !c.isClassic {
+	c.regex = ""
+	if !c.isClassic {
 		if c.regex = pick(c.w, "", "", "", "[ab]", ".*"); c.regex != "" && pick(c.w, true, false) {
 			c.topics = []string{}
 		}

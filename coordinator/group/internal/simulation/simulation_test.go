@@ -109,7 +109,8 @@ func (w *world) step() {
 	case action == "topic":
 		w.changeTopic()
 	case action == "crash":
-		if w.crash(); pick(w, true, false) {
+		w.crash()
+		if pick(w, true, false) {
 			w.learnTopics()
 		}
 	case action == "check":
@@ -179,7 +180,8 @@ func (w *world) round() {
 			w.finishBackground(0, false)
 		}
 		for _, c := range w.running() {
-			if c.revoke(); turn == 0 || c.isBusy() {
+			c.revoke()
+			if turn == 0 || c.isBusy() {
 				c.exchange()
 			}
 		}

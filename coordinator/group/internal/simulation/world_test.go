@@ -149,7 +149,8 @@ func (w *world) send(req group.Request, reply func(group.Response)) {
 func call[Resp any](w *world, req group.Request) Resp {
 	var resp group.Response
 	w.send(req, func(r group.Response) { resp = r })
-	if w.Sync(); resp == nil {
+	w.Sync()
+	if resp == nil {
 		w.t.Fatalf("no response to %+v", req)
 	}
 	return resp.(Resp)
@@ -200,7 +201,8 @@ func (w *world) deleteTopic(name string) {
 }
 
 func (w *world) topicsChanged() {
-	if w.version++; w.catalog != nil {
+	w.version++
+	if w.catalog != nil {
 		w.learnTopics()
 	}
 	for _, c := range w.running() {
@@ -246,7 +248,8 @@ func (w *world) resolve(regexes []string) {
 func (w *world) finishBackground(i int, lost bool) {
 	r := w.background[i]
 	w.background = slices.Delete(w.background, i, i+1)
-	if w.logf("%T, lost: %t", r, lost); !lost {
+	w.logf("%T, lost: %t", r, lost)
+	if !lost {
 		w.send(r, func(group.Response) {})
 	}
 }
