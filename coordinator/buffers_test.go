@@ -12,7 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // TestLargeCommitsLeaveNoBuffers sends the largest possible commits to every shard and deletes their groups. The shards

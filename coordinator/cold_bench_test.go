@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/test/quantile"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
 )
 
 // BenchmarkColdRead fetches a group of 300,000 offsets for the first time since the start, while clients commit in

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 	"github.com/kcoord/kcoord/txnlog"
 	"pgregory.net/rapid"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/heldsocket"
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // TestFollowerOfDeadBrokerRefusesConnections keeps the listener of kcoord's account down, so the clients' listener decides.

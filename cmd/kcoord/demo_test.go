@@ -18,7 +18,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/demo"
 
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 var demoParts = []string{"records", "fence", "downgrade", "old-clients", "quorum", "undo"}

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // Commands of scripts for offsets:

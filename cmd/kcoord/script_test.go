@@ -27,8 +27,8 @@ import (
 	"github.com/kcoord/kcoord/internal/launch"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 var update = flag.Bool("update", false, "update the expected output in the scripts and in the pages that they run")

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/internal/launch"
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // TestDrainUnderLoad shuts kcoord down while clients commit. It must exit without waiting for its timeout, and must

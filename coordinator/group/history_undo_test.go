@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // TestUndoNeverGuesses lets an application, restarts and one accident happen to a group. Undo must return exactly to the

@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/quantile"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
 )
 
 // The benchmarks store benchOffsets offsets. Each group has benchGroup of them.

@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 func withConsumers(o *coordinator.Options) {

@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/slow"
-	"github.com/kcoord/kcoord/test/testseed"
+	"github.com/kcoord/kcoord/test/helpers/slow"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
 // TestDowngradeMatrix forces downgrades with pebble: from the latest version to each target, and from each target's

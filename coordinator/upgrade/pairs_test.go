@@ -14,8 +14,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/memlog"
-	"github.com/kcoord/kcoord/test/slow"
-	"github.com/kcoord/kcoord/test/testseed"
+	"github.com/kcoord/kcoord/test/helpers/slow"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
 // TestEveryPair forces a downgrade from every version to every lower target. It also crashes at a random step and lets

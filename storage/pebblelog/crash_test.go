@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
-	"github.com/kcoord/kcoord/test/slow"
-	"github.com/kcoord/kcoord/test/testseed"
+	"github.com/kcoord/kcoord/test/helpers/slow"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
 // TestCrashAnywhere crashes the file system while three shards append, fold and clean. It keeps a random part of the

@@ -14,8 +14,8 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
-	"github.com/kcoord/kcoord/test/slow"
-	"github.com/kcoord/kcoord/test/testseed"
+	"github.com/kcoord/kcoord/test/helpers/slow"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
 // history is a shard's log, and all records that were ever appended to it.

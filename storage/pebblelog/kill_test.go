@@ -20,8 +20,8 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
-	"github.com/kcoord/kcoord/test/slow"
-	"github.com/kcoord/kcoord/test/testseed"
+	"github.com/kcoord/kcoord/test/helpers/slow"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
 // The tests start their own binary as a child process. childEnv contains the child's task and its folder.

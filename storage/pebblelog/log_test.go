@@ -15,7 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 func TestMain(m *testing.M) {

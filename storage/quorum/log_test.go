@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/storage/logtest"
 	"github.com/kcoord/kcoord/storage/quorum/link"
 	"github.com/kcoord/kcoord/storage/raftlog"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // TestLog runs the tests of all backends on two voters. They need real time, so the nodes never time out, and only

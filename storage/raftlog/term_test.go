@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/logtest"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // TestUncommittedStepSupersedesNothing loses a step that has superseded an acknowledged one. The next leader then writes

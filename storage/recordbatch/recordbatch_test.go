@@ -14,7 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 	"github.com/kcoord/kcoord/storage"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

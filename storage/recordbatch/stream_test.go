@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
 
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // TestStreamMatchesRecords reads Kafka's sets in both ways, also the damaged ones.

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/lateproxy"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/lateproxy"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestDeposedCoordinator cuts the coordinator of all names off from the controller. It is the broker that kcoord asks first.

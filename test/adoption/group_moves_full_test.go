@@ -17,8 +17,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/test/livegroup"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/livegroup"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 var tripCount = flag.Int("trips", 34, "number of round trips of each kind of group")

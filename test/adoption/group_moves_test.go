@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/livegroup"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/livegroup"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // groupKind is a way to configure the members of a group.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

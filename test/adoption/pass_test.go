@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/livegroup"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/livegroup"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // beginAtBroker returns a group whose only member uses franz-go and bypasses kcoord. Later members connect to the node.

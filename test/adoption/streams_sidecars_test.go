@@ -5,7 +5,7 @@ package adoption
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestBrokerGroupsThroughSidecars also sends the brokers' own requests about share groups through the sidecars.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 const (

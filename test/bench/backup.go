@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // committers is the number of connections that commit during a save.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // population is a kcoord with stored groups or transactional ids. It is one column of a table.

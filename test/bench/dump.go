@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // toolJVM has the options that Kafka's scripts give to a tool.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // history measures what the history costs, and how fast the page opens.

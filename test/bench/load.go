@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kcoord/kcoord/test/quantile"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
 )
 
 // operation is what one client repeats, such as a commit or a whole transaction.

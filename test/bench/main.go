@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // page has the published figures.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // mirror compares two kcoords that differ only in the mirror. Its backlog outlasts the other server's short turns, so

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestPublishedPlotShowsPublishedTables(t *testing.T) {

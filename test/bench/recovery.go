@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/quantile"
-	"github.com/kcoord/kcoord/test/rawclient"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // sampledGroups is enough to reach almost all of the 50 shards or partitions.

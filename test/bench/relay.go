@@ -2,7 +2,7 @@
 
 package main
 
-import "github.com/kcoord/kcoord/test/rig"
+import "github.com/kcoord/kcoord/test/helpers/rig"
 
 // relay compares a client of the leader with a client of a follower. CPU is that of all three sidecars.
 func (b *bench) relay() {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rawclient"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // scale compares the servers while the number of active groups grows. Memory and the restart refer to the largest number.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kcoord/kcoord/test/quantile"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
 )
 
 // table collects the values of all rounds.

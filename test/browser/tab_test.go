@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 var screenshots = flag.String("screenshots", "", "save screenshots of the views in this folder")

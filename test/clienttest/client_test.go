@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // Intervals and timeouts of the clients. Their defaults are made for real networks, and would make the tests slow.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestGroupSurvivesKill kills kcoord while members commit. Afterwards all acknowledged offsets must exist, and the same

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 func TestMain(m *testing.M) {

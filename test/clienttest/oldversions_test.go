@@ -5,7 +5,7 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestSarama0_10_2 sends the group requests that sarama uses with Kafka 0.10.2 (JoinGroup v1, SyncGroup v0,

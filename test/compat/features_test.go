@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestOlderDataKeepsOwnFeatures checks the default of features.scope. In front of this broker, only kcoord's own

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // These releases are commits in git's history.

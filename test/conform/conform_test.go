@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/test/conform/scenario"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

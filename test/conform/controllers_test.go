@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // controllers is a quorum of Kafka's controllers. It supports the commands of .ci/cluster that scenarios use.

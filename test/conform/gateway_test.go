@@ -5,7 +5,7 @@ package conform
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestGateway(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/test/conform/scenario"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // The defaults are the lowest version of all, and the lowest one that Kafka 4.4 can start with.

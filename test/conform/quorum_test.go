@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/test/conform/scenario"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // clusterScript is a quorum of kcoords that .ci/cluster runs.

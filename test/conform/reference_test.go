@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/test/conform/scenario"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 var (

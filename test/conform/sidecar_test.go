@@ -6,7 +6,7 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // brokerScenarios matches the scenarios of groups that kcoord leaves to the broker.

@@ -5,7 +5,7 @@ package difftest
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // ends returns a request for the ends of a topic's partitions.

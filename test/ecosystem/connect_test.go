@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestConnect copies a file to a topic and on to another file, with two workers in distributed mode. First kcoord is

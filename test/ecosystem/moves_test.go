@@ -18,7 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestMoveInAndOut follows docs/adoption.md while Kafka Streams and a source task of Connect run with exactly-once. They

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // explainFailure shows kcoord's view of the workers and their stacks, if the test has failed. It must run before the

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/lateproxy"
-	"github.com/kcoord/kcoord/test/rig"
-	"github.com/kcoord/kcoord/test/txnworker"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/lateproxy"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/txnworker"
 )
 
 // newBrokers returns brokers that are not started. They advertise addresses on which a site's proxies listen.

@@ -5,7 +5,7 @@ package gatewaytest
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestConsumerProtocolWithoutQuorum(t *testing.T) { testConsumerProtocol(t, false) }

@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestJava3ExactlyOnce(t *testing.T) { testJavaExactlyOnce(t, olderClient(t, "3.9.1"), rig.Classic) }

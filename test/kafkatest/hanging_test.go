@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kcoord/kcoord/storage/recordbatch"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // noTimeout keeps a transaction open for the whole test.

@@ -24,7 +24,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
 	mv "github.com/kcoord/kcoord/metadataversion"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // rollbackReport is the output of `kcoord downgrade --source`.

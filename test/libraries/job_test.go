@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 const (

@@ -5,7 +5,7 @@ package libraries
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestSidecar(t *testing.T) {

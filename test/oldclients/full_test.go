@@ -6,7 +6,7 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestGateway(t *testing.T) {

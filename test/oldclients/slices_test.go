@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/storage/recordbatch"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // readInSlices reads a batch of 500 kB in slices of 4 KiB. The quota allows 5 MB at once, so the broker would throttle

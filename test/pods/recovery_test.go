@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestRecovery follows "Back up and recover" in docs/kubernetes.md. The pods have other numbers of shards than the

@@ -5,7 +5,7 @@ package quorum
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // A kcoord that knows that its broker has no authorizer serves offsets without that broker, also after a restart.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 func TestLostMajority(t *testing.T) {

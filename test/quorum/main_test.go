@@ -3,8 +3,8 @@ package quorum
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 const group = "g"

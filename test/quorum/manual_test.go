@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 const manualPage = "docs/quorum.md"

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 var clusterLine = regexp.MustCompile(`(?m)^cluster\.id=(.*)$`)

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/livegroup"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/livegroup"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // command is a task of an operator. It first does what the docs demand, such as stopping the consumers. So a schedule

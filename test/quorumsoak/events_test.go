@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/lateproxy"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/lateproxy"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // event is an operation that can interrupt a command.

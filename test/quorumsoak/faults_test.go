@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // fault starts on a healthy quorum, and undoes its damage before it returns.

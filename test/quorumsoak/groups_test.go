@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/test/livegroup"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/livegroup"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // Each group has a topic of the same name on broker 1, which no event hits. Services have a Java and a franz-go member,

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // These addresses exist only in the test's own namespaces. Each node has its own, so all nodes use the same ports.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/lateproxy"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/lateproxy"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 var (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // step is a line of a schedule. It has a command, an event, or a command that an event interrupts:

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/metadataversion"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // faultsPerVersion is the number of faults from one change of the metadata version to the next.

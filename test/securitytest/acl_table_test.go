@@ -18,8 +18,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/test/rawclient"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // tableLine is a request in acl-table.json, with some fields of Kafka's response.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
-	"github.com/kcoord/kcoord/test/rawclient"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestSameRightsAsKafka sends all versions of the coordinator's requests to the broker and to kcoord, and compares the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 // consumerJoin returns a heartbeat that joins a consumer group. Member ids are reused, because sessions are long.

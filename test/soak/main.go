@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // plan holds the parameters of a run.

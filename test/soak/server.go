@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // server is a kcoord process.

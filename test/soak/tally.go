@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/test/quantile"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
 )
 
 // kind is a kind of request of the good clients.

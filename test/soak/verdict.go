@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/kcoord/kcoord/test/quantile"
+	"github.com/kcoord/kcoord/test/helpers/quantile"
 )
 
 // verdict compares the p99 latencies with and without bad clients, and the memory of early and late phases.

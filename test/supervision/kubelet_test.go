@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 func TestKubelet(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // partitions is the size of both internal topics. Each coordinator broker leads a third.

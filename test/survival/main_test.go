@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // The applications in testdata use the same words.

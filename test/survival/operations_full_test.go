@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 var operations = []operation{

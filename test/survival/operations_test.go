@@ -5,7 +5,7 @@ package survival
 import (
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // operation is one column of the table. It repairs its damage before it returns.

@@ -13,8 +13,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
-	"github.com/kcoord/kcoord/test/testseed"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
 var (

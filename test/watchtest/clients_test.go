@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/test/livegroup"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/livegroup"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestAccidentsBeforeFirstStart uses kafka-consumer-groups on a group of three libraries. Each accident is found by a

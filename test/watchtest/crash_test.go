@@ -5,7 +5,7 @@ package watchtest
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // countdown resets a group again and again, each time to the next lower offset. So each event is unique.

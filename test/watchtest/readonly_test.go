@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/lateproxy"
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/lateproxy"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // reads are the requests that change nothing. FindCoordinator and Metadata can create topics, so the test also lists these.

@@ -5,7 +5,7 @@ package watchtest
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestFolderOfAWatch goes from kcoord watch to kcoord serve, and back once the broker has all groups again.

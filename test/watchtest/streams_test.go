@@ -5,7 +5,7 @@ package watchtest
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestStreamsGroup uses Kafka Streams with the protocol of KIP-1071, and with transactions.

@@ -20,7 +20,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {

@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/placement"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // What responds at an advertised address. Any other value is the instance of a sidecar.

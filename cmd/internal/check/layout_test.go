@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // layoutCase changes a finished cluster. The patterns apply to the findings, whose addresses are replaced with ADDR.

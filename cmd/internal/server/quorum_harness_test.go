@@ -21,8 +21,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/launch"
-	"github.com/kcoord/kcoord/test/rawclient"
-	"github.com/kcoord/kcoord/test/slow"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // TestMain turns the test binary into a node if it gets settings, so that tests can kill nodes.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 // bytesRead returns how much a node has read into its own memory. Linux does not count splice(2) here.

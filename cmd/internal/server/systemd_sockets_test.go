@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/test/freeport"
-	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 // heldSockets are listening sockets that the test holds, as systemd does.

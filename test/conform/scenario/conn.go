@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 // formatter has the client id that the transcripts contain.

@@ -14,7 +14,7 @@ import org.apache.kafka.common.TopicPartition;
 
 /**
  * A consume-transform-produce loop like the one in Kafka's documentation. "Loop BOOTSTRAP INPUT OUTPUT PROTOCOL" copies
- * records in the format of test/txnworker until it is killed. It prints a line for each transaction, and creates new
+ * records in the format of test/helpers/txnworker until it is killed. It prints a line for each transaction, and creates new
  * clients after a failed one. Its group has the name of the input topic.
  */
 public class Loop {

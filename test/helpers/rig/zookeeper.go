@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // NewZooKeeperBroker starts ZooKeeper, and returns a broker of a version before Kafka 4 that is not started. The settings

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
-	"github.com/kcoord/kcoord/test/lateproxy"
+	"github.com/kcoord/kcoord/test/helpers/lateproxy"
 )
 
 // Broker is a broker. Changes to its fields take effect at the next start. Its methods bypass kcoord and the proxy.

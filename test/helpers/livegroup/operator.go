@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/kcoord/kcoord/test/rig"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // operator is the member name of the test's own lines in the journal.

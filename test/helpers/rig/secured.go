@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/test/freeport"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // ShortSession is the lifetime of a SASL session on the listener REAUTH.
