@@ -1,4 +1,4 @@
-// Package entity names groups and transactional ids, and finds their partitions.
+// Package entity names groups, transactional ids and partitions.
 package entity
 
 // Kind tells groups from transactional ids. Its values are the key types of FindCoordinator.

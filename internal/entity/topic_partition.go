@@ -1,0 +1,35 @@
+package entity
+
+import (
+	"cmp"
+	"regexp"
+	"strconv"
+)
+
+// TopicPartition is a partition of a topic.
+type TopicPartition struct {
+	Topic  string
+	Number int32
+}
+
+// PartitionOf returns a partition of a topic.
+func PartitionOf(topic string, number int32) TopicPartition { return TopicPartition{topic, number} }
+
+// Compare sorts by topic, and then by number.
+func (p TopicPartition) Compare(o TopicPartition) int {
+	return cmp.Or(cmp.Compare(p.Topic, o.Topic), cmp.Compare(p.Number, o.Number))
+}
+
+// String returns Kafka's form, such as orders-0.
+func (p TopicPartition) String() string { return p.Topic + "-" + strconv.Itoa(int(p.Number)) }
+
+// TopicPartitions are some partitions of a topic.
+type TopicPartitions struct {
+	Topic      string
+	Partitions []int32
+}
+
+var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
+
+// IsTopicName reports whether Kafka allows a topic with this name.
+func IsTopicName(name string) bool { return topicName.MatchString(name) && name != "." && name != ".." }
