@@ -113,7 +113,7 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 		return mirror.Group{}, err
 	}
 	g := mirror.Group{
-		Offsets: make([]mirror.Offset, 0, len(c.Offsets)), TopicIDs: map[string][16]byte{},
+		Offsets: make([]cluster.Offset, 0, len(c.Offsets)), TopicIDs: map[string][16]byte{},
 		Committed: c.Committed, Note: c.Record, Exists: c.Exists, IsNew: c.IsNew, IsHeld: c.IsMoving, IsConsumer: c.IsConsumer,
 		Epoch: c.Epoch, Members: c.Members,
 	}
@@ -126,7 +126,7 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 			}
 		}
 		if !isReplaced {
-			g.Offsets = append(g.Offsets, mirror.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
+			g.Offsets = append(g.Offsets, cluster.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata})
 		}
 	}
 	return g, nil

@@ -11,14 +11,6 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// Offset is an offset to commit or delete.
-type Offset struct {
-	Topic                  string
-	Partition, LeaderEpoch int32
-	Offset                 int64
-	Metadata               string
-}
-
 // CommitOffsets commits offsets without a member, in one request. It returns the first error; the broker may have accepted the
 // other offsets.
 func CommitOffsets(ctx context.Context, b Brokers, group string, offsets []Offset) error {

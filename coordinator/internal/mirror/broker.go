@@ -163,10 +163,10 @@ func (b *broker) fetch(ctx context.Context, rounds []*round) {
 		}
 		delete(pending, g.Group)
 		code := g.ErrorCode
-		r.atBroker = make([]Offset, 0, len(r.Offsets))
+		r.atBroker = make([]cluster.Offset, 0, len(r.Offsets))
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				o := Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset}
+				o := cluster.Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset}
 				code = cmp.Or(code, p.ErrorCode)
 				if p.Metadata != nil {
 					o.Metadata = *p.Metadata
@@ -174,7 +174,7 @@ func (b *broker) fetch(ctx context.Context, rounds []*round) {
 				r.atBroker = append(r.atBroker, o)
 			}
 		}
-		slices.SortFunc(r.atBroker, byPartition)
+		slices.SortFunc(r.atBroker, cluster.ByPartition)
 		if code != kerr.GroupIDNotFound.Code {
 			r.err = failure(req, kerr.ErrorForCode(code))
 		}
@@ -185,7 +185,7 @@ func (b *broker) fetch(ctx context.Context, rounds []*round) {
 }
 
 // chunks splits offsets into lists that fit into one request each.
-func chunks(group string, offsets []Offset) (all [][]Offset) {
+func chunks(group string, offsets []cluster.Offset) (all [][]cluster.Offset) {
 	const recordOverhead = 80
 	first, size := 0, 0
 	for i, o := range offsets {
@@ -198,20 +198,20 @@ func chunks(group string, offsets []Offset) (all [][]Offset) {
 
 // commit commits offsets without a member, and returns those that the broker has stored. It drops metadata that is too
 // large for the broker.
-func (r *round) commit(ctx context.Context, offsets []Offset) (written []Offset, refusal error) {
-	written = make([]Offset, 0, len(offsets))
-	defer func() { slices.SortFunc(written, byPartition) }()
+func (r *round) commit(ctx context.Context, offsets []cluster.Offset) (written []cluster.Offset, refusal error) {
+	written = make([]cluster.Offset, 0, len(offsets))
+	defer func() { slices.SortFunc(written, cluster.ByPartition) }()
 	var unknown error
 	for todo := chunks(r.id, offsets); len(todo) > 0; todo = todo[1:] {
 		req := r.commitRequest(todo[0])
 		resp, err := req.RequestWith(ctx, r.broker)
-		var shortened []Offset
+		var shortened []cluster.Offset
 		for _, t := range resp.Topics {
 			if i := slices.IndexFunc(req.Topics, func(asked kmsg.OffsetCommitRequestTopic) bool { return asked.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
 				t.Topic = req.Topics[i].Topic
 			}
 			for _, p := range t.Partitions {
-				o, _ := find(todo[0], Offset{Topic: t.Topic, Partition: p.Partition})
+				o, _ := find(todo[0], cluster.Offset{Topic: t.Topic, Partition: p.Partition})
 				switch code := kerr.ErrorForCode(p.ErrorCode); {
 				case code == nil:
 					written = append(written, o)
@@ -233,7 +233,7 @@ func (r *round) commit(ctx context.Context, offsets []Offset) (written []Offset,
 		case err != nil:
 			return written, failure(req, err)
 		case len(shortened) > 0:
-			slices.SortFunc(shortened, byPartition)
+			slices.SortFunc(shortened, cluster.ByPartition)
 			todo = append(todo, shortened)
 		}
 	}
@@ -241,7 +241,7 @@ func (r *round) commit(ctx context.Context, offsets []Offset) (written []Offset,
 }
 
 // commitRequest names the topics by id if the broker allows that. Then no offset reaches a newer topic of the same name.
-func (r *round) commitRequest(offsets []Offset) *kmsg.OffsetCommitRequest {
+func (r *round) commitRequest(offsets []cluster.Offset) *kmsg.OffsetCommitRequest {
 	req, partitions := kmsg.NewPtrOffsetCommitRequest(), make([]kmsg.OffsetCommitRequestTopicPartition, len(offsets))
 	req.Version, req.Group = firstWithIDs, r.id
 	first := 0
@@ -267,7 +267,7 @@ func (r *round) commitRequest(offsets []Offset) *kmsg.OffsetCommitRequest {
 
 // deleteOffsets returns the offsets that are gone. Those of a deleted topic stay until the broker's coordinator
 // learns of the deletion.
-func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offset) (gone []Offset, _ error) {
+func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []cluster.Offset) (gone []cluster.Offset, _ error) {
 	isUnknown := map[string]bool{}
 	for _, chunk := range chunks(group, offsets) {
 		req := &kmsg.OffsetDeleteRequest{Group: group}
@@ -290,7 +290,7 @@ func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []Offs
 			return nil, failure(req, err)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return isUnknown[o.Topic] }), nil
+	return slices.DeleteFunc(slices.Clone(offsets), func(o cluster.Offset) bool { return isUnknown[o.Topic] }), nil
 }
 
 func (b *broker) deleteGroup(ctx context.Context, group string) error {

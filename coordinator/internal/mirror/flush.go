@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // LateWrite is the error for a group that an earlier request of the mirror may still change at the broker.
@@ -80,14 +82,14 @@ const (
 )
 
 // largeMetadata is the error for an offset whose metadata exceeds the broker's limit.
-type largeMetadata struct{ Offset }
+type largeMetadata struct{ cluster.Offset }
 
 func (l largeMetadata) Error() string {
-	return fmt.Sprintf("the broker does not store the metadata for partition %d of %q: raise its %s to %d", l.Partition, l.Topic, metadataLimit, l.metadataLength())
+	return fmt.Sprintf("the broker does not store the metadata for partition %d of %q: raise its %s to %d", l.Partition, l.Topic, metadataLimit, metadataLength(l.Offset))
 }
 
 // metadataLength counts UTF-16 units, like the broker.
-func (o Offset) metadataLength() (units int) {
+func metadataLength(o cluster.Offset) (units int) {
 	for _, r := range o.Metadata {
 		units += utf16.RuneLen(r)
 	}
@@ -103,7 +105,7 @@ func (r *round) checkMetadata(ctx context.Context) error {
 	}
 	limit, err := r.broker.setting(ctx, metadataLimit)
 	switch {
-	case err == nil && longest.metadataLength() > limit:
+	case err == nil && metadataLength(longest) > limit:
 		return largeMetadata{longest}
 	case !errors.Is(err, errHiddenSetting):
 		return err
@@ -111,18 +113,18 @@ func (r *round) checkMetadata(ctx context.Context) error {
 	// The broker's copy shows the lengths that it accepts, and the metadata that the mirror had to drop.
 	there, _ := find(r.atBroker, longest)
 	wasDropped := contains(r.atBroker, longest) && there.Metadata == ""
-	if length := longest.metadataLength(); length > longestMetadata(r.atBroker).metadataLength() && (wasDropped || length > defaultMetadataLimit) {
+	if length := metadataLength(longest); length > metadataLength(longestMetadata(r.atBroker)) && (wasDropped || length > defaultMetadataLimit) {
 		return fmt.Errorf("the metadata for partition %d of %q has the length %d, and may exceed the broker's %s: to check this, grant kcoord's account DescribeConfigs on the cluster",
 			longest.Partition, longest.Topic, length, metadataLimit)
 	}
 	return nil
 }
 
-func longestMetadata(offsets []Offset) Offset {
+func longestMetadata(offsets []cluster.Offset) cluster.Offset {
 	if len(offsets) == 0 {
-		return Offset{}
+		return cluster.Offset{}
 	}
-	return slices.MaxFunc(offsets, func(a, b Offset) int { return cmp.Compare(a.metadataLength(), b.metadataLength()) })
+	return slices.MaxFunc(offsets, func(a, b cluster.Offset) int { return cmp.Compare(metadataLength(a), metadataLength(b)) })
 }
 
 // missingRight is the error for a right that kcoord's account lacks.

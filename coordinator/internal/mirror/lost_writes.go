@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 )
 
@@ -62,7 +63,7 @@ func (r *round) findLostWrite(ctx context.Context) error {
 	case !latest.PrecedesElection || latest.Time.UnixMilli() > r.note.lastInSync():
 		return nil
 	}
-	r.note.copies = slices.DeleteFunc(slices.Clone(r.atBroker), func(o Offset) bool {
+	r.note.copies = slices.DeleteFunc(slices.Clone(r.atBroker), func(o cluster.Offset) bool {
 		_, isLeft := find(r.note.left, o)
 		return isLeft
 	})

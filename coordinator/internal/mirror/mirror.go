@@ -33,11 +33,11 @@ type Config struct {
 
 // Group is the durable state of a group in kcoord.
 type Group struct {
-	Offsets []Offset // committed, never pending
-	Note    []byte   // nil: none
-	Exists  bool     // false: the group was deleted, and at most its note is left
-	IsNew   bool     // the broker did not have the name when kcoord created the group
-	IsHeld  bool     // a move is unfinished
+	Offsets []cluster.Offset // committed, never pending
+	Note    []byte           // nil: none
+	Exists  bool             // false: the group was deleted, and at most its note is left
+	IsNew   bool             // the broker did not have the name when kcoord created the group
+	IsHeld  bool             // a move is unfinished
 
 	Committed  time.Time           // of the latest offset
 	IsConsumer bool                // it is a consumer group of KIP-848

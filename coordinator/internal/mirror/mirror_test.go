@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 const (
@@ -345,11 +347,11 @@ func TestFlush(t *testing.T) {
 }
 
 func TestDamagedNote(t *testing.T) {
-	whole := Taken([]Offset{{Topic: "a", Offset: 1}, {Topic: "b", Partition: 1, Offset: 2}}, time.Now())
+	whole := Taken([]cluster.Offset{{Topic: "a", Offset: 1}, {Topic: "b", Partition: 1, Offset: 2}}, time.Now())
 	for size := range len(whole) + 1 {
 		// The last four fields have one byte each, and are optional. Only the two about a bypass belong together.
 		isComplete := size >= len(whole)-4 && size != len(whole)-2
-		if got := decodeNote(whole[:size]).covers(Offset{Topic: "b", Partition: 1, Offset: 2}); got != isComplete {
+		if got := decodeNote(whole[:size]).covers(cluster.Offset{Topic: "b", Partition: 1, Offset: 2}); got != isComplete {
 			t.Errorf("%d of %d bytes: covers = %t", size, len(whole), got)
 		}
 	}

@@ -1,35 +1,23 @@
 package mirror
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// Offset is the committed offset of a partition. Lists of offsets are sorted by topic and partition.
-type Offset struct {
-	Topic       string
-	Partition   int32
-	LeaderEpoch int32
-	Offset      int64
-	Metadata    string
-}
-
-func byPartition(a, b Offset) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
-// find returns the entry of a list for the partition of o.
-func find(list []Offset, o Offset) (Offset, bool) {
-	if i, ok := slices.BinarySearchFunc(list, o, byPartition); ok {
+// find returns the entry of a list for the partition of o. All lists of offsets in this package are sorted.
+func find(list []cluster.Offset, o cluster.Offset) (cluster.Offset, bool) {
+	if i, ok := slices.BinarySearchFunc(list, o, cluster.ByPartition); ok {
 		return list[i], true
 	}
-	return Offset{}, false
+	return cluster.Offset{}, false
 }
 
 // contains reports whether a list has the same offset for the partition of o. It ignores leader epoch and metadata.
-func contains(list []Offset, o Offset) bool {
+func contains(list []cluster.Offset, o cluster.Offset) bool {
 	found, ok := find(list, o)
 	return ok && found.Offset == o.Offset
 }
@@ -39,14 +27,14 @@ const Label = "mirror"
 
 // note is the mirror's record of a group. It stores neither leader epochs nor metadata.
 type note struct {
-	copies []Offset // at the broker; the mirror may replace or delete them
-	left   []Offset // found at the broker for partitions that kcoord lacked; ordinary rounds do not delete them
-	sent   []write  // whose result is unknown, the latest last
-	atTake []Offset // the broker's offsets at the take, while late requests are expected
+	copies []cluster.Offset // at the broker; the mirror may replace or delete them
+	left   []cluster.Offset // found at the broker for partitions that kcoord lacked; ordinary rounds do not delete them
+	sent   []write          // whose result is unknown, the latest last
+	atTake []cluster.Offset // the broker's offsets at the take, while late requests are expected
 
 	// These fields tell a restore that the operator has not chosen a side yet. Each round detects a bypass again.
 	isBypassed bool
-	atBypass   []Offset // the broker's offsets in the latest round that found the bypass
+	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
 
 	// The times are in Unix milliseconds; 0: never.
 	taken     int64 // the group came from the broker; cleared with atTake
@@ -60,17 +48,17 @@ type note struct {
 // write is a commit that may have reached the broker, or may still reach it.
 type write struct {
 	at      int64
-	offsets []Offset
+	offsets []cluster.Offset
 }
 
 // Taken returns the note for a group that kcoord takes from the broker, with the offsets that the broker has.
-func Taken(offsets []Offset, now time.Time) []byte {
-	copies := slices.SortedFunc(slices.Values(offsets), byPartition)
+func Taken(offsets []cluster.Offset, now time.Time) []byte {
+	copies := slices.SortedFunc(slices.Values(offsets), cluster.ByPartition)
 	return note{copies: copies, atTake: copies, taken: now.UnixMilli()}.encode()
 }
 
 // covers reports whether the mirror may replace an offset at the broker.
-func (n note) covers(o Offset) bool {
+func (n note) covers(o cluster.Offset) bool {
 	return contains(n.copies, o) || contains(n.left, o) ||
 		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
 }
@@ -88,8 +76,8 @@ func (n *note) forgetOldWrites(now time.Time) {
 }
 
 // mayOvertake reports whether a late commit could put the broker ahead of the given offsets.
-func (n note) mayOvertake(offsets []Offset) bool {
-	isAhead := func(o Offset) bool {
+func (n note) mayOvertake(offsets []cluster.Offset) bool {
+	isAhead := func(o cluster.Offset) bool {
 		own, hasOwn := find(offsets, o)
 		return !hasOwn || o.Offset > own.Offset
 	}
@@ -122,7 +110,7 @@ func (n note) encode() []byte {
 }
 
 // appendOffsets writes a topic's name only for its first partition.
-func appendOffsets(b []byte, offsets []Offset) []byte {
+func appendOffsets(b []byte, offsets []cluster.Offset) []byte {
 	b = binary.AppendVarint(b, int64(len(offsets)))
 	topic := ""
 	for _, o := range offsets {
@@ -188,13 +176,13 @@ func (d *decoder) length() int {
 	return int(n)
 }
 
-func (d *decoder) offsets() []Offset {
-	offsets, topic := make([]Offset, d.length()), ""
+func (d *decoder) offsets() []cluster.Offset {
+	offsets, topic := make([]cluster.Offset, d.length()), ""
 	for i := range offsets {
 		if n := d.length(); n > 0 {
 			topic, d.rest = string(d.rest[:n]), d.rest[n:]
 		}
-		offsets[i] = Offset{Topic: topic, Partition: int32(d.number()), Offset: d.number()}
+		offsets[i] = cluster.Offset{Topic: topic, Partition: int32(d.number()), Offset: d.number()}
 	}
 	return offsets
 }

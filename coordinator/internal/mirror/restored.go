@@ -3,13 +3,15 @@ package mirror
 import (
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // Unnoted returns the offsets at the broker that differ from those of a restored group, and that are later than its note.
 // The note may be nil.
-func Unnoted(encoded []byte, own, atBroker []Offset) (later []Offset) {
+func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Offset) {
 	n := decodeNote(encoded)
-	isLater := func(o Offset) bool { return !n.covers(o) && !contains(own, o) }
+	isLater := func(o cluster.Offset) bool { return !n.covers(o) && !contains(own, o) }
 	if !slices.ContainsFunc(atBroker, isLater) {
 		return nil
 	}
@@ -29,15 +31,15 @@ func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
 func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(encoded).written + 1) }
 
 // SinceBypass returns the offsets at the broker that have changed since that round.
-func SinceBypass(encoded []byte, atBroker []Offset) []Offset {
+func SinceBypass(encoded []byte, atBroker []cluster.Offset) []cluster.Offset {
 	n := decodeNote(encoded)
-	return slices.DeleteFunc(slices.Clone(atBroker), func(o Offset) bool { return contains(n.atBypass, o) })
+	return slices.DeleteFunc(slices.Clone(atBroker), func(o cluster.Offset) bool { return contains(n.atBypass, o) })
 }
 
 // Covering returns a note that lets the mirror replace the offsets at the broker. The given note may be nil.
-func Covering(encoded []byte, own, atBroker []Offset) []byte {
+func Covering(encoded []byte, own, atBroker []cluster.Offset) []byte {
 	n := decodeNote(encoded)
-	var copies, left []Offset
+	var copies, left []cluster.Offset
 	for _, o := range atBroker {
 		if _, hasOwn := find(own, o); hasOwn || n.covers(o) && !contains(n.left, o) {
 			copies = append(copies, o)

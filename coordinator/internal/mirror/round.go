@@ -57,7 +57,7 @@ type round struct {
 	note        note
 	needsBroker bool
 	broker      *broker // nil: not asked
-	atBroker    []Offset
+	atBroker    []cluster.Offset
 	description
 
 	isDone     bool // the group needs no further round
@@ -143,7 +143,7 @@ func (r *round) isJustTaken() bool {
 }
 
 // foreign returns the first offset at the broker that the mirror must not replace.
-func (r *round) foreign() (Offset, bool) {
+func (r *round) foreign() (cluster.Offset, bool) {
 	for _, o := range r.atBroker {
 		if r.note.covers(o) {
 			continue
@@ -158,7 +158,7 @@ func (r *round) foreign() (Offset, bool) {
 			return o, true
 		}
 	}
-	return Offset{}, false
+	return cluster.Offset{}, false
 }
 
 // findBypass returns a *bypass, or nil.
@@ -179,7 +179,7 @@ func (r *round) findBypass() error {
 		found:    fmt.Sprintf("partition %d of %q has offset %d at the broker, and %s in kcoord", o.Partition, o.Topic, o.Offset, own)}
 }
 
-func (r *round) isBelowOwn(o Offset) bool {
+func (r *round) isBelowOwn(o cluster.Offset) bool {
 	own, hasOwn := find(r.Offsets, o)
 	return hasOwn && o.Offset < own.Offset
 }
@@ -217,7 +217,7 @@ func (r *round) mirror(ctx context.Context) error {
 
 // adopt puts the broker's offsets into the note. None of them is foreign.
 func (r *round) adopt(now time.Time) {
-	copies, left := make([]Offset, 0, len(r.atBroker)), []Offset(nil)
+	copies, left := make([]cluster.Offset, 0, len(r.atBroker)), []cluster.Offset(nil)
 	mustBeEqual := !r.Exists || r.purpose >= flush
 	for _, o := range r.atBroker {
 		_, hasOwn := find(r.Offsets, o)
@@ -245,7 +245,7 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
 	// A reset may lead back to the copied offset. A restore can only notice it by the newer commit time.
 	mayHaveReset := r.hasReset || max(r.note.written, r.note.refreshed) < min(r.Committed.UnixMilli(), r.m.missed.Load())
-	changed := make([]Offset, 0, len(r.Offsets))
+	changed := make([]cluster.Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
 		if there, _ := find(r.atBroker, o); there != o || mustRefresh || mayHaveReset {
 			changed = append(changed, o)
@@ -289,7 +289,7 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 }
 
 // writeOffsets commits offsets that are in the note. The argument earlier has the note's other commits.
-func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []write, now time.Time) error {
+func (r *round) writeOffsets(ctx context.Context, offsets []cluster.Offset, earlier []write, now time.Time) error {
 	written, err := r.commit(ctx, offsets)
 	if isAnswer(err) {
 		r.note.sent = earlier
@@ -301,12 +301,12 @@ func (r *round) writeOffsets(ctx context.Context, offsets []Offset, earlier []wr
 		r.hasWritten, r.hasReset, r.note.written = true, false, time.Now().UnixMilli()
 	}
 	r.note.copies = append(written, without(r.note.copies, written)...)
-	slices.SortFunc(r.note.copies, byPartition)
+	slices.SortFunc(r.note.copies, cluster.ByPartition)
 	return err
 }
 
 // delete deletes the copies of offsets that kcoord no longer has, or the copy of a deleted group.
-func (r *round) delete(ctx context.Context, stale []Offset) (err error) {
+func (r *round) delete(ctx context.Context, stale []cluster.Offset) (err error) {
 	gone := stale
 	if r.Exists {
 		gone, err = r.broker.deleteOffsets(ctx, r.id, stale)
@@ -322,7 +322,7 @@ func (r *round) delete(ctx context.Context, stale []Offset) (err error) {
 }
 
 // without returns the offsets whose partitions are not in another list.
-func without(offsets, others []Offset) (rest []Offset) {
+func without(offsets, others []cluster.Offset) (rest []cluster.Offset) {
 	for _, o := range offsets {
 		if _, ok := find(others, o); !ok {
 			rest = append(rest, o)

@@ -34,9 +34,11 @@ var (
 )
 
 // offsets are the offsets of a group by partition. All belong to the topic "t".
-type offsets map[int32]Offset
+type offsets map[int32]cluster.Offset
 
-func (o offsets) sorted() []Offset { return slices.SortedFunc(maps.Values(o), byPartition) }
+func (o offsets) sorted() []cluster.Offset {
+	return slices.SortedFunc(maps.Values(o), cluster.ByPartition)
+}
 
 // world is kcoord's store and two brokers, in fake time. Broker 2 coordinates the groups that begin with "2".
 type world struct {
@@ -126,7 +128,7 @@ func (w *world) put(side map[string]offsets, group string, values ...int64) {
 		side[group] = offsets{}
 	}
 	for i, v := range values {
-		side[group][int32(i)] = (Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"})
+		side[group][int32(i)] = (cluster.Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"})
 		if v < 0 {
 			delete(side[group], int32(i))
 		}
@@ -466,7 +468,7 @@ func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCo
 			if w.copy[r.Group] == nil {
 				w.copy[r.Group] = offsets{}
 			}
-			w.copy[r.Group][p.Partition] = Offset{Topic: "t", Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata}
+			w.copy[r.Group][p.Partition] = cluster.Offset{Topic: "t", Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata}
 		}
 		t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
 	}

@@ -228,9 +228,9 @@ func (m *Groups) store(ctx context.Context, id string, s *source) error {
 	if taken, err = askGroup[group.Taken](m, group.Take{Group: id, Records: records, By: m.actor(id)}); err != nil || taken.Obstacle != "" {
 		return cmp.Or(err, errors.New(taken.Obstacle))
 	}
-	var offsets []mirror.Offset
+	var offsets []cluster.Offset
 	records.EachOffset(func(topic string, partition int32, o state.Offset) {
-		offsets = append(offsets, mirror.Offset{Topic: topic, Partition: partition, Offset: o.Offset})
+		offsets = append(offsets, cluster.Offset{Topic: topic, Partition: partition, Offset: o.Offset})
 	})
 	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: mirror.Taken(offsets, time.Now())})
 }

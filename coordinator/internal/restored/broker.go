@@ -17,7 +17,7 @@ import (
 
 // groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
 // known bypass do not count as a use.
-func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []mirror.Offset, isInUse bool, err error) {
+func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []cluster.Offset, isInUse bool, err error) {
 	broker, err := c.coordinatorOf(ctx, name)
 	if broker == nil {
 		return nil, false, err
@@ -30,7 +30,7 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownG
 	there, err = fetch(ctx, broker, name, nil, !wasBypassed)
 	if err == nil {
 		// The broker silently leaves out the topics that the account may not describe, unless the request names them.
-		if missing := slices.DeleteFunc(slices.Clone(own.offsets), func(o mirror.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
+		if missing := slices.DeleteFunc(slices.Clone(own.offsets), func(o cluster.Offset) bool { return offsetIn(there, o) >= 0 }); len(missing) > 0 {
 			_, err = fetch(ctx, broker, name, missing, !wasBypassed)
 		}
 	}
@@ -71,7 +71,7 @@ func hasMembers(ctx context.Context, broker kmsg.Requestor, name entity.Name) (b
 const lastWithNames = 9
 
 // fetch returns the broker's offsets for the partitions in a sorted list, or for all if the list is nil.
-func fetch(ctx context.Context, broker kmsg.Requestor, name entity.Name, only []mirror.Offset, requireStable bool) (offsets []mirror.Offset, err error) {
+func fetch(ctx context.Context, broker kmsg.Requestor, name entity.Name, only []cluster.Offset, requireStable bool) (offsets []cluster.Offset, err error) {
 	req := &kmsg.OffsetFetchRequest{
 		Version: lastWithNames, RequireStable: requireStable, Group: name.ID, Groups: []kmsg.OffsetFetchRequestGroup{{Group: name.ID, MemberEpoch: -1}},
 	}
@@ -101,12 +101,12 @@ func fetch(ctx context.Context, broker kmsg.Requestor, name entity.Name, only []
 		for _, p := range t.Partitions {
 			note(p.ErrorCode)
 			if p.ErrorCode == 0 && p.Offset >= 0 {
-				offsets = append(offsets, mirror.Offset{
+				offsets = append(offsets, cluster.Offset{
 					Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *cmp.Or(p.Metadata, new("")),
 				})
 			}
 		}
 	}
-	slices.SortFunc(offsets, byPartition)
+	slices.SortFunc(offsets, cluster.ByPartition)
 	return offsets, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
@@ -53,7 +54,7 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 // ownGroup is a group in kcoord. Its Record is the mirror's note.
 type ownGroup struct {
 	group.Copied
-	offsets []mirror.Offset
+	offsets []cluster.Offset
 }
 
 func (c *Comparer) readGroup(name entity.Name) (g ownGroup, err error) {
@@ -62,13 +63,13 @@ func (c *Comparer) readGroup(name entity.Name) (g ownGroup, err error) {
 		return g, errUnreadable
 	}
 	for _, o := range g.Offsets {
-		g.offsets = append(g.offsets, mirror.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New})
+		g.offsets = append(g.offsets, cluster.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.New})
 	}
 	return g, err
 }
 
 // continueFrom stores those of the broker's offsets that are newer, and lets the mirror replace all that are not.
-func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []mirror.Offset, p past) error {
+func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []cluster.Offset, p past) error {
 	// The offsets of a deleted topic must be gone first, or they would count, and the new ones might be deleted with them.
 	if err := c.AwaitTopics(group.SetOffsets{Changes: changesTo(there, nil)}); err != nil {
 		return err
@@ -94,13 +95,13 @@ func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []m
 
 // findNewer returns those of the broker's offsets that are newer than the restored ones. If mayReplace is false, the others
 // must count as a bypass. In doubt, the lower offset counts, because that skips no record.
-func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup, there []mirror.Offset, p past) (newer []mirror.Offset, mayReplace bool, err error) {
-	differing := slices.DeleteFunc(slices.Clone(there), func(o mirror.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
+func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup, there []cluster.Offset, p past) (newer []cluster.Offset, mayReplace bool, err error) {
+	differing := slices.DeleteFunc(slices.Clone(there), func(o cluster.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
 		return nil, true, nil
 	}
 	const wasBypassed = "a restored group was bypassed before the restored log ended, so the broker's higher offsets do not count"
-	isNotLower := func(o mirror.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
+	isNotLower := func(o cluster.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
 		// A later change may come from the same client, or from a reset after the operator has ended the bypass.
 		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
@@ -109,7 +110,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	// The mirror may write an older offset after the group's latest commit.
 	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
-	isHigher := func(o mirror.Offset) bool {
+	isHigher := func(o cluster.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
 	}
 	switch committedThere, err := c.Commits.LatestTime(ctx, name.ID, later(committed, p.servedUntil)); {
@@ -119,7 +120,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
 		return slices.DeleteFunc(differing, isNotLower), false, nil
 	case err == nil: // a reset may have led back to an offset that the note has
-		return slices.DeleteFunc(differing, func(o mirror.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
+		return slices.DeleteFunc(differing, func(o cluster.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, commitlog.ErrNoCommit):
 		return nil, false, err
 	case own.Record != nil:
@@ -158,7 +159,7 @@ func (c *Comparer) setOffsets(name entity.Name, changes []group.OffsetChange) er
 }
 
 // changesTo returns the changes that replace the offsets in own.
-func changesTo(offsets, own []mirror.Offset) []group.OffsetChange {
+func changesTo(offsets, own []cluster.Offset) []group.OffsetChange {
 	changes := make([]group.OffsetChange, len(offsets))
 	for i, o := range offsets {
 		changes[i] = group.OffsetChange{
@@ -168,13 +169,9 @@ func changesTo(offsets, own []mirror.Offset) []group.OffsetChange {
 	return changes
 }
 
-func byPartition(a, b mirror.Offset) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
 // offsetIn returns the offset that a sorted list has for the partition of o, or -1.
-func offsetIn(list []mirror.Offset, o mirror.Offset) int64 {
-	if i, ok := slices.BinarySearchFunc(list, o, byPartition); ok {
+func offsetIn(list []cluster.Offset, o cluster.Offset) int64 {
+	if i, ok := slices.BinarySearchFunc(list, o, cluster.ByPartition); ok {
 		return list[i].Offset
 	}
 	return -1

@@ -302,9 +302,9 @@ func (w *world) commit(id, member string, generation int32, all offsets) int16 {
 	}}).Topics[0].Partitions[0].ErrorCode
 }
 
-func listOf(all offsets) (list []mirror.Offset) {
+func listOf(all offsets) (list []cluster.Offset) {
 	for _, partition := range slices.Sorted(maps.Keys(all)) {
-		list = append(list, mirror.Offset{Topic: "t", Partition: partition, Offset: all[partition]})
+		list = append(list, cluster.Offset{Topic: "t", Partition: partition, Offset: all[partition]})
 	}
 	return list
 }
