@@ -113,13 +113,11 @@ func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]*admi
 
 // brokerOffsets converts the committed offsets of a group of the broker.
 func brokerOffsets(g *cluster.Group) (offsets []*adminpb.PartitionOffset) {
-	for _, t := range g.Offsets {
-		for _, p := range t.Partitions {
-			if p.Offset >= 0 {
-				offsets = append(offsets, &adminpb.PartitionOffset{
-					Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: validText(orEmpty(p.Metadata)),
-				})
-			}
+	for _, o := range g.Offsets {
+		if o.Offset >= 0 {
+			offsets = append(offsets, &adminpb.PartitionOffset{
+				Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: validText(o.Metadata),
+			})
 		}
 	}
 	return offsets

@@ -326,10 +326,7 @@ func TestOffsetsOfBrokersGroup(t *testing.T) {
 				ProtocolMetadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"orders"}}).AppendTo(nil), MemberAssignment: assignment.AppendTo(nil),
 			}},
 		}},
-		Offsets: []kmsg.OffsetFetchResponseGroupTopic{
-			{Topic: "old", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{}}},
-			{Topic: "orders", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: 10}}},
-		},
+		Offsets: []cluster.Offset{{Topic: "old"}, {Topic: "orders", Offset: 10}},
 	}
 	w, l := newHarness(t), &adminpb.ListedGroup{Group: "g"}
 	w.newTopic("old", batch{5, time.Hour, ""})

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,86 +11,108 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// groupTypes are the types of Kafka's groups. Each has its own request for descriptions.
-var groupTypes = []string{"classic", "consumer", "streams", "share"}
-
 // Description is the broker's description of a group.
 type Description struct {
 	Type string // "classic", "consumer", "streams" or "share"
 	// Group points to the element of the response, such as a kmsg.ConsumerGroupDescribeResponseGroup.
 	Group any
-
-	id, state string
-	code      int16
-	members   []string
 }
-
-func (d Description) exists() bool { return d.code == 0 && d.state != "Dead" }
 
 // DescribeGroup returns kerr.GroupIDNotFound if the broker has no such group.
 func DescribeGroup(ctx context.Context, b Brokers, id string) (Description, error) {
-	for _, groupType := range groupTypes {
-		found, err := describe(ctx, b, groupType, []string{id})
-		if err != nil {
-			return Description{}, err
-		}
-		for _, d := range found {
-			switch {
-			case d.exists():
-				return d, nil
-			case d.code != 0 && d.code != kerr.GroupIDNotFound.Code && d.code != kerr.UnsupportedVersion.Code:
-				return Description{}, kerr.ErrorForCode(d.code)
-			}
-		}
+	p, err := describeFully(ctx, b, id)
+	switch {
+	case err != nil:
+		return Description{}, err
+	case !p.Exists():
+		return Description{}, kerr.GroupIDNotFound
 	}
-	return Description{}, kerr.GroupIDNotFound
+	return p.description(), nil
 }
 
-// describe asks for groups with the same coordinator. It returns nothing if the broker does not know the type.
-func describe(ctx context.Context, b Brokers, groupType string, ids []string) (found []Description, _ error) {
-	var req kmsg.Request
-	switch groupType {
-	case "consumer":
-		req = &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
-	case "streams":
-		req = &kmsg.StreamsGroupDescribeRequest{Groups: ids}
-	case "share":
-		req = &kmsg.ShareGroupDescribeRequest{GroupIDs: ids}
-	default:
-		req = &kmsg.DescribeGroupsRequest{Groups: ids}
+var errUndescribed = errors.New("the broker has the group, but does not describe it: try again, because its type may just have changed")
+
+// describeFully fails unless the group is missing, or its type and members are known.
+func describeFully(ctx context.Context, b Brokers, id string) (Presence, error) {
+	p, err := PresenceOf(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, Query{Depth: AllMembers})
+	switch {
+	case err != nil:
+		return Presence{}, err
+	case p.HidesMembers:
+		return Presence{}, kerr.TopicAuthorizationFailed
+	case p.Type == OtherGroup:
+		return Presence{}, errUndescribed
 	}
-	resp, err := b.Coordinator(ctx, entity.Name{Kind: entity.Group, ID: ids[0]}, req)
-	if err != nil && !errors.Is(err, ErrUnsupported) {
+	return p, nil
+}
+
+// describedGroup is a group in the response to one of the four requests for descriptions.
+type describedGroup struct {
+	Presence // valid if isShown
+	code     int16
+	message  *string
+}
+
+// isShown reports whether the group exists with the requested type. Before Kafka 4.0, DescribeGroups has no error for a
+// missing group, and calls it Dead.
+func (d describedGroup) isShown() bool { return d.code == 0 && d.State != "Dead" }
+
+func (d describedGroup) hasMessage(suffix string) bool {
+	return d.message != nil && strings.HasSuffix(*d.message, suffix)
+}
+
+// describe sends the request that describes groups of one type, and returns the answers by id.
+func describe(ctx context.Context, broker kmsg.Requestor, groupType string, ids []string) (map[string]describedGroup, error) {
+	resp, err := broker.Request(ctx, describeRequest(groupType, ids))
+	if err != nil {
 		return nil, err
 	}
-	add := func(group any, id, state string, code int16, members []string) {
-		found = append(found, Description{groupType, group, id, state, code, members})
-	}
+	found := make(map[string]describedGroup, len(ids))
 	switch resp := resp.(type) {
 	case *kmsg.DescribeGroupsResponse:
-		for _, g := range resp.Groups {
-			add(&g, g.Group, g.State, g.ErrorCode, memberIDs(g.Members, func(m kmsg.DescribeGroupsResponseGroupMember) string { return m.MemberID }))
+		for i, g := range resp.Groups {
+			p := Presence{Type: ClassicGroup, State: g.State, ProtocolType: g.ProtocolType, element: &resp.Groups[i]}
+			for _, m := range g.Members {
+				p.Members = append(p.Members, Identity{m.MemberID, m.InstanceID})
+			}
+			found[g.Group] = describedGroup{p, g.ErrorCode, g.ErrorMessage}
 		}
 	case *kmsg.ConsumerGroupDescribeResponse:
-		for _, g := range resp.Groups {
-			add(&g, g.Group, g.State, g.ErrorCode, memberIDs(g.Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) string { return m.MemberID }))
+		for i, g := range resp.Groups {
+			p := Presence{Type: ConsumerGroup, State: g.State, Epoch: g.Epoch, element: &resp.Groups[i]}
+			for _, m := range g.Members {
+				p.Members = append(p.Members, Identity{m.MemberID, m.InstanceID})
+			}
+			found[g.Group] = describedGroup{p, g.ErrorCode, g.ErrorMessage}
 		}
 	case *kmsg.StreamsGroupDescribeResponse:
-		for _, g := range resp.Groups {
-			add(&g, g.Group, g.State, g.ErrorCode, memberIDs(g.Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) string { return m.MemberID }))
+		for i, g := range resp.Groups {
+			p := Presence{Type: StreamsGroup, State: g.State, element: &resp.Groups[i]}
+			for _, m := range g.Members {
+				p.Members = append(p.Members, Identity{m.MemberID, m.InstanceID})
+			}
+			found[g.Group] = describedGroup{p, g.ErrorCode, g.ErrorMessage}
 		}
 	case *kmsg.ShareGroupDescribeResponse:
-		for _, g := range resp.Groups {
-			add(&g, g.GroupID, g.GroupState, g.ErrorCode, memberIDs(g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) string { return m.MemberID }))
+		for i, g := range resp.Groups {
+			p := Presence{Type: ShareGroup, State: g.GroupState, element: &resp.Groups[i]}
+			for _, m := range g.Members {
+				p.Members = append(p.Members, Identity{MemberID: m.MemberID})
+			}
+			found[g.GroupID] = describedGroup{p, g.ErrorCode, g.ErrorMessage}
 		}
 	}
 	return found, nil
 }
 
-func memberIDs[M any](members []M, id func(M) string) []string {
-	ids := make([]string, len(members))
-	for i, m := range members {
-		ids[i] = id(m)
+func describeRequest(groupType string, ids []string) kmsg.Request {
+	switch groupType {
+	case ConsumerGroup:
+		return &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
+	case StreamsGroup:
+		return &kmsg.StreamsGroupDescribeRequest{Groups: ids}
+	case ShareGroup:
+		return &kmsg.ShareGroupDescribeRequest{GroupIDs: ids}
 	}
-	return ids
+	return &kmsg.DescribeGroupsRequest{Groups: ids}
 }

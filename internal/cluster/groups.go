@@ -6,15 +6,16 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // Group is a group at the broker.
 type Group struct {
 	kmsg.ListGroupsResponseGroup
-	Members []string                             // their ids; set by AddMembers
-	Offsets []kmsg.OffsetFetchResponseGroupTopic // set by AddOffsets
+	Members []string // their ids; set by AddMembers
+	Offsets []Offset // set by AddOffsets; sorted, and including negative ones, like Fetched.Offsets
 	// OffsetsErr is nil once AddOffsets has read all offsets of the group.
 	OffsetsErr error
 	// Description is set by AddMembers, unless the group is empty.
@@ -23,55 +24,48 @@ type Group struct {
 	coordinator int // the same number for the groups of one broker
 }
 
-// FindGroup returns one group with its type, members and offsets. The type is empty if the broker cannot describe the group.
+// FindGroup returns one group with its type, members and offsets. The type is empty if the broker has no such group.
 func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
-	g := &Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
-	for _, groupType := range groupTypes {
-		found, err := members(ctx, b, groupType, []string{id})
-		if err != nil {
-			return nil, err
-		}
-		if d, ok := found[id]; ok {
-			g.GroupType, g.Members = groupType, d.members
-			break
-		}
+	p, err := describeFully(ctx, b, id)
+	if err != nil {
+		return nil, err
 	}
+	g := &Group{Members: p.MemberIDs(), Description: p.description()}
+	g.Group, g.GroupType = id, p.Type
 	return g, AddOffsets(ctx, b, []*Group{g})
 }
 
-// AddMembers sets the members of groups.
+// AddMembers sets the members of listed groups. A group gets no Description if the broker refuses to describe it, or if its
+// type has changed. That is no error, so that one group cannot hide all others.
 func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 	for _, batch := range batches(slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupState == "Empty" })) {
-		found, err := members(ctx, b, batch[0].GroupType, idsOf(batch))
-		if err != nil {
+		answers, err := describe(ctx, coordinatorOfBatch(b, batch), batch[0].GroupType, idsOf(batch))
+		if err != nil && !errors.Is(err, ErrUnsupported) {
 			return err
 		}
 		for _, g := range batch {
-			g.Members, g.Description = found[g.Group].members, found[g.Group]
+			if answer := answers[g.Group]; answer.isShown() {
+				g.Members, g.Description = answer.MemberIDs(), answer.description()
+			}
 		}
 	}
 	return nil
 }
 
-// AddOffsets sets the committed offsets of groups. After an error, the other groups may have theirs.
+// AddOffsets sets the committed offsets of groups. It returns one of their errors, and OffsetsErr tells which groups have failed.
 func AddOffsets(ctx context.Context, b Brokers, groups []*Group) (failed error) {
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupType == ShareGroup }) // they commit no offsets
 	for _, g := range groups {
-		if g.GroupType != "share" {
-			g.OffsetsErr = errNotAsked
-		}
+		g.OffsetsErr = errNotAsked
 	}
 	for _, batch := range batches(groups) {
-		for len(batch) > 0 && batch[0].GroupType != "share" {
-			found, err := offsets(ctx, b, idsOf(batch))
-			if err != nil {
-				return err
-			}
-			n := min(max(len(found), 1), len(batch)) // old brokers only answer for the first group
-			for _, g := range batch[:n] {
-				g.Offsets, g.OffsetsErr = found[g.Group].Topics, offsetsError(found[g.Group])
-				failed = cmp.Or(failed, g.OffsetsErr)
-			}
-			batch = batch[n:]
+		fetched, err := FetchOffsets(ctx, coordinatorOfBatch(b, batch), idsOf(batch), IgnorePending)
+		for i, g := range batch {
+			g.Offsets, g.OffsetsErr = fetched[i].Offsets, fetched[i].Err
+			failed = cmp.Or(failed, g.OffsetsErr)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return failed
@@ -79,18 +73,8 @@ func AddOffsets(ctx context.Context, b Brokers, groups []*Group) (failed error) 
 
 var errNotAsked = errors.New("an earlier request for offsets has failed")
 
-func offsetsError(g kmsg.OffsetFetchResponseGroup) error {
-	if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
-		return kerr.ErrorForCode(g.ErrorCode)
-	}
-	for _, t := range g.Topics {
-		for _, p := range t.Partitions {
-			if err := partitionError(t.Topic, p.Partition, p.ErrorCode); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+func coordinatorOfBatch(b Brokers, batch []*Group) kmsg.Requestor {
+	return CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: batch[0].Group})
 }
 
 // batches splits groups so that each part fits one request: its groups have the same coordinator and type.

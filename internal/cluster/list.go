@@ -23,7 +23,7 @@ func ListGroupsExcept(ctx context.Context, b Brokers, isSkipped func(id string) 
 		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 		for _, g := range resp.Groups {
 			if !isSkipped(g.Group) {
-				g.GroupType = cmp.Or(g.GroupType, "classic")
+				g.GroupType = cmp.Or(g.GroupType, ClassicGroup)
 				all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -192,7 +193,7 @@ func (s *session) pollOne(ctx context.Context, id string) error {
 // without an error, as if they were deleted.
 func (s *session) checkNoneHidden(ctx context.Context, answer *cluster.Group, asked time.Time) error {
 	for _, known := range cmp.Or(s.find(answer.Group), new(group)).topics {
-		isShown := slices.ContainsFunc(answer.Offsets, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return t.Topic == known.name })
+		isShown := slices.ContainsFunc(answer.Offsets, func(o cluster.Offset) bool { return o.Topic == known.name })
 		if !isShown && s.findTopic(ctx, known.name, asked).isDenied {
 			return fmt.Errorf("the account may not describe the topic %s: give it the right Describe", known.name)
 		}
@@ -206,8 +207,8 @@ var errSeesNoGroups = errors.New("the account may not read __consumer_offsets, a
 func (s *session) checkSeesGroups(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{"kcoord-access-test"}}).RequestWith(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker))
-	if err == nil && len(resp.Groups) > 0 && resp.Groups[0].ErrorCode == kerr.GroupAuthorizationFailed.Code {
+	_, err := cluster.PresenceOf(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker), "kcoord-access-test", cluster.Query{})
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return errSeesNoGroups
 	}
 	return nil
@@ -238,23 +239,20 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time)
 	st.setDescription(answer, exists)
 	st.isQuiet = st.isQuiet || isFirstSight
 	st.mayBeMember = hadMembers && len(g.members) == 0
-	has := map[string]map[int32]bool{}
-	for _, t := range answer.Offsets {
-		has[t.Topic] = map[int32]bool{}
-		for _, p := range t.Partitions {
-			e := entry{topic: s.decoder.intern([]byte(t.Topic)), offset: offset{partition: p.Partition, offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: *cmp.Or(p.Metadata, new(""))}}
-			has[t.Topic][p.Partition] = true
-			if !isFirstSight {
-				e.committed = st.at
-			}
-			if _, o := g.find(t.Topic, p.Partition); o == nil || o.offset != p.Offset {
-				st.entries = append(st.entries, e)
-			}
+	has := map[entity.TopicPartition]bool{}
+	for _, p := range answer.Offsets {
+		e := entry{topic: s.decoder.intern([]byte(p.Topic)), offset: offset{partition: p.Partition, offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: p.Metadata}}
+		has[p.TopicPartition()] = true
+		if !isFirstSight {
+			e.committed = st.at
+		}
+		if _, o := g.find(p.Topic, p.Partition); o == nil || o.offset != p.Offset {
+			st.entries = append(st.entries, e)
 		}
 	}
 	var gone []entry
 	for t, o := range g.all {
-		if !has[t.name][o.partition] {
+		if !has[entity.PartitionOf(t.name, o.partition)] {
 			gone = append(gone, entry{topic: t.name, offset: *o})
 		}
 	}
