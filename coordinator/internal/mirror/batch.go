@@ -70,7 +70,7 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 		if err == nil {
 			r.err = kerr.ErrorForCode(found[i].ErrorCode)
 		}
-		if r.err = failure(&kmsg.FindCoordinatorRequest{}, r.err); r.err == nil {
+		if r.err = failureOf(kmsg.FindCoordinator, r.err); r.err == nil {
 			byNode[found[i].NodeID] = append(byNode[found[i].NodeID], r)
 		} else {
 			rest = append(rest, r)

@@ -21,15 +21,13 @@ const (
 	requestTimeout = 10 * time.Second
 	maxRequest     = 256 << 10 // bytes of records; the broker refuses a batch above 1 MB
 
-	lastWithNames     = 9 // later versions of OffsetCommit and OffsetFetch have only topic ids
+	lastWithNames     = 9 // later versions of OffsetCommit have only topic ids
 	firstWithIDs      = 10
 	lastWithRetention = 4 // of OffsetCommit
 
 	// ownRetention is the retention time that a commit requests if the broker's would end too early.
 	ownRetention = 365 * 24 * time.Hour
 )
-
-var errNoAnswer = errors.New("the response lacks the group")
 
 // unanswered is the error of a request that got no response. See cluster.MayArrive.
 type unanswered struct{ error }
@@ -64,7 +62,7 @@ func (b *broker) isSlow() bool {
 	return b.strain.latency > slowBatch
 }
 
-// strain has the longest times of some requests.
+// strain has the highest latency and throttle time of some requests.
 type strain struct{ latency, throttle time.Duration }
 
 func (s *strain) add(other strain) {
@@ -104,12 +102,14 @@ func (b *broker) send(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	return cluster.Broker(b.sender, b.node).Request(ctx, req)
 }
 
-// failure names the request of an error.
-func failure(req kmsg.Request, err error) error {
+// failure adds the name of a request to its error, which may be nil.
+func failure(req kmsg.Request, err error) error { return failureOf(kmsg.Key(req.Key()), err) }
+
+func failureOf(key kmsg.Key, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s at the broker: %w", kmsg.NameForKey(req.Key()), err)
+	return fmt.Errorf("%s at the broker: %w", key.Name(), err)
 }
 
 // isAnswer reports whether the broker has accepted or refused a write for certain.
@@ -145,43 +145,18 @@ func (b *broker) setting(ctx context.Context, name string) (int, error) {
 
 // fetch sets the broker's offsets, or the error, of each round.
 func (b *broker) fetch(ctx context.Context, rounds []*round) {
-	req, pending := &kmsg.OffsetFetchRequest{Version: lastWithNames, Group: rounds[0].id}, make(map[string]*round, len(rounds))
-	for _, r := range rounds {
-		req.Groups, pending[r.id] = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: r.id, MemberEpoch: -1}), r
+	fetched, _ := cluster.FetchOffsets(ctx, b, idsOf(rounds), cluster.IgnorePending) // each entry has its error
+	for i, r := range rounds {
+		r.atBroker, r.err = fetched[i].Offsets, failureOf(kmsg.OffsetFetch, fetched[i].Err)
 	}
-	resp, err := req.RequestWith(ctx, b)
-	if err == nil && req.Version < 8 { // one group in each request
-		resp.Groups, pending = []kmsg.OffsetFetchResponseGroup{cluster.OnlyGroup(req.Group, resp)}, map[string]*round{req.Group: rounds[0]}
-		for i := range rounds[1:] {
-			b.fetch(ctx, rounds[i+1:i+2])
-		}
+}
+
+func idsOf(rounds []*round) []string {
+	ids := make([]string, len(rounds))
+	for i, r := range rounds {
+		ids[i] = r.id
 	}
-	for _, g := range resp.Groups {
-		r := pending[g.Group]
-		if r == nil {
-			continue
-		}
-		delete(pending, g.Group)
-		code := g.ErrorCode
-		r.atBroker = make([]cluster.Offset, 0, len(r.Offsets))
-		for _, t := range g.Topics {
-			for _, p := range t.Partitions {
-				o := cluster.Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.Offset}
-				code = cmp.Or(code, p.ErrorCode)
-				if p.Metadata != nil {
-					o.Metadata = *p.Metadata
-				}
-				r.atBroker = append(r.atBroker, o)
-			}
-		}
-		slices.SortFunc(r.atBroker, cluster.ByPartition)
-		if code != kerr.GroupIDNotFound.Code {
-			r.err = failure(req, kerr.ErrorForCode(code))
-		}
-	}
-	for _, r := range pending {
-		r.err = failure(req, cmp.Or(err, errNoAnswer))
-	}
+	return ids
 }
 
 // chunks splits offsets into lists that fit into one request each.

@@ -46,69 +46,43 @@ type description struct {
 // describe sets the description of each round. An ordinary round can do without it, because the broker refuses the
 // mirror's commits for a group with members.
 func (b *broker) describe(ctx context.Context, rounds []*round) {
-	req, byID := kmsg.NewPtrDescribeGroupsRequest(), make(map[string]*round, len(rounds))
+	isConsumer := make(map[string]bool, len(rounds))
 	for _, r := range rounds {
-		req.Groups, byID[r.id] = append(req.Groups, r.id), r
+		isConsumer[r.id] = r.IsConsumer
 	}
-	resp, err := req.RequestWith(ctx, b)
-	unlessAnswered := failure(req, cmp.Or(err, errNoAnswer))
-	for _, r := range rounds {
-		r.describeErr = unlessAnswered
-	}
-	var unclear []string
-	for _, g := range resp.Groups {
-		r := byID[g.Group]
-		switch {
-		case r == nil:
-			continue
-		case g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code:
-			r.describeErr = failure(req, kerr.ErrorForCode(g.ErrorCode))
-			continue
-		case g.ErrorCode != 0, g.State == "Dead":
-			r.description = description{form: missing}
-		case g.ProtocolType == "":
-			r.description = description{form: simple}
-		default:
-			r.description = description{form: classic}
+	mayNeedVisit := func(id string, p cluster.Presence) bool { return isConsumer[id] || formOf(p) == classic }
+	query := cluster.Query{Depth: cluster.ConsumerMembers, ProbesConsumers: mayNeedVisit}
+	found, _ := cluster.Presences(ctx, b, idsOf(rounds), query) // each entry has its error
+	for i, p := range found {
+		rounds[i].description = description{
+			form: formOf(p), epochAtBroker: p.Epoch, describeErr: failureOf(kmsg.DescribeGroups, p.Err),
+			hasMembers: HasClients(p), hasVisitor: slices.ContainsFunc(p.Members, isVisitor), lacksConsumers: p.LacksConsumers,
 		}
-		r.hasMembers = len(g.Members) > 0
-		if r.form != simple || r.IsConsumer {
-			unclear = append(unclear, g.Group)
-		}
-	}
-	if len(unclear) > 0 {
-		b.describeConsumers(ctx, unclear, byID)
 	}
 }
 
-// describeConsumers finds the consumer groups among some groups, and whether the broker serves them at all.
-func (b *broker) describeConsumers(ctx context.Context, ids []string, byID map[string]*round) {
-	req := &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
-	resp, err := req.RequestWith(ctx, b)
-	described := make(map[string]*kmsg.ConsumerGroupDescribeResponseGroup, len(ids))
-	for i := range resp.Groups {
-		described[resp.Groups[i].Group] = &resp.Groups[i]
+// formOf treats a streams group or a share group as missing. If it has members, the broker refuses the mirror's writes. An
+// empty streams group accepts them, and needs them for a give-back.
+func formOf(p cluster.Presence) form {
+	switch {
+	case p.Err != nil:
+		return undescribed
+	case p.Type == cluster.ConsumerGroup:
+		return consumer
+	case p.Type != cluster.ClassicGroup:
+		return missing
+	case p.ProtocolType == "":
+		return simple
 	}
-	isVisitor := func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool { return m.MemberID == visitor }
-	for _, id := range ids {
-		switch r, g := byID[id], described[id]; {
-		case errors.Is(err, cluster.ErrUnsupported), g != nil && g.ErrorCode == kerr.UnsupportedVersion.Code:
-			r.lacksConsumers = true
-		case g == nil:
-			r.form, r.describeErr = undescribed, failure(req, cmp.Or(err, errNoAnswer))
-		case g.ErrorCode == kerr.GroupIDNotFound.Code, g.ErrorCode == 0 && g.State == "Dead":
-		case g.ErrorCode == kerr.InvalidGroupID.Code: // no consumer group has the empty name
-		case g.ErrorCode == kerr.TopicAuthorizationFailed.Code: // only members have topics
-			r.form, r.hasMembers = consumer, true
-		case g.ErrorCode != 0:
-			r.form, r.describeErr = undescribed, failure(req, kerr.ErrorForCode(g.ErrorCode))
-		default:
-			r.form, r.hasVisitor = consumer, slices.ContainsFunc(g.Members, isVisitor)
-			r.epochAtBroker = g.Epoch
-			r.hasMembers = len(g.Members) > 1 || len(g.Members) == 1 && !r.hasVisitor
-		}
-	}
+	return classic
 }
+
+// HasClients reports whether a classic group or a consumer group at the broker has members other than the mirror's own.
+func HasClients(p cluster.Presence) bool {
+	return p.HidesMembers || slices.ContainsFunc(p.Members, func(m cluster.Identity) bool { return !isVisitor(m) })
+}
+
+func isVisitor(m cluster.Identity) bool { return m.MemberID == visitor }
 
 // visits returns the steps that make the broker's group a consumer group if kcoord's is one, and otherwise a simple
 // group. The offsets stay. A classic group becomes simple only by way of a consumer group.
@@ -127,7 +101,7 @@ func (r *round) visits() (steps []func(context.Context) error) {
 	return steps
 }
 
-// needsOwnRetention reports whether the broker's group is classic for good. Its commits must then request their retention time.
+// needsOwnRetention reports whether the broker's group must stay classic. Each commit then requests its own retention time.
 func (r *round) needsOwnRetention() bool { return r.form == classic && r.lacksConsumers }
 
 func (r *round) visitAsConsumer(ctx context.Context) error {

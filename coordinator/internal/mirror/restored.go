@@ -51,9 +51,6 @@ func Covering(encoded []byte, own, atBroker []cluster.Offset) []byte {
 	return n.encode()
 }
 
-// IsVisitor reports whether a member of a consumer group at the broker is the mirror's own.
-func IsVisitor(memberID string) bool { return memberID == visitor }
-
 // IsTurnedOff reports whether the settings turn the mirror off. It is false until the first call of Configure.
 func (m *Mirror) IsTurnedOff() bool {
 	c := m.config.Load()

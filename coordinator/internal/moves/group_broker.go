@@ -13,10 +13,15 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// brokerOf returns the broker that coordinates a group.
+// coordinatorOf returns the broker that coordinates a group.
+func (m *Groups) coordinatorOf(id string) cluster.RequestorFunc {
+	return cluster.CoordinatorOf(m.Owners.Cluster, groupName(id))
+}
+
+// brokerOf is like coordinatorOf, and explains the errors of its requests.
 func (m *Groups) brokerOf(id string) cluster.RequestorFunc {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-		resp, err := m.Owners.Cluster.Coordinator(ctx, groupName(id), req)
+		resp, err := m.coordinatorOf(id).Request(ctx, req)
 		if err != nil {
 			return nil, explainGroup(err)
 		}
@@ -39,48 +44,35 @@ func explainGroup(err error) error {
 	return fmt.Errorf("asking the broker: %w", err)
 }
 
-// describe returns a classic group at the broker. The state of all other groups is Dead.
-func (m *Groups) describe(ctx context.Context, id string) (kmsg.DescribeGroupsResponseGroup, error) {
-	resp, err := (&kmsg.DescribeGroupsRequest{Groups: []string{id}}).RequestWith(ctx, m.brokerOf(id))
-	if err != nil || len(resp.Groups) == 0 || resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code {
-		return kmsg.DescribeGroupsResponseGroup{State: "Dead"}, err
+// lookUp returns a group at the broker.
+func (m *Groups) lookUp(ctx context.Context, id string, q cluster.Query) (cluster.Presence, error) {
+	p, err := cluster.PresenceOf(ctx, m.coordinatorOf(id), id, q)
+	if err != nil {
+		return p, explainGroup(err)
 	}
-	return resp.Groups[0], check(resp.Groups[0].ErrorCode)
+	return p, nil
 }
 
 // checkNoOffsets fails if the broker serves offsets of a group that has no records. The broker leaves out the topics that
 // kcoord's account may not describe.
 func (m *Groups) checkNoOffsets(ctx context.Context, id string) error {
-	req := &kmsg.OffsetFetchRequest{Group: id, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}}
-	resp, err := req.RequestWith(ctx, m.brokerOf(id))
+	offsets, err := cluster.FetchGroup(ctx, m.coordinatorOf(id), id, cluster.IgnorePending)
 	if err != nil {
-		return err
+		return explainGroup(err)
 	}
-	code, topics := resp.ErrorCode, len(resp.Topics)
-	if len(resp.Groups) > 0 {
-		code, topics = resp.Groups[0].ErrorCode, len(resp.Groups[0].Topics)
-	}
-	if topics > 0 { // its first commit may just have arrived
+	if len(offsets) > 0 { // its first commit may just have arrived
 		return notYet{errors.New("its partition of " + txn.OffsetsTopic + " lacks its offsets: try again, or copy them with kcoord offsets import")}
 	}
-	return check(code)
+	return nil
 }
 
-// errNoConsumerGroups means that the broker does not serve the protocol of KIP-848.
-var errNoConsumerGroups = errors.New("the broker does not serve the consumer protocol: set group.protocol=classic in the members first")
-
-// consumerMembers returns the members of a consumer group at the broker.
-func (m *Groups) consumerMembers(ctx context.Context, id string) ([]kmsg.ConsumerGroupDescribeResponseGroupMember, error) {
-	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{id}}).RequestWith(ctx, m.brokerOf(id))
-	switch {
-	case errors.Is(err, cluster.ErrUnsupported):
-		return nil, errNoConsumerGroups
-	case err != nil || len(resp.Groups) == 0:
-		return nil, err
-	case resp.Groups[0].ErrorCode == kerr.UnsupportedVersion.Code:
-		return nil, errNoConsumerGroups
+// checkServesConsumers fails unless the broker serves the protocol of KIP-848.
+func (m *Groups) checkServesConsumers(ctx context.Context, id string) error {
+	p, err := m.lookUp(ctx, id, cluster.Query{ProbesConsumers: func(string, cluster.Presence) bool { return true }})
+	if p.LacksConsumers {
+		return errors.New("the broker does not serve the consumer protocol: set group.protocol=classic in the members first")
 	}
-	return resp.Groups[0].Members, check(resp.Groups[0].ErrorCode, kerr.GroupIDNotFound)
+	return err
 }
 
 // checkRight fails unless the account may remove members and commit offsets. A heartbeat without a member changes nothing.
@@ -94,28 +86,18 @@ func (m *Groups) checkRight(ctx context.Context, id string) error {
 
 // removeMembers removes all members of a group at the broker.
 func (m *Groups) removeMembers(ctx context.Context, id string) error {
-	classic, err := m.describe(ctx, id)
-	if err != nil {
+	p, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ConsumerMembers})
+	switch {
+	case err != nil:
 		return err
+	case p.HidesMembers:
+		return explainGroup(kerr.TopicAuthorizationFailed)
+	case len(p.Members) == 0:
+		return nil
 	}
 	leave := &kmsg.LeaveGroupRequest{Group: id}
-	add := func(member string, instance *string) {
-		leave.Members = append(leave.Members, kmsg.LeaveGroupRequestMember{MemberID: member, InstanceID: instance, Reason: new("kcoord has taken the group")})
-	}
-	for _, mb := range classic.Members {
-		add(mb.MemberID, mb.InstanceID)
-	}
-	if classic.State == "Dead" {
-		members, err := m.consumerMembers(ctx, id)
-		if err != nil && !errors.Is(err, errNoConsumerGroups) {
-			return err
-		}
-		for _, mb := range members {
-			add(mb.MemberID, mb.InstanceID)
-		}
-	}
-	if len(leave.Members) == 0 {
-		return nil
+	for _, mb := range p.Members {
+		leave.Members = append(leave.Members, kmsg.LeaveGroupRequestMember{MemberID: mb.MemberID, InstanceID: mb.InstanceID, Reason: new("kcoord has taken the group")})
 	}
 	resp, err := leave.RequestWith(ctx, m.brokerOf(id))
 	if err != nil {

@@ -8,10 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/shell"
@@ -36,7 +35,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	if err != nil {
 		return rep, err
 	}
-	described, err := t.describe(ctx, id)
+	described, err := t.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
 	if err != nil {
 		return rep, err
 	}
@@ -64,15 +63,15 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	return rep, cmp.Or(obstacle, err)
 }
 
-// records returns the broker's records of a group. described is the broker's response to DescribeGroups.
+// records returns the broker's records of a group.
 //
-// A new classic group has no records yet. Neither has one that never had members, once its offsets are deleted. Both
-// count as empty, but only if the broker serves no offsets for them.
-func (m *Groups) records(ctx context.Context, s *source, id string, described kmsg.DescribeGroupsResponseGroup) (*state.Group, error) {
+// A classic group has no records if it is new, or if it never had members and its offsets were deleted. Such a group
+// counts as empty, unless the broker serves offsets for it.
+func (m *Groups) records(ctx context.Context, s *source, id string, described cluster.Presence) (*state.Group, error) {
 	if logged := s.groups.Group(id); logged != nil {
 		return logged, nil
 	}
-	if described.State == "Dead" {
+	if described.Type != cluster.ClassicGroup {
 		return nil, errNotAtBroker
 	}
 	if err := m.checkNoOffsets(ctx, id); err != nil {
@@ -81,20 +80,22 @@ func (m *Groups) records(ctx context.Context, s *source, id string, described km
 	return state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}}), nil
 }
 
-// checkRecords returns the group as kcoord would store it, and the obstacle to that. described is the broker's response to
-// DescribeGroups.
-func (m *Groups) checkRecords(records *state.Group, described kmsg.DescribeGroupsResponseGroup, askers map[string]time.Time) (group.Taken, error) {
+// checkRecords returns the group as kcoord would store it, and the obstacle to that.
+func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, askers map[string]time.Time) (group.Taken, error) {
 	taken, err := askGroup[group.Taken](m, group.Take{Group: records.ID(), Records: records, DryRun: true})
 	if err != nil || taken.Obstacle != "" {
 		return taken, cmp.Or(err, errors.New(taken.Obstacle))
 	}
 	if taken.Consumer == nil { // only the broker's memory knows of a classic rebalance
-		taken.State = described.State
+		taken.State = "Dead"
+		if described.Type == cluster.ClassicGroup {
+			taken.State = described.State
+		}
 	}
 	if taken.State != "Stable" && taken.State != "Empty" {
 		return taken, notYet{fmt.Errorf("its state is %s: wait until it is Stable or Empty", taken.State)}
 	}
-	if taken.Consumer == nil && !sameMembers(described.Members, taken.Members) {
+	if taken.Consumer == nil && !sameMembers(described, taken) {
 		return taken, notYet{errors.New("its members are changing: try again")}
 	}
 	if err := m.checkVersion(records.Classic()); err != nil {
@@ -109,15 +110,15 @@ func (m *Groups) checkRecords(records *state.Group, described kmsg.DescribeGroup
 	return taken, nil
 }
 
-func sameMembers(a, b []kmsg.DescribeGroupsResponseGroupMember) bool {
-	ids := func(members []kmsg.DescribeGroupsResponseGroupMember) (all []string) {
-		for _, mb := range members {
-			all = append(all, mb.MemberID)
-		}
-		slices.Sort(all)
-		return all
+func sameMembers(described cluster.Presence, taken group.Taken) bool {
+	var logged []string
+	for _, mb := range taken.Members {
+		logged = append(logged, mb.MemberID)
 	}
-	return slices.Equal(ids(a), ids(b))
+	shown := described.MemberIDs()
+	slices.Sort(logged)
+	slices.Sort(shown)
+	return slices.Equal(logged, shown)
 }
 
 // checkVersion fails if the finalized metadata.version would lose the instance ids of a classic group. written may be nil.

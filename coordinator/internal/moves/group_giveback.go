@@ -145,7 +145,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 		was = wasStopped
 	} else if d.Consumer != nil {
 		was = wasConsumer
-		_, err = m.consumerMembers(ctx, id)
+		err = m.checkServesConsumers(ctx, id)
 	}
 	if err == nil {
 		err = m.checkRight(ctx, id)

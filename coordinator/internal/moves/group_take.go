@@ -191,7 +191,7 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 func (m *Groups) store(ctx context.Context, id string, s *source) error {
 	// A classic group is Stable only when its generation is in the log. So the state is asked for before the log is read.
 	began := time.Now()
-	described, err := m.describe(ctx, id)
+	described, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
 	if err != nil {
 		return err
 	}
