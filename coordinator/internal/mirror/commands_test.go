@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // awaitAll calls Await for groups that arrive one after the other. The second call has the given context.
@@ -38,8 +40,8 @@ func TestCommandsShareBatches(t *testing.T) {
 			w.expectError(err, "")
 			w.expect(fmt.Sprint("g", i), "", 1)
 		}
-		if w.fetches != 2 {
-			w.t.Errorf("%d fetches, want one for the first group and one for the others", w.fetches)
+		if fetches := w.requests[kmsg.OffsetFetch]; fetches != 2 {
+			w.t.Errorf("%d fetches, want one for the first group and one for the others", fetches)
 		}
 	})
 	run(t, "the command that runs the batch is cancelled", func(w *world) {

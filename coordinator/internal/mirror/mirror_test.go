@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 const (
@@ -63,14 +64,14 @@ func TestChanges(t *testing.T) {
 		}
 	})
 	run(t, "refused metadata", func(w *world) {
-		w.do(func() { w.refusals[kmsg.OffsetCommit] = kerr.OffsetMetadataTooLarge.Code })
+		w.do(func() { w.broker.Refusals[kmsg.OffsetCommit] = kerr.OffsetMetadataTooLarge.Code })
 		w.commit("g", 1)
 		w.pass(later)
 		w.expect("g", "", 1)
 		w.expectWarnings(0)
 	})
 	run(t, "a deleted topic", func(w *world) {
-		w.do(func() { w.refusals[kmsg.OffsetCommit] = kerr.UnknownTopicOrPartition.Code })
+		w.do(func() { w.broker.Refusals[kmsg.OffsetCommit] = kerr.UnknownTopicOrPartition.Code })
 		w.commit("g", 1)
 		w.pass(later)
 		if w.Stats() != (Stats{Enabled: true}) {
@@ -78,12 +79,13 @@ func TestChanges(t *testing.T) {
 		}
 	})
 	run(t, "a large group", func(w *world) {
+		w.setTopic(firstID, 20_000)
 		w.commit("g", make([]int64, 20_000)...)
 		w.pass(soon)
 		w.expect("g", "", make([]int64, 20_000)...)
 	})
 	run(t, "an old broker", func(w *world) {
-		w.do(func() { w.oldBroker = true })
+		w.do(func() { w.broker.Release = clustertest.Kafka28 })
 		w.put(w.copy, "b", 7)
 		w.commit("a", 1)
 		w.commit("b", 2)
@@ -93,6 +95,27 @@ func TestChanges(t *testing.T) {
 		w.expect("b", BypassOffsets, 7)
 		w.expect("c", "", 3)
 	})
+}
+
+func TestRequestsOfARound(t *testing.T) {
+	for groupType, want := range map[string]int{cluster.ClassicGroup: 3, cluster.ConsumerGroup: 4, cluster.StreamsGroup: 4} {
+		run(t, groupType, func(w *world) {
+			w.do(func() {
+				w.broker.Groups["g"], w.isConsumer["g"] = clustertest.Group{Type: groupType}, groupType == cluster.ConsumerGroup
+			})
+			w.mirrored(1)
+			w.pass(swept)
+			w.do(func() { clear(w.requests) })
+			w.mirrored(2)
+			got := 0
+			for _, n := range w.requests {
+				got += n
+			}
+			if got != want {
+				w.t.Errorf("the requests by API are %v, want %d in all", w.requests, want)
+			}
+		})
+	}
 }
 
 func TestCrashAtEachStep(t *testing.T) {
@@ -157,7 +180,8 @@ func TestBypass(t *testing.T) {
 		run(t, protocol+" members", func(w *world) {
 			w.commit("quiet", 1)
 			w.pass(soon)
-			w.do(func() { w.members["quiet"], w.members["busy"] = protocol, protocol })
+			w.join("quiet", protocol)
+			w.join("busy", protocol)
 			w.commit("busy", 2)
 			w.pass(soon)
 			w.expect("busy", BypassMembers)
@@ -166,13 +190,24 @@ func TestBypass(t *testing.T) {
 			if err := w.Resume(w.t.Context(), "busy"); !errors.Is(err, ErrBypassed) {
 				w.t.Errorf("Resume: %v", err)
 			}
-			w.do(func() { clear(w.members) })
+			w.leave("quiet", "busy")
 			w.pass(later)
 			w.expect("quiet", "", 1)
 			w.expect("busy", "", 2)
 			w.expectWarnings(2)
 		})
 	}
+	run(t, "streams members", func(w *world) {
+		w.mirrored(1)
+		w.join("g", cluster.StreamsGroup)
+		w.commit("g", 2)
+		w.pass(soon)
+		w.expect("g", BypassMembers, 1)
+		w.expectError(w.Flush(w.t.Context(), "g"), "has members at the broker")
+		w.leave("g")
+		w.expectError(w.Flush(w.t.Context(), "g"), "")
+		w.expect("g", "", 2)
+	})
 	run(t, "a restore, and an import", func(w *world) {
 		w.commit("g", 10)
 		w.pass(soon)
@@ -230,7 +265,7 @@ func TestNoFalseAlarms(t *testing.T) {
 	})
 	take := func(w *world) {
 		w.put(w.copy, "g", 10)
-		w.do(func() { w.notes["g"] = Taken(w.copy["g"].sorted(), time.Now()) })
+		w.do(func() { w.notes["g"] = Taken(w.copy["g"].Sorted(), time.Now()) })
 		w.commit("g", 10)
 	}
 	run(t, "late requests after a take", func(w *world) {
@@ -238,10 +273,10 @@ func TestNoFalseAlarms(t *testing.T) {
 		w.put(w.copy, "g", 15)
 		w.pass(soon)
 		w.expect("g", "", 15)
-		w.do(func() { w.members["g"] = "classic" })
+		w.join("g", cluster.ClassicGroup)
 		w.commit("g", 20)
 		w.pass(later)
-		w.do(func() { clear(w.members) })
+		w.leave("g")
 		w.pass(later)
 		w.expect("g", "", 20)
 		w.expectWarnings(0)
@@ -257,7 +292,7 @@ func TestNoFalseAlarms(t *testing.T) {
 func TestFailingBrokers(t *testing.T) {
 	for key, code := range map[kmsg.Key]int16{kmsg.FindCoordinator: kerr.CoordinatorNotAvailable.Code, kmsg.OffsetCommit: kerr.GroupAuthorizationFailed.Code} {
 		run(t, key.Name(), func(w *world) {
-			w.do(func() { w.refusals[key] = code })
+			w.do(func() { w.broker.Refusals[key] = code })
 			for i := range 20 {
 				w.commit(fmt.Sprint("g", i), 1)
 			}
@@ -267,7 +302,7 @@ func TestFailingBrokers(t *testing.T) {
 			}
 			w.expectWarnings(1)
 			w.expectNotes(0)
-			w.do(func() { clear(w.refusals) })
+			w.do(func() { clear(w.broker.Refusals) })
 			w.pass(later)
 			w.expect("g7", "", 1)
 		})
@@ -285,8 +320,10 @@ func TestFailingBrokers(t *testing.T) {
 		w.expect("2-299", "", 1)
 	})
 	for name, stop := range map[string]func(*world){
-		"denied": func(w *world) { w.do(func() { w.refusals[kmsg.DeleteGroups] = kerr.GroupAuthorizationFailed.Code }) },
-		"off":    func(w *world) { w.Configure(Config{}) },
+		"denied": func(w *world) {
+			w.do(func() { w.broker.Refusals[kmsg.DeleteGroups] = kerr.GroupAuthorizationFailed.Code })
+		},
+		"off": func(w *world) { w.Configure(Config{}) },
 	} {
 		run(t, "the note of a deleted group expires if "+name, func(w *world) {
 			w.commit("g", 1)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // lowRate lets few groups exceed the rate.
@@ -30,7 +32,7 @@ func (w *world) keepBusy(groups int, d time.Duration) (rate float64, age time.Du
 		w.do(func() {
 			after = w.commits
 			for id, copied := range w.copy {
-				next := time.UnixMilli(copied[0].Offset).Add(time.Second + 2*time.Millisecond) // the first missing commit
+				next := time.UnixMilli(copied[entity.PartitionOf("t", 0)].Offset).Add(time.Second + 2*time.Millisecond) // the first missing commit
 				if actual := time.Since(next); actual > reported && strings.HasPrefix(id, prefix) {
 					w.t.Fatalf("the copy of %s is %s old, but the mirror reports %s", id, actual, reported)
 				}
@@ -58,7 +60,7 @@ func TestStalled(t *testing.T) {
 	for name, fault := range map[string]func(*world){
 		"slow":      func(w *world) { w.latency = 1500 * time.Millisecond },
 		"throttled": func(w *world) { w.throttle = 2 * time.Second },
-		"failing":   func(w *world) { w.refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code },
+		"failing":   func(w *world) { w.broker.Refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code },
 	} {
 		run(t, name, func(w *world) {
 			w.Configure(lowRate)
@@ -74,7 +76,7 @@ func TestStalled(t *testing.T) {
 			expect("before", 2*alertAt, false)
 			w.do(func() { fault(w) })
 			expect("during", 2*alertAt, true)
-			w.do(func() { w.latency, w.throttle, w.refusals[kmsg.OffsetCommit] = 0, 0, 0 })
+			w.do(func() { w.latency, w.throttle, w.broker.Refusals[kmsg.OffsetCommit] = 0, 0, 0 })
 			expect("after", alertAt, false)
 		})
 	}
@@ -84,13 +86,13 @@ func TestRewindGoesFirst(t *testing.T) {
 	for name, before := range map[string]func(*world){
 		"busy groups": func(w *world) { w.keepBusy(1000, time.Second) },
 		"retries": func(w *world) {
-			w.do(func() { w.refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code })
+			w.do(func() { w.broker.Refusals[kmsg.OffsetCommit] = kerr.CoordinatorNotAvailable.Code })
 			w.keepBusy(1000, time.Second)
 			w.commit("g", 9)
 			for w.queue.latestError("g") == nil {
 				w.pass(time.Second)
 			}
-			w.do(func() { w.refusals[kmsg.OffsetCommit] = 0 })
+			w.do(func() { w.broker.Refusals[kmsg.OffsetCommit] = 0 })
 		},
 		"a full queue": func(w *world) {
 			for i := range maxEntries {

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // mirrored commits offsets to the group g, and waits until the broker has them.
@@ -57,7 +60,7 @@ func TestNeverAhead(t *testing.T) {
 		w.commit("g", 0)
 		w.expectError(w.Await(w.t.Context(), "g"), "")
 		w.expect("g", "", 0)
-		w.do(func() { w.refusals[kmsg.DeleteGroups] = kerr.GroupAuthorizationFailed.Code })
+		w.do(func() { w.broker.Refusals[kmsg.DeleteGroups] = kerr.GroupAuthorizationFailed.Code })
 		w.delete("g")
 		w.expectError(w.Await(w.t.Context(), "g"), "GROUP_AUTHORIZATION_FAILED")
 	})
@@ -120,7 +123,7 @@ func TestNeverAhead(t *testing.T) {
 		w.expectError(w.Check(w.t.Context(), "g"), "")
 		w.pass(later)
 		w.expectCommits(1)
-		w.do(func() { w.refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code })
+		w.do(func() { w.broker.Refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code })
 		w.put(w.kcoord, "g", 500, -1)
 		w.Changed("g", true)
 		w.pass(later)
@@ -170,9 +173,10 @@ func TestForms(t *testing.T) {
 		w.pass(soon)
 		w.expectForm("idle", missing)
 	})
-	for _, isOld := range []bool{false, true} {
-		run(t, fmt.Sprint("the copy of a taken group does not expire, old broker=", isOld), func(w *world) {
-			w.do(func() { w.forms["g"], w.oldBroker = classic, isOld })
+	for _, release := range []clustertest.Release{clustertest.Kafka4, clustertest.Kafka37, clustertest.Kafka28} {
+		isOld := release != clustertest.Kafka4
+		run(t, fmt.Sprint("the copy of a taken group does not expire, release=", release), func(w *world) {
+			w.do(func() { w.broker.Groups["g"], w.broker.Release = groupOf[classic], release })
 			w.mirrored(7)
 			w.pass(later)
 			if w.commits != 1 || isOld != (w.ownRetentions == 1) {
@@ -182,7 +186,7 @@ func TestForms(t *testing.T) {
 		})
 	}
 	run(t, "the broker's retention time is shorter", func(w *world) {
-		w.do(func() { w.brokerRetention = "10" })
+		w.do(func() { w.broker.Settings["offsets.retention.minutes"] = "10" })
 		w.mirrored(7)
 		w.pass(9 * time.Minute)
 		if w.commits < 2 {
@@ -191,7 +195,7 @@ func TestForms(t *testing.T) {
 	})
 	for step := range 20 {
 		run(t, fmt.Sprint("a crash leaves no member behind, step ", step), func(w *world) {
-			w.do(func() { w.forms["g"], w.crashIn = classic, step })
+			w.do(func() { w.broker.Groups["g"], w.crashIn = groupOf[classic], step })
 			w.commit("g", 7)
 			w.pass(soon)
 			w.restart()
@@ -260,9 +264,11 @@ func TestFlushIsFinal(t *testing.T) {
 			w.expect("g", "", 100, 6)
 		})
 	}
-	for _, isOld := range []bool{false, true} {
-		run(t, fmt.Sprint("a topic was created again, old broker=", isOld), func(w *world) {
-			w.do(func() { w.topicID, w.oldBroker = [16]byte{2}, isOld })
+	for _, release := range []clustertest.Release{clustertest.Kafka4, clustertest.Kafka37, clustertest.Kafka28} {
+		isOld := release != clustertest.Kafka4
+		run(t, fmt.Sprint("a topic was created again, release=", release), func(w *world) {
+			w.do(func() { w.broker.Release = release })
+			w.setTopic([16]byte{2}, 2)
 			w.put(w.kcoord, "g", 1000)
 			w.expectError(w.Check(w.t.Context(), "g"), "was created again")
 			w.expectError(w.Flush(w.t.Context(), "g"), `topic "t"`)
@@ -279,21 +285,21 @@ func TestFlushIsFinal(t *testing.T) {
 		w.put(w.copy, "g", 1, 900)
 		w.commit("g", 100)
 		w.pass(soon)
-		w.do(func() { w.refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code })
+		w.do(func() { w.broker.Refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code })
 		w.expectError(w.Check(w.t.Context(), "g"), "lacks the right Delete")
-		w.do(func() { clear(w.refusals) })
+		w.do(func() { clear(w.broker.Refusals) })
 		w.expectError(w.Flush(w.t.Context(), "g"), "")
 		w.expect("g", "", 100)
 	})
 	for want, code := range map[string]*kerr.Error{"does not know the topic": kerr.UnknownTopicOrPartition, "offset.metadata.max.bytes": kerr.OffsetMetadataTooLarge} {
 		run(t, code.Message, func(w *world) {
-			w.do(func() { w.refusals[kmsg.OffsetCommit] = code.Code })
+			w.do(func() { w.broker.Refusals[kmsg.OffsetCommit] = code.Code })
 			w.commit("g", 1000)
 			w.expectError(w.Flush(w.t.Context(), "g"), want)
 		})
 	}
 	run(t, "the plan finds a missing right", func(w *world) {
-		w.do(func() { w.refusals[kmsg.Metadata] = kerr.TopicAuthorizationFailed.Code })
+		w.do(func() { w.broker.Refusals[kmsg.Metadata] = kerr.TopicAuthorizationFailed.Code })
 		w.commit("g", 1000)
 		w.expectError(w.Check(w.t.Context(), "g"), `lacks the right Read on the topic "t"`)
 	})
@@ -305,11 +311,14 @@ func TestPlanChecksMetadata(t *testing.T) {
 	for name, c := range map[string]struct {
 		metadata, limit     string
 		isCopied, isDropped bool
+		isDenied            bool
 		want                string
 	}{
 		"fits":                     {metadata: "äöü", limit: "3"},
 		"too long":                 {metadata: "a😀b", limit: "3", want: raise + "4"},
 		"a raised limit":           {metadata: long, limit: "5000"},
+		"denied limit":             {metadata: "m", isDenied: true},
+		"denied limit, long":       {metadata: long, limit: "5000", isDenied: true, want: grant},
 		"hidden limit":             {metadata: long[1:]},
 		"hidden limit, long":       {metadata: long, want: grant},
 		"hidden limit, but copied": {metadata: long, isCopied: true},
@@ -317,16 +326,20 @@ func TestPlanChecksMetadata(t *testing.T) {
 	} {
 		run(t, name, func(w *world) {
 			w.do(func() {
-				w.kcoord["g"], w.metadataLimit = offsets{0: {Topic: "t"}, 1: {Topic: "t", Partition: 1, Metadata: c.metadata}}, c.limit
+				w.kcoord["g"] = clustertest.OffsetsOf(cluster.Offset{Topic: "t"}, cluster.Offset{Topic: "t", Partition: 1, Metadata: c.metadata})
+				w.broker.Settings[metadataLimit] = c.limit
+				if c.isDenied {
+					w.broker.Refusals[kmsg.DescribeConfigs] = kerr.ClusterAuthorizationFailed.Code
+				}
 				if c.isDropped {
-					w.refusals[kmsg.OffsetCommit] = kerr.OffsetMetadataTooLarge.Code
+					w.broker.Refusals[kmsg.OffsetCommit] = kerr.OffsetMetadataTooLarge.Code
 				}
 			})
 			w.Configure(Config{Enabled: c.isCopied, Interval: time.Second, Rate: 250})
 			w.Changed("g", false)
 			w.pass(soon)
 			w.expectError(w.Check(w.t.Context(), "g"), c.want)
-			w.do(func() { w.metadataLimit = "5000" })
+			w.do(func() { w.broker.Settings[metadataLimit], w.broker.Refusals[kmsg.DescribeConfigs] = "5000", 0 })
 			w.expectError(w.Check(w.t.Context(), "g"), "")
 		})
 	}
@@ -336,7 +349,7 @@ func TestNoteHasTheBypass(t *testing.T) {
 	expect := func(w *world, want bool) {
 		w.t.Helper()
 		w.do(func() {
-			if got := WasBypassed(w.notes["g"]); got != want || want && len(SinceBypass(w.notes["g"], w.copy["g"].sorted())) > 0 {
+			if got := WasBypassed(w.notes["g"]); got != want || want && len(SinceBypass(w.notes["g"], w.copy["g"].Sorted())) > 0 {
 				w.t.Errorf("the note is %+v, want a bypass: %t", decodeNote(w.notes["g"]), want)
 			}
 		})
@@ -413,7 +426,7 @@ func TestAgeIncludesChangesThatTheQueueLacks(t *testing.T) {
 		expectAge(w)
 	})
 	run(t, "after a sweep that has failed", func(w *world) {
-		w.do(func() { w.refusals[kmsg.FindCoordinator] = kerr.CoordinatorNotAvailable.Code })
+		w.do(func() { w.broker.Refusals[kmsg.FindCoordinator] = kerr.CoordinatorNotAvailable.Code })
 		w.commit("g", 7)
 		w.restart()
 		w.pass(later)
@@ -433,7 +446,8 @@ func TestAgeIncludesChangesThatTheQueueLacks(t *testing.T) {
 
 func TestDeletesGroupWhoseCommitsWereAllRefused(t *testing.T) {
 	run(t, "the topic was recreated", func(w *world) {
-		w.do(func() { w.isConsumer["g"], w.topicID = true, [16]byte{2} })
+		w.do(func() { w.isConsumer["g"] = true })
+		w.setTopic([16]byte{2}, 2)
 		w.commit("g", 7)
 		w.pass(soon)
 		w.expectForm("g", consumer)
@@ -448,7 +462,7 @@ func TestDeletesGroupWhoseCommitsWereAllRefused(t *testing.T) {
 func TestOffsetOfDeletedTopicIsNoBypass(t *testing.T) {
 	run(t, "the broker's coordinator still shows it", func(w *world) {
 		w.mirrored(1)
-		w.do(func() { w.refusals[kmsg.OffsetDelete] = kerr.UnknownTopicOrPartition.Code })
+		w.do(func() { delete(w.broker.Topics, "t") })
 		w.commit("g", -1)
 		w.pass(soon)
 		w.delete("g")

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +15,11 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -33,40 +32,30 @@ var (
 	firstID    = [16]byte{1}
 )
 
-// offsets are the offsets of a group by partition. All belong to the topic "t".
-type offsets map[int32]cluster.Offset
-
-func (o offsets) sorted() []cluster.Offset {
-	return slices.SortedFunc(maps.Values(o), cluster.ByPartition)
-}
-
-// world is kcoord's store and two brokers, in fake time. Broker 2 coordinates the groups that begin with "2".
+// world is kcoord's store and two brokers, in fake time. Broker 2 coordinates the groups that begin with "2". One fake
+// answers for both. All offsets belong to the topic "t".
 type world struct {
 	t *testing.T
 	*Mirror
 	stop func()
 
 	mu           sync.Mutex
-	kcoord, copy map[string]offsets
+	broker       *clustertest.Broker
+	kcoord, copy map[string]clustertest.Offsets // copy is broker.Offsets
 	notes        map[string][]byte
 	isOld, held  map[string]bool
-	members      map[string]string // at the broker: "classic", or the id of a member of a consumer group
-	forms        map[string]form   // at the broker; the default is simple, or missing without a copy
-	isConsumer   map[string]bool   // in kcoord
+	isConsumer   map[string]bool // in kcoord
 	committing   []Commit
-	topicID      [16]byte // at the broker; kcoord knows firstID
 	output       bytes.Buffer
 	commits      int
-	fetches      int
+	requests     map[kmsg.Key]int
 	committed    time.Time // of all offsets in kcoord
 
-	crashIn   int                // the durable steps until a crash; negative: none
-	refusals  map[kmsg.Key]int16 // error codes of the brokers
-	hangs     bool               // broker 2 does not answer
-	lose      kmsg.Key           // the next request of this API times out, and stays in late
-	late      kmsg.Request
-	unsent    kmsg.Key // the next request of this API gets no connection
-	oldBroker bool     // it has neither topic ids in commits, nor consumer groups
+	crashIn int      // the durable steps until a crash; negative: none
+	hangs   bool     // broker 2 does not answer
+	lose    kmsg.Key // the next request of this API times out, and stays in late
+	late    kmsg.Request
+	unsent  kmsg.Key // the next request of this API gets no connection
 
 	latest   commitlog.Commit // of each group in the broker's log
 	logErr   error
@@ -77,19 +66,18 @@ type world struct {
 
 	inFlight, mostInFlight int // commits with a latency
 
-	brokerRetention string // in minutes
-	metadataLimit   string // empty: hidden
-	ownRetentions   int    // commits that have requested one
+	ownRetentions int // commits that have requested a retention time
 }
 
 func run(t *testing.T, name string, test func(w *world)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
+			b := clustertest.New()
 			w := &world{
-				t: t, kcoord: map[string]offsets{}, copy: map[string]offsets{}, notes: map[string][]byte{}, isOld: map[string]bool{},
-				held: map[string]bool{}, members: map[string]string{}, refusals: map[kmsg.Key]int16{}, stop: func() {},
-				forms: map[string]form{}, isConsumer: map[string]bool{}, topicID: firstID,
+				t: t, broker: b, kcoord: map[string]clustertest.Offsets{}, copy: b.Offsets, notes: map[string][]byte{}, isOld: map[string]bool{},
+				held: map[string]bool{}, isConsumer: map[string]bool{}, requests: map[kmsg.Key]int{}, stop: func() {},
 			}
+			w.setTopic(firstID, 2)
 			w.restart()
 			defer func() { w.stop() }()
 			test(w)
@@ -121,16 +109,17 @@ func (w *world) do(change func()) {
 }
 
 // put sets the offsets of the first partitions. It deletes those that are -1.
-func (w *world) put(side map[string]offsets, group string, values ...int64) {
+func (w *world) put(side map[string]clustertest.Offsets, group string, values ...int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if side[group] == nil {
-		side[group] = offsets{}
+		side[group] = clustertest.Offsets{}
 	}
 	for i, v := range values {
-		side[group][int32(i)] = (cluster.Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"})
+		o := cluster.Offset{Topic: "t", Partition: int32(i), Offset: v, LeaderEpoch: 3, Metadata: "m"}
+		side[group][o.TopicPartition()] = o
 		if v < 0 {
-			delete(side[group], int32(i))
+			delete(side[group], o.TopicPartition())
 		}
 	}
 }
@@ -151,7 +140,7 @@ func (w *world) expect(group, bypass string, want ...int64) {
 	w.t.Helper()
 	var got []int64
 	w.do(func() {
-		for _, o := range w.copy[group].sorted() {
+		for _, o := range w.copy[group].Sorted() {
 			got = append(got, o.Offset)
 		}
 	})
@@ -160,11 +149,40 @@ func (w *world) expect(group, bypass string, want ...int64) {
 	}
 }
 
+// groupOf has an empty group of each form.
+var groupOf = map[form]clustertest.Group{
+	simple: {Type: cluster.ClassicGroup}, classic: {Type: cluster.ClassicGroup, ProtocolType: "consumer"}, consumer: {Type: cluster.ConsumerGroup},
+}
+
+// join gives a group a member at the broker.
+func (w *world) join(group, groupType string) {
+	w.do(func() {
+		w.broker.Groups[group] = clustertest.Group{Type: groupType, ProtocolType: "consumer", Topic: "t", Members: []clustertest.Member{{MemberID: "client"}}}
+	})
+}
+
+// leave removes the members of some groups at the broker.
+func (w *world) leave(groups ...string) {
+	w.do(func() {
+		for _, id := range groups {
+			g := w.broker.Groups[id]
+			g.Members = nil
+			w.broker.Groups[id] = g
+		}
+	})
+}
+
+// setTopic replaces the topic at the broker. kcoord knows it by firstID.
+func (w *world) setTopic(id [16]byte, partitions int32) {
+	w.do(func() { w.broker.Topics["t"] = clustertest.Topic{ID: id, Partitions: partitions} })
+}
+
 func (w *world) expectForm(group string, want form) {
 	w.t.Helper()
 	w.do(func() {
-		if got := w.formOf(group); got != want || w.members[group] != "" {
-			w.t.Errorf("%s has the form %d and the member %q at the broker, want the form %d", group, got, w.members[group], want)
+		got := w.broker.Group(group)
+		if got.Type != groupOf[want].Type || got.ProtocolType != groupOf[want].ProtocolType || len(got.Members) > 0 {
+			w.t.Errorf("%s is %+v at the broker, want the form %d", group, got, want)
 		}
 	})
 }
@@ -233,7 +251,7 @@ func (s store) Groups() iter.Seq2[[]string, error] {
 
 func (s store) Read(id string) (g Group, _ error) {
 	s.do(func() {
-		g = Group{Offsets: s.kcoord[id].sorted(), Note: s.notes[id], Exists: s.kcoord[id] != nil, IsNew: !s.isOld[id], IsHeld: s.held[id]}
+		g = Group{Offsets: s.kcoord[id].Sorted(), Note: s.notes[id], Exists: s.kcoord[id] != nil, IsNew: !s.isOld[id], IsHeld: s.held[id]}
 		g.Committed, g.IsConsumer, g.TopicIDs = s.committed, s.isConsumer[id], map[string][16]byte{"t": firstID}
 	})
 	return g, nil
@@ -263,7 +281,7 @@ func (b brokers) Locate(_ context.Context, _ entity.Kind, ids []string) (all []k
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, id := range ids {
-		c := kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: 1, ErrorCode: b.refusals[kmsg.FindCoordinator]}
+		c := kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: 1, ErrorCode: b.broker.Refusals[kmsg.FindCoordinator]}
 		if strings.HasPrefix(id, "2") {
 			c.NodeID = 2
 		}
@@ -308,169 +326,23 @@ func (b brokers) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.R
 		b.unsent = kmsg.Produce
 		return nil, cluster.NotSent{Cause: errors.New("connection refused")}
 	}
-	resp := b.handle(req)
+	resp, err := b.handle(req)
 	if !b.survives() {
 		return nil, errCrashed
 	}
-	return resp, nil
+	return resp, err
 }
 
 // REQUIRES: mu held.
-func (w *world) handle(req kmsg.Request) kmsg.Response {
-	refusal := w.refusals[kmsg.Key(req.Key())]
-	switch r := req.(type) {
-	case *kmsg.OffsetFetchRequest:
-		w.fetches++
-		return w.fetch(r)
-	case *kmsg.OffsetCommitRequest:
-		return w.write(r, refusal)
-	case *kmsg.OffsetDeleteRequest:
-		for _, t := range r.Topics {
-			for _, p := range t.Partitions {
-				if refusal == 0 {
-					delete(w.copy[r.Group], p.Partition)
-				}
-			}
+func (w *world) handle(req kmsg.Request) (kmsg.Response, error) {
+	w.requests[kmsg.Key(req.Key())]++
+	resp, err := w.broker.Request(context.Background(), req)
+	if commit, isCommit := req.(*kmsg.OffsetCommitRequest); isCommit {
+		w.commits++
+		if commit.RetentionTimeMillis > 0 {
+			w.ownRetentions++
 		}
-		if refusal == kerr.UnknownTopicOrPartition.Code { // Kafka reports this for each partition
-			t := kmsg.OffsetDeleteResponseTopic{Topic: "t", Partitions: []kmsg.OffsetDeleteResponseTopicPartition{{ErrorCode: refusal}}}
-			return &kmsg.OffsetDeleteResponse{Topics: []kmsg.OffsetDeleteResponseTopic{t}}
-		}
-		return &kmsg.OffsetDeleteResponse{ErrorCode: refusal}
-	case *kmsg.DeleteGroupsRequest:
-		if w.members[r.Groups[0]] != "" {
-			refusal = kerr.NonEmptyGroup.Code
-		} else if refusal == 0 {
-			delete(w.copy, r.Groups[0])
-			delete(w.forms, r.Groups[0])
-		}
-		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{{ErrorCode: refusal}}}
-	case *kmsg.MetadataRequest:
-		t := kmsg.MetadataResponseTopic{Topic: new("t"), TopicID: w.topicID, ErrorCode: refusal, Partitions: make([]kmsg.MetadataResponseTopicPartition, 2)}
-		return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{t}}
-	case *kmsg.DescribeConfigsRequest:
-		setting := kmsg.DescribeConfigsResponseResourceConfig{Name: r.Resources[0].ConfigNames[0], Value: &w.brokerRetention}
-		if setting.Name == metadataLimit {
-			setting.Value = &w.metadataLimit
-		}
-		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{Configs: []kmsg.DescribeConfigsResponseResourceConfig{setting}}}}
+		resp.(*kmsg.OffsetCommitResponse).ThrottleMillis = int32(w.throttle.Milliseconds())
 	}
-	return w.handleMembers(req)
-}
-
-func (w *world) formOf(group string) form {
-	switch {
-	case w.members[group] == "classic":
-		return classic
-	case w.members[group] != "":
-		return consumer
-	case w.copy[group] != nil:
-		return cmp.Or(w.forms[group], simple)
-	}
-	return cmp.Or(w.forms[group], missing)
-}
-
-// REQUIRES: mu held.
-func (w *world) handleMembers(req kmsg.Request) kmsg.Response {
-	switch r := req.(type) {
-	case *kmsg.DescribeGroupsRequest:
-		resp := &kmsg.DescribeGroupsResponse{}
-		for _, id := range r.Groups {
-			g := kmsg.DescribeGroupsResponseGroup{Group: id, State: "Dead"}
-			switch w.formOf(id) {
-			case simple:
-				g.State = "Empty"
-			case classic:
-				g.State, g.ProtocolType = "Empty", "consumer"
-			default:
-			}
-			if w.members[id] == "classic" {
-				g.State, g.Members = "Stable", make([]kmsg.DescribeGroupsResponseGroupMember, 1)
-			}
-			resp.Groups = append(resp.Groups, g)
-		}
-		return resp
-	case *kmsg.ConsumerGroupDescribeRequest:
-		resp := &kmsg.ConsumerGroupDescribeResponse{}
-		for _, id := range r.Groups {
-			g := kmsg.ConsumerGroupDescribeResponseGroup{Group: id}
-			switch {
-			case w.oldBroker:
-				g.ErrorCode = kerr.UnsupportedVersion.Code
-			case w.formOf(id) != consumer:
-				g.ErrorCode = kerr.GroupIDNotFound.Code
-			case w.members[id] != "":
-				g.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{{MemberID: w.members[id]}}
-			}
-			resp.Groups = append(resp.Groups, g)
-		}
-		return resp
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		w.forms[r.Group], w.members[r.Group] = consumer, r.MemberID
-		if r.MemberEpoch < 0 {
-			delete(w.members, r.Group)
-		}
-		return &kmsg.ConsumerGroupHeartbeatResponse{}
-	case *kmsg.JoinGroupRequest:
-		if w.formOf(r.Group) == consumer && w.members[r.Group] == "" {
-			w.forms[r.Group] = simple
-		}
-		return &kmsg.JoinGroupResponse{ErrorCode: kerr.MemberIDRequired.Code}
-	case *kmsg.LeaveGroupRequest:
-		return &kmsg.LeaveGroupResponse{}
-	}
-	panic(fmt.Sprintf("unexpected %T", req))
-}
-
-func (w *world) fetch(r *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
-	resp := &kmsg.OffsetFetchResponse{}
-	if w.oldBroker {
-		r.Version, resp.Topics = 7, []kmsg.OffsetFetchResponseTopic{{Topic: "t"}}
-		for _, o := range w.copy[r.Group] {
-			resp.Topics[0].Partitions = append(resp.Topics[0].Partitions,
-				kmsg.OffsetFetchResponseTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata})
-		}
-		return resp
-	}
-	for _, g := range r.Groups {
-		t := kmsg.OffsetFetchResponseGroupTopic{Topic: "t"}
-		for _, o := range w.copy[g.Group] {
-			t.Partitions = append(t.Partitions,
-				kmsg.OffsetFetchResponseGroupTopicPartition{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata})
-		}
-		resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}})
-	}
-	return resp
-}
-
-func (w *world) write(r *kmsg.OffsetCommitRequest, refusal int16) *kmsg.OffsetCommitResponse {
-	w.commits++
-	if len(r.Topics[0].Partitions) > 10_000 {
-		refusal = kerr.InvalidCommitOffsetSize.Code
-	}
-	if r.RetentionTimeMillis > 0 {
-		w.ownRetentions++
-	}
-	t := kmsg.OffsetCommitResponseTopic{Topic: "t"}
-	if r.Version >= firstWithIDs && !w.oldBroker {
-		t.Topic, t.TopicID = "", r.Topics[0].TopicID
-		if t.TopicID != w.topicID {
-			refusal = kerr.UnknownTopicID.Code
-		}
-	}
-	for _, p := range r.Topics[0].Partitions {
-		code := refusal
-		switch {
-		case w.members[r.Group] != "":
-			code = kerr.UnknownMemberID.Code
-		case code == kerr.OffsetMetadataTooLarge.Code && *p.Metadata == "", code == 0:
-			code = 0
-			if w.copy[r.Group] == nil {
-				w.copy[r.Group] = offsets{}
-			}
-			w.copy[r.Group][p.Partition] = cluster.Offset{Topic: "t", Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata}
-		}
-		t.Partitions = append(t.Partitions, kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
-	}
-	return &kmsg.OffsetCommitResponse{ThrottleMillis: int32(w.throttle.Milliseconds()), Topics: []kmsg.OffsetCommitResponseTopic{t}}
+	return resp, err
 }

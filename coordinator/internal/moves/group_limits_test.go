@@ -48,10 +48,10 @@ func TestGiveBackChecksTheBrokersLimits(t *testing.T) {
 		inWorld(t, c.setting, func(w *world) {
 			w.must(outsider("g").commit(w.kcoord, 1))
 			c.start(w)
-			w.limits = map[string]string{c.setting: c.refuses}
+			w.fake.Settings = map[string]string{c.setting: c.refuses}
 			w.expect(giveBack, "the broker's "+c.setting)
 			w.expectOwner(w.kcoord, 1)
-			w.limits[c.setting] = c.accepts
+			w.fake.Settings[c.setting] = c.accepts
 			if plan := w.planGiveBack(); plan != "planned: all members pause for one rebalance" {
 				w.t.Error(plan)
 			}
@@ -72,7 +72,7 @@ func TestGiveBackChecksTheBrokersLimits(t *testing.T) {
 	}
 	inWorld(t, "the broker is down for a second", func(w *world) {
 		classic(w)
-		w.limits = map[string]string{"group.max.size": "0"}
+		w.fake.Settings = map[string]string{"group.max.size": "0"}
 		w.failWith(failing(kmsg.DescribeConfigs, errDown))
 		time.AfterFunc(time.Second, func() { w.failWith(nil) })
 		w.expect(giveBack, "group.max.size")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -152,7 +153,7 @@ func TestTakeIsRefused(t *testing.T) {
 		`the broker's transactional id "x" commits to it`: func(w *world) {
 			commitInTxn(w.broker, "g", 1)
 			endTxn(w.broker, true)
-			w.txnID = "x"
+			w.fake.Txns["x"] = kmsg.DescribeTransactionsResponseTransactionState{}
 		},
 		"lacks the right Read on this group": func(w *world) {
 			w.runningAtBroker(false)
@@ -203,14 +204,14 @@ func TestTake(t *testing.T) {
 		}
 		for _, want := range []coordinator.MoveStatus{coordinator.MovePlanned, coordinator.MoveDone} {
 			results := 0
-			w.fetched = 0
+			w.fake.SentBatches = 0
 			w.must(w.kcoord.TakeGroups(w.t.Context(), ids, want == coordinator.MovePlanned, func(r coordinator.MoveReport) {
 				if r.Status == want {
 					results++
 				}
 			}))
-			if results != 3 || w.fetched != len(w.batches) {
-				w.t.Errorf("%d groups are %s, after %d of %d batches", results, want, w.fetched, len(w.batches))
+			if results != 3 || w.fake.SentBatches != len(w.fake.Logs[0].Batches) {
+				w.t.Errorf("%d groups are %s, after %d of %d batches", results, want, w.fake.SentBatches, len(w.fake.Logs[0].Batches))
 			}
 		}
 		w.expectOwner(w.kcoord, 1)
@@ -304,6 +305,11 @@ func TestGiveBack(t *testing.T) {
 		w.must(outsider("g").commit(w.kcoord, 1))
 		join(w.broker, "g", false)
 		w.expect(giveBack, "members at the broker")
+	})
+	inWorld(t, "is refused if the broker lacks the members' protocol", func(w *world) {
+		join(w.kcoord, "g", true)
+		w.failWith(failing(kmsg.ConsumerGroupDescribe, cluster.ErrUnsupported))
+		w.expect(giveBack, "does not serve the consumer protocol")
 	})
 	inWorld(t, "restarts the broker's retention time", func(w *world) {
 		m := w.runningAtKcoord(false)

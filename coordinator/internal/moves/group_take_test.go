@@ -15,36 +15,18 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
-// denyingBroker is the world's broker for an account that may neither read one topic nor delete groups.
-type denyingBroker struct {
-	w     *world
-	topic string
-}
-
-func (b denyingBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	switch req := req.(type) {
-	case *kmsg.OffsetDeleteRequest:
-		return &kmsg.OffsetDeleteResponse{ErrorCode: kerr.GroupAuthorizationFailed.Code}, nil
-	case *kmsg.DescribeProducersRequest:
-		resp := &kmsg.DescribeProducersResponse{}
-		for _, t := range req.Topics {
-			p := kmsg.DescribeProducersResponseTopicPartition{ErrorCode: kerr.UnknownTopicOrPartition.Code}
-			if t.Topic == b.topic {
-				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
-			}
-			resp.Topics = append(resp.Topics, kmsg.DescribeProducersResponseTopic{Topic: t.Topic, Partitions: []kmsg.DescribeProducersResponseTopicPartition{p}})
-		}
-		return resp, nil
-	}
-	return b.w.Send(ctx, node, req)
-}
-
-// denyTopic restarts kcoord in front of a denyingBroker.
+// denyTopic restarts kcoord with an account that may neither read one topic nor delete offsets.
 func (w *world) denyTopic(topic string) {
 	w.kcoord.Close()
-	w.kcoord = w.open(coordinator.Options{Backend: w.disk, Cluster: func() (cluster.Sender, func()) { return denyingBroker{w, topic}, func() {} }})
+	w.mu.Lock()
+	w.fake.Topics["t"] = clustertest.Topic{ID: topicID, Partitions: 1}
+	w.fake.Topics[topic] = clustertest.Topic{IsHidden: true}
+	w.fake.Refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code
+	w.mu.Unlock()
+	w.start()
 }
 
 func planTake(n *coordinator.Node, ctx context.Context, ids []string, _ bool, report func(coordinator.MoveReport)) error { //nolint:revive // it is a command
@@ -106,7 +88,7 @@ func TestTakeOfAGroupWithoutRecords(t *testing.T) {
 	inWorld(t, "its offsets are in another partition", func(w *world) {
 		w.must(outsider("g").commit(w.broker, 1))
 		w.mu.Lock()
-		w.batches = nil
+		w.fake.Logs[0].Batches = nil
 		w.mu.Unlock()
 		w.expect(take, "refused: its partition of __consumer_offsets lacks its offsets")
 	})

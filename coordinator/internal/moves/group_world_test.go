@@ -3,7 +3,6 @@ package moves_test
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -26,7 +26,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is a kcoord in front of a broker. Another node with a single shard plays the broker.
+// world is a kcoord in front of a broker. Members must keep running through a move, so a second node with one shard
+// coordinates the broker's groups. The fake broker answers all other requests.
 type world struct {
 	t      *testing.T
 	disk   *memlog.Backend
@@ -35,12 +36,9 @@ type world struct {
 	broker *coordinator.Node
 	config group.Config // for the next start of kcoord
 
-	mu      sync.Mutex
-	batches [][]byte                 // the broker's __consumer_offsets; each has one record
-	fetched int                      // batches
-	fault   func(kmsg.Request) error // decides whether a request to the broker fails; may be nil
-	txnID   string                   // the broker's transactional id for all producers
-	limits  map[string]string        // the settings that the broker shows
+	mu    sync.Mutex
+	fake  *clustertest.Broker
+	fault func(kmsg.Request) error // decides whether a request to the broker fails; may be nil
 }
 
 var topicID = [16]byte{1}
@@ -53,6 +51,10 @@ func newWorld(t *testing.T) *world {
 			Settings: group.ConsumerSettings{SessionTimeout: time.Hour, HeartbeatInterval: time.Second}, MaxSize: 10, Assignors: []string{"uniform"},
 		},
 	}}
+	w.fake = clustertest.New()
+	w.fake.MaxBatches = 3
+	w.fake.Topics["t"] = clustertest.Topic{ID: topicID, Partitions: 1}
+	w.fake.Topics[entity.Topic(entity.Txn)] = clustertest.Topic{Partitions: 1}
 	disk := brokerDisk{memlog.New(coordinator.Index), w}
 	w.broker = w.open(coordinator.Options{Backend: disk})
 	w.start()
@@ -85,7 +87,7 @@ func (w *world) failWith(fault func(kmsg.Request) error) {
 	w.fault = fault
 }
 
-// brokerDisk copies the records of groups to world.batches.
+// brokerDisk copies the records of groups to the fake broker's log.
 type brokerDisk struct {
 	storage.Backend
 	w *world
@@ -106,18 +108,19 @@ func (d brokerDisk) Open(id storage.ShardID, durable func(storage.Offset, error)
 
 func (l brokerLog) Append(recs []storage.Record) error {
 	l.w.mu.Lock()
+	log := &l.w.fake.Logs[0]
 	for _, r := range recs {
 		var b recordbatch.Builder
-		b.Reset(int64(len(l.w.batches)), r.Txn)
+		b.Reset(log.End(), r.Txn)
 		b.Append(r.Key, r.Value, 0)
-		l.w.batches = append(l.w.batches, recordbatch.Compress(nil, b.Finish()))
+		log.Batches = append(log.Batches, clustertest.Batch{Next: log.End() + 1, Bytes: recordbatch.Compress(nil, b.Finish())})
 	}
 	l.w.mu.Unlock()
 	return l.Log.Append(recs)
 }
 
 // Send implements cluster.Sender.
-func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+func (w *world) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
 	if req.GetVersion() == 0 {
 		req.SetVersion(req.MaxVersion())
 	}
@@ -129,93 +132,50 @@ func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respons
 			return nil, err
 		}
 	}
-	if resp := w.serveCluster(req); resp != nil {
+	if resp := w.serveGroups(req); resp != nil {
 		return resp, nil
 	}
-	return w.serveGroups(req)
-}
-
-func (w *world) serveCluster(req kmsg.Request) kmsg.Response {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch r := req.(type) {
-	case *kmsg.MetadataRequest:
-		resp := &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}
-		for _, t := range r.Topics {
-			resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)})
-		}
-		return resp
-	case *kmsg.FindCoordinatorRequest:
-		resp := &kmsg.FindCoordinatorResponse{}
-		for _, key := range r.CoordinatorKeys {
-			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key})
-		}
-		return resp
-	case *kmsg.DescribeConfigsRequest:
-		var resource kmsg.DescribeConfigsResponseResource
-		for name, value := range w.limits {
-			resource.Configs = append(resource.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
-		}
-		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{resource}}
-	case *kmsg.ListOffsetsRequest:
-		var p kmsg.ListOffsetsResponseTopicPartition
-		if r.Topics[0].Partitions[0].Timestamp == -1 {
-			p.Offset = int64(len(w.batches))
-		}
-		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}
-	case *kmsg.FetchRequest:
-		from := int(r.Topics[0].Partitions[0].FetchOffset)
-		batches := w.batches[from:min(from+3, len(w.batches))]
-		w.fetched += len(batches)
-		p := kmsg.FetchResponseTopicPartition{RecordBatches: slices.Concat(batches...)}
-		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{p}}}}
-	case *kmsg.ListTransactionsRequest:
-		resp := &kmsg.ListTransactionsResponse{}
-		if w.txnID != "" {
-			resp.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{{TransactionalID: w.txnID}}
-		}
-		return resp
-	case *kmsg.DescribeTransactionsRequest:
-		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: w.txnID}}}
-	}
-	return nil
+	return w.fake.Request(ctx, req)
 }
 
-func (w *world) serveGroups(req kmsg.Request) (kmsg.Response, error) {
+// serveGroups passes a request about groups to the second node. It returns nil for other requests.
+func (w *world) serveGroups(req kmsg.Request) kmsg.Response {
 	switch r := req.(type) {
 	case *kmsg.OffsetFetchRequest:
 		resp := &kmsg.OffsetFetchResponse{Version: r.Version}
 		for _, g := range r.Groups {
 			resp.Groups = append(resp.Groups, *do[*kmsg.OffsetFetchResponseGroup](w.broker, group.Fetch{OffsetFetchRequestGroup: &g}))
 		}
-		return resp, nil
+		return resp
 	case *kmsg.DescribeGroupsRequest:
 		resp := &kmsg.DescribeGroupsResponse{Version: r.Version}
 		for _, id := range r.Groups {
 			resp.Groups = append(resp.Groups, *do[*kmsg.DescribeGroupsResponseGroup](w.broker, group.Describe{Group: id}))
 		}
-		return resp, nil
+		return resp
 	case *kmsg.ConsumerGroupDescribeRequest:
 		resp := &kmsg.ConsumerGroupDescribeResponse{}
 		for _, id := range r.Groups {
 			resp.Groups = append(resp.Groups, *do[*kmsg.ConsumerGroupDescribeResponseGroup](w.broker, group.ConsumerDescribe{Group: id}))
 		}
-		return resp, nil
+		return resp
 	case *kmsg.DeleteGroupsRequest:
 		deleted := do[group.GroupDeleted](w.broker, group.Delete{Group: r.Groups[0]})
-		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{*deleted.DeleteGroupsResponseGroup}}, nil
+		return &kmsg.DeleteGroupsResponse{Groups: []kmsg.DeleteGroupsResponseGroup{*deleted.DeleteGroupsResponseGroup}}
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return &do[*group.ConsumerReply](w.broker, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: r}).ConsumerGroupHeartbeatResponse, nil
+		return &do[*group.ConsumerReply](w.broker, group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: r}).ConsumerGroupHeartbeatResponse
 	case *kmsg.OffsetCommitRequest:
-		return do[kmsg.Response](w.broker, group.Commit{OffsetCommitRequest: r}), nil
+		return do[kmsg.Response](w.broker, group.Commit{OffsetCommitRequest: r})
 	case *kmsg.JoinGroupRequest:
-		return do[kmsg.Response](w.broker, group.Join{JoinGroupRequest: r, MemberIDRequired: true}), nil
+		return do[kmsg.Response](w.broker, group.Join{JoinGroupRequest: r, MemberIDRequired: true})
 	case *kmsg.HeartbeatRequest:
-		return do[kmsg.Response](w.broker, group.Heartbeat{HeartbeatRequest: r}), nil
+		return do[kmsg.Response](w.broker, group.Heartbeat{HeartbeatRequest: r})
 	case *kmsg.LeaveGroupRequest:
-		return do[kmsg.Response](w.broker, group.Leave{LeaveGroupRequest: r}), nil
+		return do[kmsg.Response](w.broker, group.Leave{LeaveGroupRequest: r})
 	}
-	return nil, cluster.ErrUnsupported
+	return nil
 }
 
 func try(n *coordinator.Node, req group.Request) (resp group.Response, err error) {

@@ -14,6 +14,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
@@ -35,6 +37,7 @@ func TestNewerOffsetsCount(t *testing.T) {
 		"a copy from before a reset": {own: offsets{0: 100}, copied: offsets{0: 1000}, there: offsets{0: 1000}, want: offsets{0: 100}},
 		"a reset to a noted offset":  {own: offsets{0: 9, 1: 9}, copied: offsets{0: 9, 1: 0}, there: offsets{0: 0, 1: 0}, want: offsets{0: 0, 1: 0}},
 		"no group":                   {own: offsets{0: 100}, copied: offsets{0: 100}, want: offsets{0: 100}},
+		"a negative offset":          {own: offsets{0: 100}, copied: offsets{0: 100}, there: offsets{0: -1}, want: offsets{0: 100}, isBypassed: true},
 		"a missing offset":           {own: offsets{0: 1, 1: 1}, copied: offsets{0: 1, 1: 1}, there: offsets{0: 5}, want: offsets{0: 5, 1: 1}},
 		"no note, a later reset":     {own: offsets{0: 1000}, there: offsets{0: 100}, want: offsets{0: 100}},
 		"no note, an import":         {own: offsets{0: 1000, 1: 0}, there: offsets{0: 100, 1: 100}, age: time.Hour, want: offsets{0: 1000, 1: 0}},
@@ -118,6 +121,34 @@ func TestGroupInUseStaysAtTheBroker(t *testing.T) {
 				w.expectOwner(g, ownership.Broker)
 			})
 		}
+	}
+}
+
+func TestWhichGroupsAreInUse(t *testing.T) {
+	consumers := func(member string) clustertest.Group {
+		return clustertest.Group{Type: cluster.ConsumerGroup, Topic: "t", Members: []clustertest.Member{{MemberID: member}}}
+	}
+	for name, c := range map[string]struct {
+		there      clustertest.Group
+		hidesTopic bool
+		want       ownership.Owner
+	}{
+		"a consumer":              {there: consumers("client"), want: ownership.Broker},
+		"a hidden consumer":       {there: consumers("client"), hidesTopic: true, want: ownership.Broker},
+		"the mirror's visitor":    {there: consumers("kcoord-mirror"), want: ownership.Kcoord},
+		"an empty consumer group": {there: clustertest.Group{Type: cluster.ConsumerGroup}, want: ownership.Kcoord},
+		"an empty streams group":  {there: clustertest.Group{Type: cluster.StreamsGroup}, want: ownership.Broker},
+		"an empty share group":    {there: clustertest.Group{Type: cluster.ShareGroup}, want: ownership.Broker},
+		"pending offsets":         {there: clustertest.Group{HasPending: true}, want: ownership.Broker},
+	} {
+		inWorld(t, name, func(w *world) {
+			w.backUp("g", offsets{0: 100}, offsets{0: 100})
+			w.restore(func(b *broker) {
+				b.offsets["g"], b.groups, b.hidesTopic = offsets{0: 100}, map[string]clustertest.Group{"g": c.there}, c.hidesTopic
+			})
+			w.expectEnd()
+			w.expectOwner(g, c.want)
+		})
 	}
 }
 
@@ -226,8 +257,8 @@ func TestManyNames(t *testing.T) {
 		w.expectEnd()
 		w.change(func(b *broker) {
 			b.isDown = true
-			if b.mostInFlight > 100 {
-				w.t.Errorf("%d requests were in flight", b.mostInFlight)
+			if w.mostInFlight > 100 {
+				w.t.Errorf("%d requests were in flight", w.mostInFlight)
 			}
 		})
 		for i := range groups {

@@ -24,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -37,17 +38,16 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // offsets are the offsets of a group, by partition of the topic t.
 type offsets map[int32]int64
 
-// broker has the state that a test gives it. It takes a millisecond for each request.
+// broker is the state that a test gives the fake broker.
 type broker struct {
 	offsets   map[string]offsets
-	members   map[string]bool
+	members   map[string]bool              // of classic groups
+	groups    map[string]clustertest.Group // any others
 	txns      map[string]kmsg.DescribeTransactionsResponseTransactionState
 	committed time.Time // of all offsets
 
 	isDown, lacksTopics                bool
 	deniesNames, deniesLog, hidesTopic bool
-
-	inFlight, mostInFlight int
 }
 
 // disk is a backend that knows whether it was restored.
@@ -70,7 +70,10 @@ type world struct {
 
 	mu     sync.Mutex
 	broker broker
+	fake   *clustertest.Broker // has the state in broker
 	log    bytes.Buffer
+
+	inFlight, mostInFlight int
 }
 
 func inWorld(t *testing.T, name string, test func(w *world)) {
@@ -79,6 +82,7 @@ func inWorld(t *testing.T, name string, test func(w *world)) {
 			w := &world{t: t, disk: disk{memlog.New(coordinator.Index), new(false)}, isAlone: true, broker: broker{
 				offsets: map[string]offsets{}, members: map[string]bool{}, txns: map[string]kmsg.DescribeTransactionsResponseTransactionState{},
 			}}
+			w.fake = w.broker.newFake()
 			w.start()
 			w.isAlone = false
 			defer func() { w.Close(); w.must(w.disk.Close()); <-time.After(time.Minute) }()
@@ -136,6 +140,7 @@ func (w *world) change(change func(b *broker)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	change(&w.broker)
+	w.fake = w.broker.newFake()
 }
 
 func (w *world) Write(line []byte) (int, error) {
@@ -165,88 +170,50 @@ func (w *world) Fresh(context.Context, int) ([]txn.ProducerID, error) {
 	return []txn.ProducerID{txn.ProducerID(w.producerIDs.Add(1))}, nil
 }
 
-// Send implements cluster.Sender.
-func (w *world) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
-	if req.GetVersion() == 0 {
-		req.SetVersion(req.MaxVersion())
-	}
-	w.change(func(b *broker) { b.inFlight++; b.mostInFlight = max(b.mostInFlight, b.inFlight) })
+// Send implements cluster.Sender. Each request takes a millisecond.
+func (w *world) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	w.mu.Lock()
+	w.inFlight++
+	w.mostInFlight = max(w.mostInFlight, w.inFlight)
+	w.mu.Unlock()
 	<-time.After(time.Millisecond)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.broker.inFlight--
+	w.inFlight--
 	if w.broker.isDown {
 		return nil, errors.New("the broker is down")
 	}
-	if resp := w.broker.serve(req); resp != nil {
-		return resp, nil
-	}
-	return nil, cluster.ErrUnsupported
+	return w.fake.Request(ctx, req)
 }
 
-func codeIf(applies bool, err *kerr.Error) int16 {
-	if applies {
-		return err.Code
+func (b *broker) newFake() *clustertest.Broker {
+	fake := clustertest.New()
+	if b.lacksTopics {
+		fake.Logs = nil
+		return fake
 	}
-	return 0
-}
-
-func (b *broker) serve(req kmsg.Request) kmsg.Response {
-	switch r := req.(type) {
-	case *kmsg.MetadataRequest:
-		t := kmsg.MetadataResponseTopic{
-			ErrorCode: codeIf(b.lacksTopics, kerr.UnknownTopicOrPartition), Partitions: make([]kmsg.MetadataResponseTopicPartition, 1),
+	fake.Txns = b.txns
+	fake.Topics["t"] = clustertest.Topic{ID: [16]byte{1}, Partitions: 2, IsHidden: b.hidesTopic}
+	fake.Topics[entity.Topic(entity.Txn)] = clustertest.Topic{Partitions: 1}
+	maps.Copy(fake.Groups, b.groups)
+	for id, all := range b.offsets {
+		if all != nil {
+			fake.Offsets[id] = clustertest.OffsetsOf(listOf(all)...)
 		}
-		return &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1), Topics: []kmsg.MetadataResponseTopic{t}}
-	case *kmsg.FindCoordinatorRequest:
-		resp := &kmsg.FindCoordinatorResponse{}
-		for _, key := range r.CoordinatorKeys {
-			code := max(codeIf(b.lacksTopics, kerr.CoordinatorNotAvailable), codeIf(b.deniesNames, kerr.GroupAuthorizationFailed))
-			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, ErrorCode: code})
-		}
-		return resp
-	case *kmsg.DescribeGroupsRequest:
-		resp := &kmsg.DescribeGroupsResponse{}
-		for _, id := range r.Groups {
-			g := kmsg.DescribeGroupsResponseGroup{Group: id, State: "Dead"}
-			if b.members[id] {
-				g.State, g.Members = "Stable", make([]kmsg.DescribeGroupsResponseGroupMember, 1)
-			} else if b.offsets[id] != nil {
-				g.State = "Empty"
-			}
-			resp.Groups = append(resp.Groups, g)
-		}
-		return resp
-	case *kmsg.OffsetFetchRequest:
-		return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{b.fetch(r.Groups[0])}}
-	case *kmsg.DescribeTransactionsRequest:
-		t, has := b.txns[r.TransactionalIDs[0]]
-		t.TransactionalID, t.ErrorCode = r.TransactionalIDs[0], codeIf(!has, kerr.TransactionalIDNotFound)
-		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{t}}
-	case *kmsg.ListOffsetsRequest:
-		p := kmsg.ListOffsetsResponseTopicPartition{ErrorCode: codeIf(b.deniesLog, kerr.TopicAuthorizationFailed)}
-		if r.Topics[0].Partitions[0].Timestamp == -1 {
-			p.Offset = int64(len(b.offsets))
-		}
-		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}
-	case *kmsg.FetchRequest:
-		p := kmsg.FetchResponseTopicPartition{RecordBatches: b.records()}
-		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{p}}}}
-	}
-	return nil
-}
-
-func (b *broker) fetch(r kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
-	t := kmsg.OffsetFetchResponseGroupTopic{Topic: "t"}
-	switch {
-	case r.Topics != nil:
-		t.Partitions = []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: -1, ErrorCode: codeIf(b.hidesTopic, kerr.TopicAuthorizationFailed)}}
-	case !b.hidesTopic:
-		for partition, offset := range b.offsets[r.Group] {
-			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: partition, Offset: offset})
+		if b.members[id] {
+			fake.Groups[id] = clustertest.Group{Type: cluster.ClassicGroup, ProtocolType: "consumer", Members: make([]clustertest.Member, 1)}
 		}
 	}
-	return kmsg.OffsetFetchResponseGroup{Group: r.Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}}
+	if len(b.offsets) > 0 {
+		fake.Logs[0].Batches = []clustertest.Batch{{Next: int64(len(b.offsets)), Bytes: b.records()}}
+	}
+	if b.deniesNames {
+		fake.Refusals[kmsg.FindCoordinator] = kerr.GroupAuthorizationFailed.Code
+	}
+	if b.deniesLog {
+		fake.Refusals[kmsg.ListOffsets] = kerr.TopicAuthorizationFailed.Code
+	}
+	return fake
 }
 
 // records returns __consumer_offsets, with one commit of each group.

@@ -14,27 +14,29 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 const (
-	partitions   = 3 // of __consumer_offsets; kcoord has another number of shards
-	offsetsTopic = "__consumer_offsets"
-	topic        = "orders"
+	partitions = 3 // of __consumer_offsets; kcoord has another number of shards
+	topic      = "orders"
 )
 
 var topicID = [16]byte{1}
 
-// broker is a single broker with a log of __consumer_offsets. It answers the requests of polls from that log, too.
+// broker writes __consumer_offsets like a coordinator. The fake broker serves that log, and the groups that result from it.
 type broker struct {
 	mu   sync.Mutex
+	fake *clustertest.Broker // nil after a change
 	logs [partitions][]batch
 	ends [partitions]int64
 	// cleaned has the number of batches that compaction has left. No election loses them.
 	cleaned [partitions]int
 	epoch   int32
+	epochs  [partitions][]clustertest.Epoch // those after the first one
 	// maxBatches limits the batches of a response, and latency is the time that each fetch takes.
 	maxBatches int
 	latency    time.Duration
@@ -69,6 +71,7 @@ func record(key groupmeta.Key, value groupmeta.Value, version int16) (r recordba
 func (b *broker) append(group string, txn storage.Txn, records ...recordbatch.Record) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.fake = nil
 	p := entity.Partition(group, partitions)
 	for i := range records {
 		records[i].Offset, records[i].Timestamp, records[i].Headers = b.ends[p]+int64(i), time.Now().UnixMilli(), []byte{0}
@@ -126,6 +129,7 @@ func (b *broker) delete(group string, some ...int32) {
 func (b *broker) compact(dropsTombstones bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.fake = nil
 	for p, log := range b.logs {
 		seen, kept := map[string]bool{}, []batch(nil)
 		for i, one := range slices.Backward(log) {
@@ -148,6 +152,7 @@ func (b *broker) compact(dropsTombstones bool) {
 func (b *broker) elect(group string, lost int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.fake = nil
 	b.epoch++
 	if p := entity.Partition(group, partitions); lost > 0 && len(b.logs[p]) > 0 {
 		kept := max(len(b.logs[p])-lost, b.cleaned[p])
@@ -156,11 +161,16 @@ func (b *broker) elect(group string, lost int) {
 			b.ends[p] = b.logs[p][kept-1].next
 		}
 	}
+	for p, end := range b.ends {
+		kept := slices.DeleteFunc(b.epochs[p], func(e clustertest.Epoch) bool { return e.Start >= end })
+		b.epochs[p] = append(kept, clustertest.Epoch{Number: b.epoch, Start: end})
+	}
 }
 
 func (b *broker) set(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.fake = nil
 	change()
 }
 
@@ -227,7 +237,7 @@ func (b *broker) groups() map[string]brokerGroup {
 }
 
 // Send implements cluster.Sender.
-func (b *broker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+func (b *broker) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
 	if req.Key() == kmsg.Fetch.Int16() {
 		time.Sleep(b.latency)
 	}
@@ -236,79 +246,55 @@ func (b *broker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respon
 	if b.isDown {
 		return nil, errors.New("the broker is down")
 	}
-	req.SetVersion(cmp.Or(req.GetVersion(), req.MaxVersion()))
-	switch req := req.(type) {
-	case *kmsg.MetadataRequest:
-		return b.metadata(req), nil
-	case *kmsg.FetchRequest:
-		return b.fetch(req), nil
-	case *kmsg.ListOffsetsRequest:
-		t := kmsg.ListOffsetsResponseTopic{Topic: offsetsTopic}
-		for _, p := range req.Topics[0].Partitions {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: map[int64]int64{-1: b.ends[p.Partition]}[p.Timestamp]})
-		}
-		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{t}}, nil
-	case *kmsg.OffsetForLeaderEpochRequest:
-		t := kmsg.OffsetForLeaderEpochResponseTopic{Topic: offsetsTopic}
-		for _, p := range req.Topics[0].Partitions {
-			end := b.ends[p.Partition]
-			if i := slices.IndexFunc(b.logs[p.Partition], func(one batch) bool { return one.epoch > p.LeaderEpoch }); i >= 0 {
-				end = b.logs[p.Partition][i].base
-			}
-			if b.lacksEpochs {
-				end = -1
-			}
-			t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, EndOffset: end})
-		}
-		return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{t}}, nil
-	case *kmsg.DescribeConfigsRequest:
-		r := kmsg.DescribeConfigsResponseResource{Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "offsets.retention.minutes", Value: new("120")}}}
-		if b.hidesSettings {
-			r = kmsg.DescribeConfigsResponseResource{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
-		}
-		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{r}}, nil
+	if b.timesOut && req.Key() == kmsg.OffsetFetch.Int16() {
+		return nil, kerr.RequestTimedOut
 	}
-	return b.coordinate(req)
+	if b.fake == nil {
+		b.fake = b.newFake()
+	}
+	return b.fake.Request(ctx, req)
 }
 
-func (b *broker) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	resp := &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}}}
-	for _, asked := range req.Topics {
-		t := kmsg.MetadataResponseTopic{Topic: asked.Topic, TopicID: topicID}
-		for p := range int32(partitions) {
-			t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, Leader: 1, LeaderEpoch: b.epoch})
-		}
-		if *asked.Topic == topic {
-			t.TopicID[1] = b.recreations
-		}
-		if *asked.Topic == topic && b.lacksTopic {
-			t = kmsg.MetadataResponseTopic{Topic: asked.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code}
-		}
-		resp.Topics = append(resp.Topics, t)
+func (b *broker) newFake() *clustertest.Broker {
+	fake := clustertest.New()
+	fake.Logs, fake.LeaderEpoch, fake.MaxBatches = b.encodedLogs(), b.epoch, cmp.Or(b.maxBatches, 1000)
+	fake.Settings["offsets.retention.minutes"] = "120"
+	if !b.lacksTopic {
+		fake.Topics[topic] = clustertest.Topic{ID: [16]byte{topicID[0], b.recreations}, Partitions: partitions}
 	}
-	return resp
+	if b.isDenied {
+		fake.Refusals[kmsg.Fetch] = kerr.TopicAuthorizationFailed.Code
+	}
+	if b.hidesSettings {
+		fake.Refusals[kmsg.DescribeConfigs] = kerr.ClusterAuthorizationFailed.Code
+	}
+	for id, g := range b.groups() {
+		shown := clustertest.Group{Type: cluster.ClassicGroup, ProtocolType: g.ProtocolType, IsDenied: b.hidesGroups}
+		for _, m := range g.Members {
+			shown.Members = append(shown.Members, clustertest.Member{
+				MemberID: m.MemberID, ClientID: m.ClientID, ClientHost: m.ClientHost, ProtocolMetadata: m.Subscription, MemberAssignment: m.Assignment,
+			})
+		}
+		var offsets []cluster.Offset
+		for p, offset := range g.offsets {
+			offsets = append(offsets, cluster.Offset{Topic: topic, Partition: p, Offset: offset, LeaderEpoch: -1})
+		}
+		fake.Groups[id], fake.Offsets[id] = shown, clustertest.OffsetsOf(offsets...)
+	}
+	return fake
 }
 
-func (b *broker) fetch(req *kmsg.FetchRequest) *kmsg.FetchResponse {
-	t, room := kmsg.FetchResponseTopic{}, cmp.Or(b.maxBatches, 1000)
-	for _, asked := range req.Topics[0].Partitions {
-		p := kmsg.FetchResponseTopicPartition{Partition: asked.Partition, HighWatermark: b.ends[asked.Partition]}
-		switch {
-		case b.isDenied:
-			p.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		case asked.CurrentLeaderEpoch != b.epoch:
-			p.ErrorCode = kerr.FencedLeaderEpoch.Code
-		case asked.FetchOffset > p.HighWatermark:
-			p.ErrorCode = kerr.OffsetOutOfRange.Code
+func (b *broker) encodedLogs() []clustertest.Log {
+	logs := make([]clustertest.Log, partitions)
+	for p := range logs {
+		for _, one := range b.logs[p] {
+			logs[p].Batches = append(logs[p].Batches, clustertest.Batch{Next: one.next, Bytes: one.appendTo(nil)})
 		}
-		for _, one := range b.logs[asked.Partition] {
-			if p.ErrorCode == 0 && one.next > asked.FetchOffset && room > 0 {
-				p.RecordBatches, room = one.appendTo(p.RecordBatches), room-1
-			}
+		if !b.lacksEpochs {
+			logs[p].Epochs = append([]clustertest.Epoch{{}}, b.epochs[p]...)
 		}
-		t.Partitions = append(t.Partitions, p)
 	}
-	return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{t}}
+	return logs
 }
 
 func (b batch) appendTo(dst []byte) []byte {
@@ -323,60 +309,4 @@ func (b batch) appendTo(dst []byte) []byte {
 		h.Attributes |= recordbatch.Control
 	}
 	return recordbatch.Encode(dst, h, b.records)
-}
-
-// coordinate answers the requests of polls.
-func (b *broker) coordinate(req kmsg.Request) (kmsg.Response, error) {
-	groups := b.groups()
-	if b.hidesGroups {
-		groups = nil
-	}
-	state := func(g brokerGroup) string {
-		if !g.exists() {
-			return "Dead"
-		} else if len(g.Members) == 0 {
-			return "Empty"
-		}
-		return "Stable"
-	}
-	switch req := req.(type) {
-	case *kmsg.FindCoordinatorRequest:
-		resp := new(kmsg.FindCoordinatorResponse)
-		for _, id := range req.CoordinatorKeys {
-			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: 1})
-		}
-		return resp, nil
-	case *kmsg.ListGroupsRequest:
-		resp := new(kmsg.ListGroupsResponse)
-		for id, g := range groups {
-			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: id, ProtocolType: g.ProtocolType, GroupState: state(g)})
-		}
-		return resp, nil
-	case *kmsg.DescribeGroupsRequest:
-		resp := new(kmsg.DescribeGroupsResponse)
-		for _, id := range req.Groups {
-			d := kmsg.DescribeGroupsResponseGroup{Group: id, ProtocolType: groups[id].ProtocolType, State: state(groups[id])}
-			for _, m := range groups[id].Members {
-				d.Members = append(d.Members, kmsg.DescribeGroupsResponseGroupMember{
-					MemberID: m.MemberID, ClientID: m.ClientID, ClientHost: m.ClientHost, ProtocolMetadata: m.Subscription, MemberAssignment: m.Assignment,
-				})
-			}
-			resp.Groups = append(resp.Groups, d)
-		}
-		return resp, nil
-	case *kmsg.OffsetFetchRequest:
-		if b.timesOut {
-			return nil, kerr.RequestTimedOut
-		}
-		resp := new(kmsg.OffsetFetchResponse)
-		for _, asked := range req.Groups {
-			t := kmsg.OffsetFetchResponseGroupTopic{Topic: topic}
-			for p, offset := range groups[asked.Group].offsets {
-				t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p, Offset: offset, LeaderEpoch: -1})
-			}
-			resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: asked.Group, Topics: []kmsg.OffsetFetchResponseGroupTopic{t}})
-		}
-		return resp, nil
-	}
-	return nil, cluster.ErrUnsupported
 }
