@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -120,27 +119,6 @@ func isAnswer(err error) bool {
 
 func isDenied(err error) bool {
 	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
-}
-
-var errHiddenSetting = errors.New("the broker does not show the setting")
-
-// setting returns a numeric setting of the broker.
-func (b *broker) setting(ctx context.Context, name string) (int, error) {
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(b.node)), ConfigNames: []string{name}},
-	}}
-	resp, err := req.RequestWith(ctx, b)
-	if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
-		return 0, failure(req, err)
-	}
-	for _, resource := range resp.Resources {
-		for _, c := range resource.Configs {
-			if value, err := strconv.Atoi(*cmp.Or(c.Value, new(""))); c.Name == name && err == nil {
-				return value, nil
-			}
-		}
-	}
-	return 0, errHiddenSetting
 }
 
 // fetch sets the broker's offsets, or the error, of each round.

@@ -3,10 +3,10 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 	"unicode/utf16"
 
@@ -103,14 +103,22 @@ func (r *round) checkMetadata(ctx context.Context) error {
 	if longest.Metadata == "" {
 		return nil
 	}
-	limit, err := r.broker.setting(ctx, metadataLimit)
+	known := r.m.settings.OfBroker(ctx, cluster.Through(r.broker), r.broker.node, 0, metadataLimit)
+	limit, err := strconv.Atoi(known.Values[metadataLimit])
 	switch {
-	case err == nil && metadataLength(longest) > limit:
+	case known.Err != nil && !known.IsRefused:
+		return failureOf(kmsg.DescribeConfigs, known.Err)
+	case known.IsRefused, err != nil:
+		return r.checkMetadataByCopy(longest)
+	case metadataLength(longest) > limit:
 		return largeMetadata{longest}
-	case !errors.Is(err, errHiddenSetting):
-		return err
 	}
-	// The broker's copy shows the lengths that it accepts, and the metadata that the mirror had to drop.
+	return nil
+}
+
+// checkMetadataByCopy is for a broker that hides its limit. Its copy shows the lengths that it accepts, and the metadata
+// that the mirror had to drop.
+func (r *round) checkMetadataByCopy(longest cluster.Offset) error {
 	there, _ := find(r.atBroker, longest)
 	wasDropped := contains(r.atBroker, longest) && there.Metadata == ""
 	if length := metadataLength(longest); length > metadataLength(longestMetadata(r.atBroker)) && (wasDropped || length > defaultMetadataLimit) {

@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -150,27 +149,10 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 	return failure(req, kerr.ErrorForCode(code))
 }
 
-// brokerRetention is a broker's offsets.retention.minutes.
-type brokerRetention struct {
-	value time.Duration // 0: the broker does not tell
-	at    time.Time
-}
-
 // retentionAt returns the shorter one of a broker's retention time and kcoord's.
 func (m *Mirror) retentionAt(ctx context.Context, b *broker) time.Duration {
-	const askAgain = 10 * time.Minute
-	cached, _ := m.retentions.Load(b.node)
-	known, _ := cached.(brokerRetention)
-	if time.Since(known.at) > askAgain {
-		minutes, err := b.setting(ctx, "offsets.retention.minutes")
-		if err == nil {
-			known.value = time.Duration(min(minutes, int(ownRetention/time.Minute))) * time.Minute
-		}
-		if _, isUnanswered := errors.AsType[unanswered](err); !isUnanswered {
-			known.at = time.Now()
-			m.retentions.Store(b.node, known)
-		}
-	}
+	const maxAge = 10 * time.Minute
+	known := m.settings.OfBroker(ctx, cluster.Through(b), b.node, maxAge, cluster.OffsetsRetentionKey)
 	own := m.store.Retention()
-	return min(cmp.Or(known.value, own), own)
+	return min(cmp.Or(known.OffsetsRetention(), own), own)
 }

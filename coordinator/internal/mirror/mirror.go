@@ -118,8 +118,7 @@ type Mirror struct {
 	pacer    pacer
 	commands wait.Batcher[string, []*round]
 	slow     sync.Map // by node id: whether the broker's latest batch was slow
-
-	retentions sync.Map // of brokerRetention, by node id
+	settings cluster.SettingsCache
 
 	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
 	unswept atomic.Pointer[time.Time]

@@ -345,6 +345,14 @@ func TestPlanChecksMetadata(t *testing.T) {
 	}
 }
 
+func TestPlanNeedsTheLimitOfMetadata(t *testing.T) {
+	run(t, "a failure is no refusal", func(w *world) {
+		w.mirrored(1)
+		w.do(func() { w.broker.Refusals[kmsg.DescribeConfigs] = kerr.RequestTimedOut.Code })
+		w.expectError(w.Check(w.t.Context(), "g"), "DescribeConfigs at the broker")
+	})
+}
+
 func TestNoteHasTheBypass(t *testing.T) {
 	expect := func(w *world, want bool) {
 		w.t.Helper()
