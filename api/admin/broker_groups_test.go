@@ -59,7 +59,7 @@ func TestDescribeAtBroker(t *testing.T) {
 		{[]kmsg.Response{classic("Empty", 0), offsets(0, 0)}, "true 0 classic Empty in-0=5 in-1=7"},
 		{[]kmsg.Response{classic("Dead", notFound), consumer, offsets(0, 0)}, "true 0 consumer Stable in-0=5 in-1=7 in-2=-1"},
 		{[]kmsg.Response{classic("Dead", 0), streams, offsets(0, 0)}, "true 0 streams Stable in-0=5 in-1=7 by-key-3=-1"},
-		{[]kmsg.Response{share}, "true 0 share Empty"},
+		{[]kmsg.Response{classic("Dead", notFound), share}, "true 0 share Empty"},
 		{[]kmsg.Response{classic("Dead", 0)}, "false 69  Dead"},
 		// A failure is neither a missing group, nor a group without offsets.
 		{[]kmsg.Response{classic("", denied)}, "true 30  Unknown"},
