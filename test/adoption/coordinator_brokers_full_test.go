@@ -104,7 +104,7 @@ var leftToBrokers = rig.Settings{"broker.groups": "[^n].*", "broker.transactiona
 
 // setUp is a cluster on its way to coordinator brokers.
 type setUp struct {
-	*rig.Split
+	*rig.Site
 	t       *testing.T
 	admin   *kadm.Client // of a client that knows only a data broker
 	offsets map[string]int64
@@ -118,7 +118,7 @@ func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
 	ofKcoord := maps.Clone(leftToBrokers)
 	maps.Copy(ofBrokers, partitions)
 	maps.Copy(ofKcoord, partitions)
-	s := &setUp{Split: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, offsets: map[string]int64{}}
+	s := &setUp{Site: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, offsets: map[string]int64{}}
 	s.Data.Start()
 	rig.Check(t, s.Data[0].Direct.CreateTopic("orders"))
 	s.admin = kadm.NewClient(s.client())

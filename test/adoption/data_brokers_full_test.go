@@ -18,7 +18,7 @@ func TestBesideCoordinatorBrokers(t *testing.T) {
 		"offsets.topic.num.partitions": "6", "transaction.state.log.num.partitions": "3", "share.coordinator.state.topic.num.partitions": "3",
 		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 	}), quickGroups(txnsAtBroker))
-	split.Start()
+	split.StartSplit()
 	data := split.Data[0]
 	t.Run("moves", func(t *testing.T) {
 		for _, c := range []struct {

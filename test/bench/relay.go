@@ -14,7 +14,7 @@ func (b *bench) startSplit(name, leader string) *server {
 	settings := b.kcoordSettings()
 	settings["offsets.mirror.enable"] = "false" // it would compete with the next turn
 	split := rig.NewSplit(b.t, 1, 3, rig.Settings{"offsets.topic.num.partitions": "1"}, settings)
-	split.Start()
+	split.StartSplit()
 	b.createTopic(split.Data[0])
 	split.Kcoord.Admin("quorum", "transfer", leader)
 	s := kcoordServer(name, split.Kcoord)

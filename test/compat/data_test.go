@@ -31,16 +31,16 @@ func TestReleasedData(t *testing.T) {
 
 func writeData(t *testing.T, file string, isQuorum bool) {
 	dir := t.TempDir()
-	s := newSite(t, dir, isQuorum)
+	s := newRecording(t, dir, isQuorum)
 	ids, err := json.Marshal(s.fill())
 	rig.Check(t, errors.Join(err, os.WriteFile(filepath.Join(dir, "clients.json"), ids, 0o644)))
 	s.archive(dir, file)
 }
 
 // archive kills the node, and writes the site's folder to a file.
-func (s *site) archive(dir, file string) {
-	s.node.Kill()
-	s.broker.Stop()
+func (s *recording) archive(dir, file string) {
+	s.Node().Kill()
+	s.Broker().Dev.Stop()
 	pack(s.t, dir, file)
 }
 
@@ -72,45 +72,45 @@ func checkData(t *testing.T, file string, isQuorum bool) {
 	ids, err := os.ReadFile(filepath.Join(dir, "clients.json"))
 	rig.Check(t, errors.Join(err, json.Unmarshal(ids, &c)))
 
-	s := newSite(t, dir, isQuorum)
-	s.node.Settings[abortInterval] = "100"
-	s.broker.Stop() // without a broker, the open transaction does not time out
-	s.node.Start()
+	s := newRecording(t, dir, isQuorum)
+	s.Node().Settings[abortInterval] = "100"
+	s.Broker().Dev.Stop() // without a broker, the open transaction does not time out
+	s.Node().Start()
 	s.expectOffset("solo", 8)
 	s.expectOffset("readers", 11)
 	s.expectMember(c.Member)
-	if _, err := s.node.Offset("readers", topic); !errors.Is(err, kerr.UnstableOffsetCommit) {
+	if _, err := s.Node().Offset("readers", topic); !errors.Is(err, kerr.UnstableOffsetCommit) {
 		t.Errorf("the open transaction has no pending offset: %v", err)
 	}
 
-	s.broker.Start()
+	s.Broker().Dev.Start()
 	rig.Await(t, "the timeout of the open transaction", func() bool { return s.describe(c.Open).State == "CompleteAbort" })
 	c.Open.Epoch++
 	s.expectTransaction(c.Open, "CompleteAbort")
 	s.expectTransaction(c.Done, "CompleteCommit")
-	if got := s.Offset("readers", topic); got != 11 {
+	if got := s.Kcoord.Offset("readers", topic); got != 11 {
 		t.Errorf("the offset after the abort is %d, want 11", got)
 	}
-	if status, err := s.node.Admin("downgrade", "status"); err != nil || !strings.Contains(status, "4.3-IV") {
+	if status, err := s.Node().Admin("downgrade", "status"); err != nil || !strings.Contains(status, "4.3-IV") {
 		t.Errorf("the finalized version is not 4.3: %s, %v", status, err)
 	}
-	if want := "kcoord_group_resident_entries 4\n"; !strings.Contains(scrape(t, s.node), want) {
+	if want := "kcoord_group_resident_entries 4\n"; !strings.Contains(scrape(t, s.Node()), want) {
 		t.Errorf("two groups with one offset each are in memory, but the metrics lack %q", want)
 	}
 
 	s.commit("readers", c.Member, 13) // the member continues in its generation
 
-	s.node.Stop()
-	checkpoints, _ := filepath.Glob(filepath.Join(s.node.Data(), "downgrades", "*", "checkpoint"))
+	s.Node().Stop()
+	checkpoints, _ := filepath.Glob(filepath.Join(s.Node().Data(), "downgrades", "*", "checkpoint"))
 	if len(checkpoints) != 1 {
 		t.Fatalf("checkpoints: %v, want one", checkpoints)
 	}
 	rig.MustRun(t, "downgrade", "restore", checkpoints[0], "--yes")
-	s.Start()
+	s.Kcoord.Start()
 	s.expectOffset("solo", 7)
 }
 
-func (s *site) expectOffset(group string, want int64) {
+func (s *recording) expectOffset(group string, want int64) {
 	s.t.Helper()
 	got := ask(s, &kmsg.OffsetFetchRequest{Version: 5, Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}}},
 		func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode }).Topics[0].Partitions[0]
@@ -119,7 +119,7 @@ func (s *site) expectOffset(group string, want int64) {
 	}
 }
 
-func (s *site) expectMember(want member) {
+func (s *recording) expectMember(want member) {
 	s.t.Helper()
 	g := ask(s, &kmsg.DescribeGroupsRequest{Version: 4, Groups: []string{"readers"}},
 		func(r *kmsg.DescribeGroupsResponse) int16 { return r.Groups[0].ErrorCode }).Groups[0]
@@ -132,7 +132,7 @@ func (s *site) expectMember(want member) {
 	}
 }
 
-func (s *site) expectTransaction(p producer, state string) {
+func (s *recording) expectTransaction(p producer, state string) {
 	s.t.Helper()
 	got := s.describe(p)
 	if got.State != state || got.ProducerID != p.ID || got.ProducerEpoch != p.Epoch {

@@ -14,17 +14,17 @@ import (
 func TestOlderDataKeepsOwnFeatures(t *testing.T) {
 	t.Parallel()
 	const level43, warning = 30, "and not the cluster"
-	expect := func(s *site, isOwn bool) {
+	expect := func(s *recording, isOwn bool) {
 		t.Helper()
-		s.Start()
-		levels, err := s.node.Features()
+		s.Kcoord.Start()
+		levels, err := s.Node().Features()
 		rig.Check(t, err)
-		checked, _ := rig.Run(t, s.node.WithSettings("check")...) // it fails, because the ports are in use
-		isShown, isLogged := levels["metadata.version"] == level43, strings.Contains(s.node.Log(), warning)
+		checked, _ := rig.Run(t, s.Node().WithSettings("check")...) // it fails, because the ports are in use
+		isShown, isLogged := levels["metadata.version"] == level43, strings.Contains(s.Node().Log(), warning)
 		if isChecked := strings.Contains(strings.Join(strings.Fields(checked), " "), warning); isShown != isOwn || isLogged != isOwn || isChecked != isOwn {
-			t.Errorf("want own features: %t, got the levels %v, the log\n%s\nand the check\n%s", isOwn, levels, s.node.Log(), checked)
+			t.Errorf("want own features: %t, got the levels %v, the log\n%s\nand the check\n%s", isOwn, levels, s.Node().Log(), checked)
 		}
-		s.node.Stop()
+		s.Node().Stop()
 	}
 	for _, kind := range []string{"alone", "quorum"} {
 		archive, err := zip.OpenReader("testdata/releases/e65fcdbe/" + kind + ".zip")
@@ -32,25 +32,25 @@ func TestOlderDataKeepsOwnFeatures(t *testing.T) {
 		dir := t.TempDir()
 		rig.Check(t, os.CopyFS(dir, archive))
 		rig.Check(t, archive.Close())
-		old := newSite(t, dir, kind == "quorum")
+		old := newRecording(t, dir, kind == "quorum")
 		expect(old, true)
-		old.Start()
-		old.Admin("upgrade", "--to", "4.4", "--yes") // this build writes the finalized version
-		old.Admin("downgrade", "--to", "4.3", "--yes")
-		old.node.Stop()
+		old.Kcoord.Start()
+		old.Kcoord.Admin("upgrade", "--to", "4.4", "--yes") // this build writes the finalized version
+		old.Kcoord.Admin("downgrade", "--to", "4.3", "--yes")
+		old.Node().Stop()
 		expect(old, true)
-		old.node.Settings["features.scope"] = "cluster"
+		old.Node().Settings["features.scope"] = "cluster"
 		expect(old, false)
 
-		fresh := newSite(t, t.TempDir(), kind == "quorum")
+		fresh := newRecording(t, t.TempDir(), kind == "quorum")
 		if fresh.isQuorum {
-			fresh.node.Format("--standalone")
+			fresh.Node().Format("--standalone")
 		}
-		fresh.Start()
-		fresh.Admin("downgrade", "--to", "4.3", "--yes")
-		fresh.node.Stop()
+		fresh.Kcoord.Start()
+		fresh.Kcoord.Admin("downgrade", "--to", "4.3", "--yes")
+		fresh.Node().Stop()
 		expect(fresh, false)
-		fresh.node.Settings["features.scope"] = "kcoord"
+		fresh.Node().Settings["features.scope"] = "kcoord"
 		expect(fresh, true)
 	}
 }

@@ -41,7 +41,7 @@ func TestReleasedMovesAndHistory(t *testing.T) {
 			s, p := openPast(t, unpack(t, file))
 			s.expectHistory(p)
 			// The give-back is overdue, unless the recording is less than a minute old.
-			rig.Await(t, "the end of the unfinished give-back", func() bool { return strings.Contains(s.node.Log(), "did not give up its partitions") })
+			rig.Await(t, "the end of the unfinished give-back", func() bool { return strings.Contains(s.Node().Log(), "did not give up its partitions") })
 			s.expectOffset("readers", 10)
 			s.expectHandover(p.Former)
 		})
@@ -56,50 +56,50 @@ func TestReleasedMovesAndHistory(t *testing.T) {
 	})
 }
 
-// newPastSite is like newSite, but its history does not expire.
-func newPastSite(t *testing.T, dir string) *site {
-	s := newSite(t, dir, false)
-	s.node.Settings["history.retention.ms"], s.node.Settings["history.sample.interval.ms"] = "3153600000000", "1000"
+// newPastRecording is like newRecording, but its history does not expire.
+func newPastRecording(t *testing.T, dir string) *recording {
+	s := newRecording(t, dir, false)
+	s.Node().Settings["history.retention.ms"], s.Node().Settings["history.sample.interval.ms"] = "3153600000000", "1000"
 	return s
 }
 
 func writeMoves(t *testing.T, file string) {
 	dir := t.TempDir()
-	s := newPastSite(t, dir)
-	rig.Check(t, s.broker.CreateTopic(topic))
-	atBroker := &site{t: t, Cluster: rig.Alone(s.broker)}
+	s := newPastRecording(t, dir)
+	rig.Check(t, s.Broker().Dev.CreateTopic(topic))
+	atBroker := &recording{Site: rig.NewSite(s.Brokers, rig.Alone(s.Broker().Dev)), t: t}
 	p := past{Former: atBroker.newProducer("taken")}
-	s.Start()
+	s.Kcoord.Start()
 	s.commit("returned", noMember, 20)
-	s.Admin("groups", "give-back", "returned", "--yes")
-	s.Admin("txns", "take", "taken", "--now", "--yes")
+	s.Kcoord.Admin("groups", "give-back", "returned", "--yes")
+	s.Kcoord.Admin("txns", "take", "taken", "--now", "--yes")
 	s.commit("deleted", noMember, 30)
-	s.Admin("groups", "delete", "deleted", "--yes")
+	s.Kcoord.Admin("groups", "delete", "deleted", "--yes")
 	s.newProducer("fenced")
 	s.newProducer("fenced")
 	s.commit("solo", noMember, 100+resets)
 	for i := range resets {
-		s.Admin("offsets", "set", "solo", topic+":0="+strconv.Itoa(99+resets-i), "--yes")
+		s.Kcoord.Admin("offsets", "set", "solo", topic+":0="+strconv.Itoa(99+resets-i), "--yes")
 	}
 	s.commit("sampled", noMember, 50)
 	rig.Await(t, "a sample", func() bool {
-		out, _ := s.node.Admin("offsets", "history", "sampled", "-o", "json")
+		out, _ := s.Node().Admin("offsets", "history", "sampled", "-o", "json")
 		return strings.Contains(out, "progress")
 	})
 	unpacked := s.historyBytes()
 	rig.Await(t, "the events to be old enough for chunks", func() bool { return s.historyBytes() < unpacked/2 })
 	p.Shown = s.showPast()
-	s.Admin("backup", "save", filepath.Join(dir, "backup"))
+	s.Kcoord.Admin("backup", "save", filepath.Join(dir, "backup"))
 
 	m := s.join()
 	s.commit("readers", m, 10)
 	interrupted := make(chan struct{})
 	go func() {
 		defer close(interrupted)
-		t.Log(s.node.Admin("groups", "give-back", "readers", "--yes"))
+		t.Log(s.Node().Admin("groups", "give-back", "readers", "--yes"))
 	}()
 	rig.Await(t, "the give-back to wait for the member", func() bool {
-		resp, err := rig.Ask[*kmsg.HeartbeatResponse](s.node.Address, &kmsg.HeartbeatRequest{Group: "readers", MemberID: m.ID, Generation: m.Generation})
+		resp, err := rig.Ask[*kmsg.HeartbeatResponse](s.Node().Address, &kmsg.HeartbeatRequest{Group: "readers", MemberID: m.ID, Generation: m.Generation})
 		return err == nil && resp.ErrorCode == kerr.RebalanceInProgress.Code
 	})
 	told, err := json.Marshal(p)
@@ -109,21 +109,21 @@ func writeMoves(t *testing.T, file string) {
 }
 
 // historyBytes restarts the node, so that it packs and measures its history.
-func (s *site) historyBytes() (size int) {
-	s.node.Stop()
-	s.Start()
+func (s *recording) historyBytes() (size int) {
+	s.Node().Stop()
+	s.Kcoord.Start()
 	rig.Await(s.t, "the size of the history", func() bool {
-		_, value, _ := strings.Cut(scrape(s.t, s.node), "\nkcoord_history_bytes ")
+		_, value, _ := strings.Cut(scrape(s.t, s.Node()), "\nkcoord_history_bytes ")
 		fmt.Sscan(value, &size)
 		return size > 0
 	})
 	return size
 }
 
-func (s *site) showPast() map[string]any {
+func (s *recording) showPast() map[string]any {
 	shown := map[string]any{}
 	for _, command := range pastCommands {
-		s.Do(command, func(n *rig.Node) error {
+		s.Kcoord.Do(command, func(n *rig.Node) error {
 			out, err := n.Admin(strings.Fields(command + " -o json")...)
 			var document struct{ Events, Groups []any }
 			err = errors.Join(err, json.NewDecoder(strings.NewReader(out)).Decode(&document)) // warnings follow it
@@ -134,15 +134,15 @@ func (s *site) showPast() map[string]any {
 	return shown
 }
 
-func openPast(t *testing.T, dir string) (s *site, p past) {
+func openPast(t *testing.T, dir string) (s *recording, p past) {
 	told, err := os.ReadFile(filepath.Join(dir, "past.json"))
 	rig.Check(t, errors.Join(err, json.Unmarshal(told, &p)))
-	s = newPastSite(t, dir)
-	s.Start()
+	s = newPastRecording(t, dir)
+	s.Kcoord.Start()
 	return s, p
 }
 
-func (s *site) expectHistory(p past) {
+func (s *recording) expectHistory(p past) {
 	s.t.Helper()
 	s.expectOffset("returned", 20)
 	for command, got := range s.showPast() {
@@ -150,7 +150,7 @@ func (s *site) expectHistory(p past) {
 			s.t.Errorf("%s shows %v, but the release has shown %v", command, got, want)
 		}
 	}
-	s.Admin("groups", "restore", "deleted", "--yes")
+	s.Kcoord.Admin("groups", "restore", "deleted", "--yes")
 	s.expectOffset("deleted", 30)
 }
 
@@ -191,7 +191,7 @@ func canReplaceSample(gotMillis, wantMillis any) bool {
 }
 
 // expectHandover checks that the producer from before the take gets the id that kcoord has issued for it.
-func (s *site) expectHandover(former producer) {
+func (s *recording) expectHandover(former producer) {
 	s.t.Helper()
 	resp := ask(s, &kmsg.InitProducerIDRequest{
 		Version: 4, TransactionalID: &former.Name, TransactionTimeoutMillis: 1, ProducerID: former.ID, ProducerEpoch: former.Epoch,

@@ -53,25 +53,25 @@ const recordLine = `{"type":"OffsetCommitKey","hex":"000100016700017400000000"}`
 
 func TestReleasedOutput(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, t.TempDir(), true)
+	s := newRecording(t, t.TempDir(), true)
 	s.fill()
-	producer := s.broker.Franz(t)
+	producer := s.Broker().Dev.Franz(t)
 	for range 12 { // an offset beyond the end of its log has no lag in seconds
 		rig.Check(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr())
 	}
 	t.Run("metrics", func(t *testing.T) {
-		expectPromises(t, "metrics.txt", append(documentedMetrics(t), metricTypes(scrape(t, s.node))...))
+		expectPromises(t, "metrics.txt", append(documentedMetrics(t), metricTypes(scrape(t, s.Node()))...))
 	})
 	t.Run("routes", func(t *testing.T) {
 		for _, route := range []string{"/livez", "/readyz", "/debug/pprof/", "/debug/pprof/heap"} {
-			rig.Retry(t, route, func() error { return s.node.Probe(route) })
+			rig.Retry(t, route, func() error { return s.Node().Probe(route) })
 		}
 	})
 	t.Run("commands", func(t *testing.T) {
 		var lines []string
 		for _, command := range commands {
 			cmd := exec.CommandContext(t.Context(), rig.Executable(t), strings.Fields(command)...)
-			cmd.Env = []string{"KCOORD_ADMIN=" + s.node.Settings["admin"]}
+			cmd.Env = []string{"KCOORD_ADMIN=" + s.Node().Settings["admin"]}
 			cmd.Stdin, cmd.Stderr = strings.NewReader(recordLine), t.Output()
 			out, _ := cmd.Output()
 			lines = append(lines, fmt.Sprint(command, ": exit code ", cmd.ProcessState.ExitCode()))

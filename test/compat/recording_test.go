@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -27,12 +26,12 @@ var (
 	assignment   = (&kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: []int32{0}}}}).AppendTo(nil)
 )
 
-// site is a kcoord in front of a `kcoord dev`. The broker's folder holds the ids of the cluster and the topic.
-type site struct {
-	*rig.Cluster
-	t            *testing.T
-	broker, node *rig.Node
-	isQuorum     bool
+// recording is a site whose folders can be archived and opened again: one kcoord in front of a `kcoord dev`.
+// The broker's folder holds the ids of the cluster and the topic.
+type recording struct {
+	*rig.Site
+	t        *testing.T
+	isQuorum bool
 }
 
 // clients holds the ids that a release gave to its clients.
@@ -54,34 +53,32 @@ type producer struct {
 	Epoch int16
 }
 
-// newSite starts only the broker. Offsets and ids do not expire, however old the data in dir is.
-func newSite(t *testing.T, dir string, isQuorum bool) *site {
-	s := &site{t: t, isQuorum: isQuorum, broker: rig.NewDev(t, rig.Settings{"data": filepath.Join(dir, "broker"), "offsets.retention.minutes": century})}
-	s.broker.Start()
-	s.node = rig.NewNode(t, rig.Settings{
-		"data": filepath.Join(dir, "node"), "upstream": string(s.broker.Address), "gateway.listen": "0=" + freeport.Address(),
-		"group.initial.rebalance.delay.ms": "0", "offsets.retention.minutes": century,
+// newRecording starts only the broker. Offsets and ids do not expire, however old the data in dir is.
+func newRecording(t *testing.T, dir string, isQuorum bool) *recording {
+	broker := rig.DevWith(t, rig.Settings{"data": filepath.Join(dir, "broker"), "offsets.retention.minutes": century})
+	node := rig.NewGateway(broker, rig.Settings{
+		"data": filepath.Join(dir, "node"), "group.initial.rebalance.delay.ms": "0", "offsets.retention.minutes": century,
 		abortInterval: never, "transaction.remove.expired.transaction.cleanup.interval.ms": never,
 	})
-	s.Cluster = rig.Alone(s.node)
+	kcoord := rig.Alone(node)
 	if isQuorum {
-		s.Cluster = rig.QuorumOf(s.node)
+		kcoord = rig.QuorumOf(node)
 	}
-	return s
+	return &recording{Site: rig.NewSite(rig.Brokers{broker}, kcoord), t: t, isQuorum: isQuorum}
 }
 
 // fill starts a new node, and gives it offsets, a downgrade checkpoint, a member, and a complete and an open transaction.
-func (s *site) fill() (c clients) {
-	rig.Check(s.t, s.broker.CreateTopic(topic))
+func (s *recording) fill() (c clients) {
+	rig.Check(s.t, s.Broker().Dev.CreateTopic(topic))
 	if s.isQuorum {
-		s.node.Format("--standalone")
+		s.Node().Format("--standalone")
 	}
-	s.Start()
+	s.Kcoord.Start()
 	s.commit("solo", noMember, 7)
-	s.Admin("downgrade", "--to", "2.0", "--force")
-	s.Admin("upgrade", "--to", "4.3", "--yes")
-	s.node.Stop() // moves the records so far from pebble's write-ahead log to its tables
-	s.Start()
+	s.Kcoord.Admin("downgrade", "--to", "2.0", "--force")
+	s.Kcoord.Admin("upgrade", "--to", "4.3", "--yes")
+	s.Node().Stop() // moves the records so far from pebble's write-ahead log to its tables
+	s.Kcoord.Start()
 	s.commit("solo", noMember, 8)
 	c.Member = s.join()
 	s.commit("readers", c.Member, 10)
@@ -94,9 +91,9 @@ func (s *site) fill() (c clients) {
 }
 
 // ask retries a request as a client does. The function code finds the error code in the response.
-func ask[T kmsg.Response](s *site, req kmsg.Request, code func(T) int16) (resp T) {
+func ask[T kmsg.Response](s *recording, req kmsg.Request, code func(T) int16) (resp T) {
 	s.t.Helper()
-	s.Do(kmsg.NameForKey(req.Key()), func(leader *rig.Node) (err error) {
+	s.Kcoord.Do(kmsg.NameForKey(req.Key()), func(leader *rig.Node) (err error) {
 		if resp, err = rig.Ask[T](leader.Address, req); err != nil {
 			return err
 		}
@@ -105,7 +102,7 @@ func ask[T kmsg.Response](s *site, req kmsg.Request, code func(T) int16) (resp T
 	return resp
 }
 
-func (s *site) commit(group string, m member, offset int64) {
+func (s *recording) commit(group string, m member, offset int64) {
 	ask(s, &kmsg.OffsetCommitRequest{
 		Version: 7, Group: group, MemberID: m.ID, Generation: m.Generation,
 		Topics: []kmsg.OffsetCommitRequestTopic{{
@@ -115,7 +112,7 @@ func (s *site) commit(group string, m member, offset int64) {
 }
 
 // join asks for the longest session that the embedded broker allows. A longer one would prevent a give-back.
-func (s *site) join() member {
+func (s *recording) join() member {
 	joined := ask(s, &kmsg.JoinGroupRequest{
 		Version: 5, Group: "readers", InstanceID: new(instanceID), SessionTimeoutMillis: 300_000, RebalanceTimeoutMillis: 1_800_000,
 		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription}},
@@ -128,14 +125,14 @@ func (s *site) join() member {
 }
 
 // newProducer asks for the shortest timeout. So a new recording is as overdue as one that is years old.
-func (s *site) newProducer(name string) producer {
+func (s *recording) newProducer(name string) producer {
 	resp := ask(s, &kmsg.InitProducerIDRequest{Version: 1, TransactionalID: &name, TransactionTimeoutMillis: 1},
 		func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	return producer{name, resp.ProducerID, resp.ProducerEpoch}
 }
 
 // begin opens a transaction with a partition and a pending offset.
-func (s *site) begin(p producer, m member, offset int64) {
+func (s *recording) begin(p producer, m member, offset int64) {
 	ask(s, &kmsg.AddPartitionsToTxnRequest{
 		Version: 2, TransactionalID: p.Name, ProducerID: p.ID, ProducerEpoch: p.Epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: []int32{0}}},
@@ -152,13 +149,13 @@ func (s *site) begin(p producer, m member, offset int64) {
 }
 
 // end commits a transaction, and waits for its markers.
-func (s *site) end(p producer) {
+func (s *recording) end(p producer) {
 	ask(s, &kmsg.EndTxnRequest{Version: 2, TransactionalID: p.Name, ProducerID: p.ID, ProducerEpoch: p.Epoch, Commit: true},
 		func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
 	rig.Await(s.t, "the markers of "+p.Name, func() bool { return s.describe(p).State == "CompleteCommit" })
 }
 
-func (s *site) describe(p producer) kmsg.DescribeTransactionsResponseTransactionState {
+func (s *recording) describe(p producer) kmsg.DescribeTransactionsResponseTransactionState {
 	return ask(s, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{p.Name}},
 		func(r *kmsg.DescribeTransactionsResponse) int16 { return r.TransactionStates[0].ErrorCode }).TransactionStates[0]
 }

@@ -18,32 +18,28 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// startSplit starts two data brokers and three coordinator brokers. The site's brokers are the data brokers. Its fronts lead
-// to the sidecars, and its backs to the data brokers.
-func startSplit(t *testing.T) (*site, *rig.Split) {
-	split := rig.NewSplit(t, 2, 3, brokerSettings(2), nil)
-	s := &site{t: t, brokers: split.Data, kcoord: split.Kcoord}
-	for _, b := range split.Data {
+// startSplit starts two data brokers and three coordinator brokers. The fronts lead to the sidecars, and the
+// backs to the data brokers.
+func startSplit(t *testing.T) *proxied {
+	s := &proxied{Site: rig.NewSplit(t, 2, 3, brokerSettings(2), nil), t: t}
+	for _, b := range s.Data {
 		b.Client.Advertised = freeport.Address()
 		s.backs = append(s.backs, lateproxy.StartAt(t, b.Client.Advertised, b.Client.Address))
 	}
-	for i, b := range split.Coordinators {
-		n := split.Kcoord.Nodes[i]
+	for _, b := range s.Coordinators {
+		n := s.SidecarOf(b)
 		b.Client.Advertised = freeport.Address()
 		n.Settings["advertised.listeners"] = "PLAINTEXT://" + b.Client.Advertised
 		s.fronts = append(s.fronts, lateproxy.StartAt(t, b.Client.Advertised, string(n.Address)))
 		matchWorkers(n)
 	}
-	s.bootstrap = split.Bootstrap()
-	split.Start()
-	return s, split
+	s.StartSplit()
+	return s
 }
 
 func TestCoordinatorBrokers(t *testing.T) {
-	site, split := startSplit(t)
-	r := &run{site: site, random: rand.New(rand.NewPCG(*seed, 0)), isDamaged: map[any]bool{}}
-	nodes := split.Kcoord.Nodes
-	brokerOf := func(n *rig.Node) *rig.Broker { return split.Coordinators[n.ID-1] }
+	r := &run{proxied: startSplit(t), random: rand.New(rand.NewPCG(*seed, 0)), isDamaged: map[any]bool{}}
+	nodes := r.Kcoord.Nodes
 	step := func(name string, do func()) {
 		began := time.Now()
 		do()
@@ -56,28 +52,28 @@ func TestCoordinatorBrokers(t *testing.T) {
 			expectNoRecords(t, n)
 		}
 		step("the leader is killed, and restarts", func() {
-			n := split.Kcoord.Leader()
+			n := r.Kcoord.Leader()
 			r.stopSidecar(n, n.Kill)
 			r.startSidecar(n)
 			n.AwaitReady()
 		})
-		follower := split.Kcoord.Others(split.Kcoord.Leader())[0]
+		follower := r.Kcoord.Others(r.Kcoord.Leader())[0]
 		step("a follower stays dead, and its broker is stopped", func() {
 			r.stopSidecar(follower, follower.Kill)
-			brokerOf(follower).Stop()
+			r.BrokerOf(follower).Stop()
 		})
 		r.startSidecar(follower)
-		split.Restart(brokerOf(follower))
-		leader := split.Kcoord.Leader()
-		step("the leader's broker is killed", brokerOf(leader).Kill)
-		split.Restart(brokerOf(leader))
+		r.Restart(r.BrokerOf(follower))
+		leader := r.Kcoord.Leader()
+		step("the leader's broker is killed", r.BrokerOf(leader).Kill)
+		r.Restart(r.BrokerOf(leader))
 		for _, n := range nodes {
 			step("a rolling restart stops "+n.String()+" and its broker", func() {
-				brokerOf(n).Stop()
+				r.BrokerOf(n).Stop()
 				r.stopSidecar(n, n.Stop)
 			})
 			r.startSidecar(n)
-			split.Restart(brokerOf(n))
+			r.Restart(r.BrokerOf(n))
 		}
 		step("all sidecars are dead for a while", func() {
 			for _, n := range nodes {
@@ -90,7 +86,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 			}
 		})
 		plain.awaitRecords(10)
-		split.Kcoord.Start()
+		r.Kcoord.Start()
 		r.injectFaults([]string{"late-control", "late-marker", "cut", "zombie"})
 		for _, n := range nodes {
 			n.ExpectNothingPassed(t)
@@ -100,12 +96,12 @@ func TestCoordinatorBrokers(t *testing.T) {
 
 // stopSidecar also closes the sidecar's proxy, so that its address refuses connections. franz-go gives up if a proxy accepts
 // a connection and closes it.
-func (s *site) stopSidecar(n *rig.Node, stop func()) {
+func (s *proxied) stopSidecar(n *rig.Node, stop func()) {
 	stop()
 	s.fronts[n.ID-1].Close()
 }
 
-func (s *site) startSidecar(n *rig.Node) {
+func (s *proxied) startSidecar(n *rig.Node) {
 	n.Start()
 	s.fronts[n.ID-1] = lateproxy.StartAt(s.t, s.fronts[n.ID-1].Addr(), string(n.Address))
 }
@@ -143,8 +139,8 @@ type plainProducer struct {
 }
 
 func startPlainProducer(r *run) *plainProducer {
-	topic := r.createTopic("plain", partitions, len(r.brokers))
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.bootstrap...), kgo.DefaultProduceTopic(topic.Name))
+	topic := r.CreateTopic(r.t, "plain", partitions)
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.Bootstrap()...), kgo.DefaultProduceTopic(topic.Name))
 	rig.Check(r.t, err)
 	p, ended := &plainProducer{t: r.t}, make(chan struct{})
 	r.t.Cleanup(func() { <-ended; client.Close() })

@@ -18,9 +18,9 @@ func (r *run) explainFailure() {
 		return
 	}
 	// If a node is damaged, each command could wait for a repair that never comes.
-	if i := slices.IndexFunc(r.kcoord.Nodes, (*rig.Node).Runs); i >= 0 && !r.isDamaged[anyNode] {
+	if i := slices.IndexFunc(r.Kcoord.Nodes, (*rig.Node).Runs); i >= 0 && !r.isDamaged[anyNode] {
 		for _, command := range []string{"groups describe " + workerGroup, "groups history " + workerGroup, "txns list"} {
-			out, _ := r.kcoord.Nodes[i].Admin(append(strings.Fields(command), "--output=wide")...) // out includes errors
+			out, _ := r.Kcoord.Nodes[i].Admin(append(strings.Fields(command), "--output=wide")...) // out includes errors
 			r.t.Logf("kcoord %s:\n%s", command, out)
 		}
 	}

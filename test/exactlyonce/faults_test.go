@@ -79,7 +79,7 @@ func (r *run) expectRunning(nodes ...*rig.Node) {
 func (r *run) killNodes(selectNodes func() []*rig.Node) bool {
 	var nodes []*rig.Node
 	return r.damage(anyNode, r.between(0, 2500*time.Millisecond), func() {
-		r.expectRunning(r.kcoord.Nodes...)
+		r.expectRunning(r.Kcoord.Nodes...)
 		nodes = selectNodes()
 		for _, n := range nodes {
 			n.Kill()
@@ -91,15 +91,15 @@ func (r *run) killNodes(selectNodes func() []*rig.Node) bool {
 	})
 }
 
-func (r *run) killKcoord() bool { return r.killNodes(func() []*rig.Node { return r.kcoord.Nodes }) }
+func (r *run) killKcoord() bool { return r.killNodes(func() []*rig.Node { return r.Kcoord.Nodes }) }
 
 func (r *run) killLeader() bool {
-	return r.killNodes(func() []*rig.Node { return []*rig.Node{r.kcoord.Leader()} })
+	return r.killNodes(func() []*rig.Node { return []*rig.Node{r.Kcoord.Leader()} })
 }
 
 // loseData must make the check find duplicates or a hanging transaction. It needs a single kcoord.
 func (r *run) loseData() bool {
-	n := r.kcoord.Nodes[0]
+	n := r.Kcoord.Nodes[0]
 	return r.damage(anyNode, 0, n.LoseDisk, n.Start)
 }
 
@@ -117,11 +117,11 @@ func pause[P process](r *run, target any, d time.Duration, processes ...P) bool 
 }
 
 func (r *run) pauseKcoord() bool {
-	return pause(r, anyNode, r.between(time.Second/2, 9*time.Second), r.kcoord.Nodes...)
+	return pause(r, anyNode, r.between(time.Second/2, 9*time.Second), r.Kcoord.Nodes...)
 }
 
 func (r *run) pauseBroker() bool {
-	return pause(r, anyBroker, r.between(time.Second/2, 9*time.Second), pick(r, r.brokers))
+	return pause(r, anyBroker, r.between(time.Second/2, 9*time.Second), pick(r, r.Data))
 }
 
 // pauseWorker outlasts the worker's session, and usually its transaction.
@@ -131,7 +131,7 @@ func (r *run) pauseWorker() bool {
 }
 
 func (r *run) killBroker() bool {
-	b := pick(r, r.brokers)
+	b := pick(r, r.Data)
 	return r.damage(anyBroker, r.between(0, 4*time.Second), b.Kill, b.Start)
 }
 
@@ -152,18 +152,18 @@ func (r *run) abortTransaction() bool {
 	if r.isDamaged[anyNode] || r.isDamaged[anyBroker] { // the command would wait for a repair that cannot run meanwhile
 		return false
 	}
-	out, _ := r.kcoord.Leader().Admin("txns", "abort", pick(r, r.workers).id, "--yes")
+	out, _ := r.Kcoord.Leader().Admin("txns", "abort", pick(r, r.workers).id, "--yes")
 	r.t.Log(out)
 	return true
 }
 
 func (r *run) recreateSideTopic() bool {
 	return r.damage(anyBroker, r.between(0, 3*time.Second), func() {
-		_, err := rig.Ask[*kmsg.DeleteTopicsResponse](r.brokers[0].Direct, &kmsg.DeleteTopicsRequest{
+		_, err := rig.Ask[*kmsg.DeleteTopicsResponse](r.Broker().Direct, &kmsg.DeleteTopicsRequest{
 			Version: 4, TopicNames: []string{sideTopic}, TimeoutMillis: 30_000,
 		})
 		rig.Check(r.t, err)
-	}, func() { r.createTopic(sideTopic, 1, len(r.brokers)) })
+	}, func() { r.CreateTopic(r.t, sideTopic, 1) })
 }
 
 func (r *run) proxies() []*lateproxy.Proxy { return slices.Concat(r.fronts, r.backs) }

@@ -14,15 +14,15 @@ import (
 
 // gateways returns the layout with some gateways. They ask the last broker first.
 func gateways(count int) layout {
-	return func(s *site) (nodes []*rig.Node) {
+	return func(s *proxied) (nodes []*rig.Node) {
 		var upstream []string
-		for _, b := range s.brokers {
+		for _, b := range s.Brokers {
 			s.backs = append(s.backs, lateproxy.StartAt(s.t, b.Client.Advertised, b.Client.Address))
 			upstream = slices.Insert(upstream, 0, b.Client.Advertised)
 		}
 		for range count {
 			var listen, advertise []string
-			for _, b := range s.brokers {
+			for _, b := range s.Brokers {
 				port := freeport.Address()
 				front := lateproxy.StartAt(s.t, freeport.Address(), port)
 				s.fronts = append(s.fronts, front)

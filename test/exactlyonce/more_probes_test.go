@@ -31,8 +31,8 @@ func init() {
 func TestGatewayProbes(t *testing.T) { runProbes(t, 3, gateways(1)) }
 
 func (p *probe) restart() {
-	p.kcoord.Kill()
-	p.kcoord.Start()
+	p.Kcoord.Kill()
+	p.Kcoord.Start()
 }
 
 // python returns a command that runs a script with librdkafka.
@@ -84,19 +84,20 @@ func TestBrokerWithoutController(t *testing.T) {
 
 	// This probe is first, because a broker that has handed out a producer id has more in reserve.
 	t.Run("no-ids", func(t *testing.T) {
-		s := startSite(t, brokers, gateways(1))
+		s := startProxied(t, brokers, gateways(1))
 		cutOff(t)
-		s.kcoord.NewProducer("no-ids", rig.V1) // fails the test unless kcoord gets an id from another broker
+		s.Kcoord.NewProducer("no-ids", rig.V1) // fails the test unless kcoord gets an id from another broker
 	})
 
 	// The broker does not know a new topic. kcoord must not conclude that the topic is deleted and needs no marker.
 	t.Run("stale-broker", func(t *testing.T) {
-		p := newProbe(startSite(t, brokers, gateways(1)), "known")
+		p := newProbe(startProxied(t, brokers, gateways(1)), "known")
 		client := p.newClient()
 		p.begin(client, "first")
 		rig.Check(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 		cutOff(t)
-		p.topic = p.createTopic("new", 1, 2)
+		p.topic = p.Topic("new", 1)
+		rig.Retry(t, "a topic on the first two brokers", func() error { return p.topic.Create(t.Context(), 2) })
 		p.begin(client, "second")
 		rig.Check(t, client.EndTransaction(t.Context(), kgo.TryCommit))
 		p.expectCommitted("second")

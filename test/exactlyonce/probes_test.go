@@ -31,18 +31,18 @@ func runProbes(t *testing.T, brokerCount int, newNodes layout) {
 	brokers := newBrokers(t, brokerCount)
 	brokers.Start()
 	for _, name := range slices.Sorted(maps.Keys(probes)) {
-		t.Run(name, func(t *testing.T) { probes[name](newProbe(startSite(t, brokers, newNodes), name)) })
+		t.Run(name, func(t *testing.T) { probes[name](newProbe(startProxied(t, brokers, newNodes), name)) })
 	}
 }
 
 // probe is a site with a topic of one partition. The topic's name is also the transactional id.
 type probe struct {
-	*site
+	*proxied
 	topic txnworker.Topic
 }
 
-func newProbe(s *site, name string) *probe {
-	p := &probe{site: s, topic: s.createTopic(name, 1, len(s.brokers))}
+func newProbe(s *proxied, name string) *probe {
+	p := &probe{proxied: s, topic: s.CreateTopic(s.t, name, 1)}
 	p.expectCommitted() // waits until the partition has a leader
 	return p
 }
@@ -96,9 +96,9 @@ func (p *probe) lateMarker(hold holdFunc, whileHeld func(), options ...kgo.Opt) 
 // lateProduce holds back a record of transaction version 1 until the broker has the abort marker. The record must not
 // begin a transaction that hangs, or that the producer's next commit includes.
 func (p *probe) lateProduce(hold holdFunc, whileHeld func()) {
-	producer := p.kcoord.NewProducer(p.topic.Name, rig.V1)
+	producer := p.Kcoord.NewProducer(p.topic.Name, rig.V1)
 	write := func(value string) error { return producer.WriteOnce(p.front(), p.topic.Name, value) }
-	p.kcoord.Do("the first record", func(*rig.Node) error { return write("aborted") })
+	p.Kcoord.Do("the first record", func(*rig.Node) error { return write("aborted") })
 	record := hold(kmsg.Produce.Int16())
 	result := make(chan error, 1)
 	go func() { result <- write("late") }()
@@ -113,7 +113,7 @@ func (p *probe) lateProduce(hold holdFunc, whileHeld func()) {
 	p.expectCommitted()
 
 	producer.BumpEpoch()
-	p.kcoord.Do("the last record", func(*rig.Node) error { return write("committed") })
+	p.Kcoord.Do("the last record", func(*rig.Node) error { return write("committed") })
 	producer.Commit()
 	p.expectCommitted("committed")
 }
@@ -121,7 +121,7 @@ func (p *probe) lateProduce(hold holdFunc, whileHeld func()) {
 // lateOffsets holds back a TxnOffsetCommit of transaction version 1, so the producer sends it again. The first one
 // arrives during the next transaction, and must not replace that transaction's offset.
 func (p *probe) lateOffsets() {
-	producer, member := p.kcoord.NewProducer(p.topic.Name, rig.V1), p.kcoord.Join("group")
+	producer, member := p.Kcoord.NewProducer(p.topic.Name, rig.V1), p.Kcoord.Join("group")
 	late := p.fronts[0].Hold(kmsg.TxnOffsetCommit.Int16())
 	if producer.SendOffsetOnce(p.front(), member, p.topic.Name, 10) == nil {
 		p.t.Fatal("the proxy did not break the connection")
@@ -132,7 +132,7 @@ func (p *probe) lateOffsets() {
 	producer.SendMemberOffset(member, p.topic.Name, 20)
 	late.Arrive()
 	producer.Commit()
-	if got := p.kcoord.Offset(member.Group, p.topic.Name); got != 20 {
+	if got := p.Kcoord.Offset(member.Group, p.topic.Name); got != 20 {
 		p.t.Errorf("the group has offset %d, want 20", got)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/lateproxy"
 	"github.com/kcoord/kcoord/test/helpers/rig"
-	"github.com/kcoord/kcoord/test/helpers/txnworker"
 )
 
 // newBrokers returns brokers that are not started. They advertise addresses on which a site's proxies listen.
@@ -29,36 +28,33 @@ func brokerSettings(count int) rig.Settings {
 	}
 }
 
-// site is kcoord in front of brokers, with proxies on both sides.
-type site struct {
-	t       *testing.T
-	brokers rig.Brokers
-	kcoord  *rig.Cluster
-	fronts  []*lateproxy.Proxy // from the clients to kcoord; the first one leads to broker 1
-	backs   []*lateproxy.Proxy // from kcoord to each broker
-
-	bootstrap []string
+// proxied is a site with proxies on both sides of kcoord.
+type proxied struct {
+	*rig.Site
+	t      *testing.T
+	fronts []*lateproxy.Proxy // from the clients to kcoord; the first one leads to broker 1
+	backs  []*lateproxy.Proxy // from kcoord to each broker
 }
 
 // layout returns a site's nodes, and starts its proxies.
-type layout func(*site) []*rig.Node
+type layout func(*proxied) []*rig.Node
 
-// startSite starts kcoord and the proxies for the rest of the test. The brokers can outlast the site.
-func startSite(t *testing.T, brokers rig.Brokers, newNodes layout) *site {
-	s := &site{t: t, brokers: brokers}
+// startProxied starts kcoord and the proxies for the rest of the test. The brokers can outlast the site.
+func startProxied(t *testing.T, brokers rig.Brokers, newNodes layout) *proxied {
+	s := &proxied{Site: rig.NewSite(brokers, nil), t: t}
 	nodes := newNodes(s)
 	for _, n := range nodes {
 		matchWorkers(n)
 	}
 	for _, front := range s.fronts {
-		s.bootstrap = append(s.bootstrap, front.Addr())
+		s.Proxies = append(s.Proxies, front.Addr())
 	}
 	if len(nodes) == 1 {
-		s.kcoord = rig.Alone(nodes[0])
-		s.kcoord.Start()
+		s.Kcoord = rig.Alone(nodes[0])
+		s.Kcoord.Start()
 	} else {
-		s.kcoord = rig.QuorumOf(nodes...)
-		s.kcoord.Form()
+		s.Kcoord = rig.QuorumOf(nodes...)
+		s.Kcoord.Form()
 	}
 	return s
 }
@@ -70,8 +66,8 @@ func matchWorkers(n *rig.Node) {
 }
 
 // sidecars is the layout with a sidecar for each broker.
-func sidecars(s *site) (nodes []*rig.Node) {
-	for _, b := range s.brokers {
+func sidecars(s *proxied) (nodes []*rig.Node) {
+	for _, b := range s.Brokers {
 		back := lateproxy.StartAt(s.t, freeport.Address(), b.Client.Address)
 		n := rig.NewNode(s.t, rig.Settings{"upstream": back.Addr(), "advertise": b.Client.Advertised})
 		s.fronts = append(s.fronts, lateproxy.StartAt(s.t, b.Client.Advertised, string(n.Address)))
@@ -81,12 +77,4 @@ func sidecars(s *site) (nodes []*rig.Node) {
 }
 
 // front returns the address for clients of broker 1.
-func (s *site) front() rig.Address { return rig.Address(s.fronts[0].Addr()) }
-
-// createTopic creates a topic with a replica on each of the first brokers. Broker 1 leads partition 0.
-func (s *site) createTopic(name string, partitions int32, replicas int) txnworker.Topic {
-	s.t.Helper()
-	topic := txnworker.Topic{Broker: string(s.brokers[0].Direct), Name: name, Partitions: partitions}
-	rig.Retry(s.t, "the topic "+name, func() error { return topic.Create(s.t.Context(), int32(replicas)) })
-	return topic
-}
+func (s *proxied) front() rig.Address { return rig.Address(s.fronts[0].Addr()) }

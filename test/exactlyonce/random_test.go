@@ -68,7 +68,7 @@ func TestRandomFaults(t *testing.T) {
 			t.Logf("replay with -seed %d -duration %s", *seed, *duration)
 			brokers := newBrokers(t, c.brokers)
 			brokers.Start()
-			r := &run{site: startSite(t, brokers, c.layout), random: rand.New(rand.NewPCG(*seed, 0)), isDamaged: map[any]bool{}}
+			r := &run{proxied: startProxied(t, brokers, c.layout), random: rand.New(rand.NewPCG(*seed, 0)), isDamaged: map[any]bool{}}
 			r.copyDuringFaults(faultNames, clientNames)
 		})
 	}
@@ -89,7 +89,7 @@ func choose[V any](t *testing.T, known map[string]V, list string) []string {
 // run is a site with workers and random faults. Faults overlap, but all begin and end on the test's goroutine. They
 // follow a clock that stands still during each event, so the seed alone decides their order.
 type run struct {
-	*site
+	*proxied
 	random  *rand.Rand
 	workers []*worker
 
@@ -114,10 +114,10 @@ func (r *run) copyDuringFaults(faultNames, clientNames []string) {
 
 // copyDuring runs workers during some faults, and checks their output. The name of the side topic may be empty.
 func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
-	input, output := r.createTopic(inputTopic, partitions, len(r.brokers)), r.createTopic(outputTopic, partitions, len(r.brokers))
+	input, output := r.CreateTopic(r.t, inputTopic, partitions), r.CreateTopic(r.t, outputTopic, partitions)
 	var side txnworker.Topic
 	if sideName != "" {
-		side = r.createTopic(sideName, 1, len(r.brokers))
+		side = r.CreateTopic(r.t, sideName, 1)
 	}
 	r.startWorkers(clientNames, side.Name)
 	defer r.explainFailure()
@@ -129,8 +129,8 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 	faults()
 
 	count := stopFeeding()
-	r.kcoord.AwaitOffsets(workerGroup, inputTopic, partitions, count)
-	r.expectRunning(r.kcoord.Nodes...)
+	r.Kcoord.AwaitOffsets(workerGroup, inputTopic, partitions, count)
+	r.expectRunning(r.Kcoord.Nodes...)
 	for _, w := range r.workers {
 		r.kill(w)
 		r.t.Logf("%s committed %d transactions", w, w.commits())
@@ -147,7 +147,7 @@ func (r *run) startWorkers(clientNames []string, side string) {
 	for i, name := range clientNames {
 		client, protocol, _ := strings.Cut(name, "/")
 		w := &worker{t: r.t, client: client, id: fmt.Sprint(client, "-", i)}
-		w.args = []string{strings.Join(r.bootstrap, ","), w.id, fmt.Sprint(r.random.Uint32()), side, cmp.Or(protocol, string(rig.Classic))}
+		w.args = []string{strings.Join(r.Bootstrap(), ","), w.id, fmt.Sprint(r.random.Uint32()), side, cmp.Or(protocol, string(rig.Classic))}
 		w.start()
 		r.workers = append(r.workers, w)
 	}
@@ -189,7 +189,7 @@ func (r *run) injectFaults(names []string) {
 		}
 	})
 	killedLeaders := 0
-	if len(r.kcoord.Nodes) > 1 {
+	if len(r.Kcoord.Nodes) > 1 {
 		r.repeat(3*time.Second, 8*time.Second, func() bool { return isOver() && killedLeaders > 0 }, func() {
 			if r.killLeader() {
 				killedLeaders++

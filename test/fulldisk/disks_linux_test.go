@@ -25,50 +25,52 @@ const partitions = 25
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// site is a single kcoord or a quorum, with a small disk for each node.
-type site struct {
-	*rig.Cluster
+// smallDisks is a site whose kcoords each have a small disk.
+type smallDisks struct {
+	*rig.Site
 	t      *testing.T
-	broker *rig.Broker
 	topic  string
 	groups []string // large ones that have offset 7
 }
 
-func start(t *testing.T, isQuorum bool) *site {
-	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
-	s.broker.CreateTopic(s.topic, partitions, 1)
+// newSmallDisks creates the topic. The caller adds the kcoords and their disks.
+func newSmallDisks(t *testing.T) *smallDisks {
+	s := &smallDisks{Site: rig.NewSite(rig.Brokers{rig.Kafka(t)}, nil), t: t, topic: rand.Text()}
+	s.Broker().CreateTopic(s.topic, partitions, 1)
+	return s
+}
+
+func start(t *testing.T, isQuorum bool) *smallDisks {
+	s := newSmallDisks(t)
 	settings := rig.Settings{
 		"offsets.mirror.enable": fmt.Sprint(*diskMiB <= 256), // more would not fit into the broker's heap
 		"watch.enable":          "false",                     // the broker has the large groups of other tests
 	}
 	if isQuorum {
-		s.Cluster = rig.NewQuorum(s.broker, settings)
+		s.Kcoord = rig.NewQuorum(s.Broker(), settings)
 	} else {
-		s.Cluster = rig.Alone(rig.NewGateway(s.broker, settings))
+		s.Kcoord = rig.Alone(rig.NewGateway(s.Broker(), settings))
 	}
-	for _, n := range s.Nodes {
+	for _, n := range s.Kcoord.Nodes {
 		n.MountDisk(*diskMiB << 20)
 	}
-	if isQuorum {
-		s.Form()
-	}
-	s.Start()
-	s.Commit(s.name("first"), s.topic, 1)
+	s.StartKcoord()
+	s.Kcoord.Commit(s.name("first"), s.topic, 1)
 	return s
 }
 
-func aloneAndInQuorum(t *testing.T, test func(*site)) {
+func aloneAndInQuorum(t *testing.T, test func(*smallDisks)) {
 	t.Run("alone", func(t *testing.T) { test(start(t, false)) })
 	t.Run("quorum", func(t *testing.T) { test(start(t, true)) })
 }
 
 // name returns a name that no other test has used at the broker.
-func (s *site) name(suffix any) string { return fmt.Sprint(s.topic, "-", suffix) }
+func (s *smallDisks) name(suffix any) string { return fmt.Sprint(s.topic, "-", suffix) }
 
 // addGroup commits 100 KB for a new group, unless the disk is full.
-func (s *site) addGroup() (isAdded bool) {
+func (s *smallDisks) addGroup() (isAdded bool) {
 	group, metadata := s.name(len(s.groups)), strings.Repeat("m", 4000)
-	s.Do("a large commit", func(leader *rig.Node) error {
+	s.Kcoord.Do("a large commit", func(leader *rig.Node) error {
 		resp, err := rig.Ask[*kmsg.OffsetCommitResponse](leader.Address, rawclient.CommitRequest(group, "", -1, s.topic, 0, partitions, 7, &metadata))
 		if err == nil {
 			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
@@ -85,15 +87,15 @@ func (s *site) addGroup() (isAdded bool) {
 	return isAdded
 }
 
-func (s *site) expectGroups() {
+func (s *smallDisks) expectGroups() {
 	for _, group := range s.groups {
 		s.expectOffset(group, 7)
 	}
 }
 
-func (s *site) expectOffset(group string, want int64) {
+func (s *smallDisks) expectOffset(group string, want int64) {
 	s.t.Helper()
-	if got := s.Offset(group, s.topic); got != want {
+	if got := s.Kcoord.Offset(group, s.topic); got != want {
 		s.t.Fatalf("%s has offset %d, want %d", group, got, want)
 	}
 }
@@ -103,18 +105,18 @@ func hasMetric(n *rig.Node, line string) bool {
 	return strings.Contains(page, "\n"+line+"\n")
 }
 
-func (s *site) awaitMetric(n *rig.Node, line string) {
+func (s *smallDisks) awaitMetric(n *rig.Node, line string) {
 	s.t.Helper()
 	rig.Await(s.t, line, func() bool { return hasMetric(n, line) })
 }
 
-func (s *site) awaitLog(n *rig.Node, text string) {
+func (s *smallDisks) awaitLog(n *rig.Node, text string) {
 	s.t.Helper()
 	rig.Await(s.t, "the log line "+text, func() bool { return strings.Contains(n.Log(), text) })
 }
 
 // fill lets other programs fill the disks of some nodes.
-func (s *site) fill(nodes ...*rig.Node) (free func()) {
+func (s *smallDisks) fill(nodes ...*rig.Node) (free func()) {
 	var frees []func()
 	for _, n := range nodes {
 		frees = append(frees, n.FillDisk(0))
@@ -128,9 +130,9 @@ func (s *site) fill(nodes ...*rig.Node) (free func()) {
 }
 
 // expectRefusal commits until it is refused. A restart deletes old WALs, so there can be space until FillDisk has taken it.
-func (s *site) expectRefusal() {
+func (s *smallDisks) expectRefusal() {
 	var group string
-	s.Do("a refusal", func(leader *rig.Node) error {
+	s.Kcoord.Do("a refusal", func(leader *rig.Node) error {
 		group = s.name(rand.Text())
 		err := leader.Commit(group, s.topic, 99)
 		if errors.Is(err, kerr.CoordinatorLoadInProgress) {
@@ -143,16 +145,16 @@ func (s *site) expectRefusal() {
 }
 
 // expectForwarding writes and reads a record through a node.
-func (s *site) expectForwarding(n *rig.Node) {
-	topic := s.broker.NewTopic()
+func (s *smallDisks) expectForwarding(n *rig.Node) {
+	topic := s.Broker().NewTopic()
 	client := n.Franz(s.t, kgo.ConsumeTopics(topic))
 	defer client.Close()
 	rig.Check(s.t, client.ProduceSync(s.t.Context(), &kgo.Record{Topic: topic}).FirstErr())
 	rig.Check(s.t, client.PollFetches(s.t.Context()).Err())
 }
 
-func (s *site) heartbeat(m rig.Member) {
-	s.Do("a heartbeat", func(leader *rig.Node) error {
+func (s *smallDisks) heartbeat(m rig.Member) {
+	s.Kcoord.Do("a heartbeat", func(leader *rig.Node) error {
 		resp, err := rig.Ask[*kmsg.HeartbeatResponse](leader.Address, &kmsg.HeartbeatRequest{Version: 3, Group: m.Group, MemberID: m.ID, Generation: m.Generation})
 		return cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 	})

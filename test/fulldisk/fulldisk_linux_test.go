@@ -23,19 +23,19 @@ import (
 
 func TestWarning(t *testing.T) {
 	s := start(t, false)
-	n := s.Leader()
+	n := s.Kcoord.Leader()
 	s.awaitMetric(n, "kcoord_disk_low 0")
 	free := n.FillDisk(20 << 20)
 	s.awaitMetric(n, "kcoord_disk_low 1")
 	s.awaitLog(n, "of space left for commits")
-	s.Commit(s.name("first"), s.topic, 2)
+	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	free()
 	s.awaitMetric(n, "kcoord_disk_low 0")
 }
 
 func TestOutOfInodes(t *testing.T) {
 	s := start(t, false)
-	n := s.Leader()
+	n := s.Kcoord.Leader()
 	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=70"))
 	s.awaitLog(n, "out of inodes")
 	s.expectRefusal()
@@ -49,61 +49,61 @@ func TestOutOfInodes(t *testing.T) {
 		t.Errorf("kcoord has given up its reserve, which frees no inode: %v", err)
 	}
 	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=1000"))
-	s.Commit(s.name("first"), s.topic, 2)
+	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 }
 
 func TestAnotherProgramFillsTheDisk(t *testing.T) {
-	aloneAndInQuorum(t, func(s *site) {
-		rig.Retry(s.t, "a group of the broker", func() error { return s.broker.Direct.Commit(s.name("broker"), s.topic, 1) })
-		member, output, producer := s.Join(s.topic), s.broker.NewTopic(), s.NewProducer(s.name("id"), 2)
+	aloneAndInQuorum(t, func(s *smallDisks) {
+		rig.Retry(s.t, "a group of the broker", func() error { return s.Broker().Direct.Commit(s.name("broker"), s.topic, 1) })
+		member, output, producer := s.Kcoord.Join(s.topic), s.Broker().NewTopic(), s.Kcoord.NewProducer(s.name("id"), 2)
 		producer.Write(output, "before")
-		free := s.fill(s.Nodes...)
+		free := s.fill(s.Kcoord.Nodes...)
 
 		producer.Write(output, "during")
 		producer.SendMemberOffset(member, s.topic, 5)
 		producer.Commit()
-		out, _ := s.Leader().Admin("groups", "take", "--yes", s.name("broker"))
+		out, _ := s.Kcoord.Leader().Admin("groups", "take", "--yes", s.name("broker"))
 		rig.Expect(s.t, out, "disk is full")
-		out, _ = s.Leader().Admin("downgrade", "--force", "--to", "3.9")
+		out, _ = s.Kcoord.Leader().Admin("downgrade", "--force", "--to", "3.9")
 		rig.Expect(s.t, out, "disk is full")
 		for range 3 {
 			s.expectRefusal()
 			s.heartbeat(member)
 			s.expectOffset(member.Group, 5)
-			s.Commit(s.name("broker"), s.topic, 2)
-			for _, n := range s.Nodes {
+			s.Kcoord.Commit(s.name("broker"), s.topic, 2)
+			for _, n := range s.Kcoord.Nodes {
 				s.expectForwarding(n)
 			}
-			s.Kill()
-			s.Start()
+			s.Kcoord.Kill()
+			s.Kcoord.Start()
 		}
 		s.expectRecords(output, "before", "during")
 
 		free()
-		s.Commit(s.name("first"), s.topic, 2)
+		s.Kcoord.Commit(s.name("first"), s.topic, 2)
 		producer.Write(output, "after")
 		producer.Commit()
 		s.expectRecords(output, "before", "during", "after")
 	})
 }
 
-func (s *site) expectRecords(topic string, want ...string) {
+func (s *smallDisks) expectRecords(topic string, want ...string) {
 	s.t.Helper()
-	if got := s.broker.Committed(topic); !slices.Equal(got, want) {
+	if got := s.Broker().Committed(topic); !slices.Equal(got, want) {
 		s.t.Fatalf("the committed records are %q, want %q", got, want)
 	}
 }
 
 func TestOwnDataFillsTheDisk(t *testing.T) {
-	aloneAndInQuorum(t, func(s *site) {
+	aloneAndInQuorum(t, func(s *smallDisks) {
 		for s.addGroup() {
 		}
 		s.t.Logf("%d groups have filled the disk", len(s.groups))
-		s.Kill()
-		s.Start()
+		s.Kcoord.Kill()
+		s.Kcoord.Start()
 		s.expectGroups()
 		half := len(s.groups) / 2
-		s.Admin(append([]string{"groups", "delete", "--yes"}, s.groups[half:]...)...)
+		s.Kcoord.Admin(append([]string{"groups", "delete", "--yes"}, s.groups[half:]...)...)
 		s.expectOffset(s.groups[half], -1)
 		for s.groups = s.groups[:half]; len(s.groups) < half+half/2; {
 			rig.Await(s.t, "the space of the deleted groups", s.addGroup)
@@ -114,9 +114,8 @@ func TestOwnDataFillsTheDisk(t *testing.T) {
 
 func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 	const disk, groups, groupSize = 256 << 20, 800, partitions * 4000
-	s := &site{t: t, broker: rig.Kafka(t), topic: rand.Text()}
-	s.broker.CreateTopic(s.topic, partitions, 1)
-	_, err := rig.Ask[*kmsg.FindCoordinatorResponse](s.broker.Direct, &kmsg.FindCoordinatorRequest{CoordinatorKey: s.topic}) // creates __consumer_offsets
+	s := newSmallDisks(t)
+	_, err := rig.Ask[*kmsg.FindCoordinatorResponse](s.Broker().Direct, &kmsg.FindCoordinatorRequest{CoordinatorKey: s.topic}) // creates __consumer_offsets
 	rig.Check(t, err)
 	for i := range groups {
 		req := rawclient.CommitRequest(s.name(i), "", -1, s.topic, 0, partitions, 7, nil)
@@ -126,7 +125,7 @@ func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 			req.Topics[0].Partitions[p].Metadata = new(base64.StdEncoding.EncodeToString(random))
 		}
 		rig.Retry(t, "a large commit", func() error {
-			resp, err := rig.Ask[*kmsg.OffsetCommitResponse](s.broker.Direct, req)
+			resp, err := rig.Ask[*kmsg.OffsetCommitResponse](s.Broker().Direct, req)
 			if err != nil {
 				return err
 			}
@@ -134,54 +133,54 @@ func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 		})
 		s.groups = append(s.groups, s.name(i))
 	}
-	s.Cluster = rig.Alone(rig.NewGateway(s.broker, nil))
-	n := s.Nodes[0]
+	s.Kcoord = rig.Alone(rig.NewGateway(s.Broker(), nil))
+	n := s.Node()
 	n.MountDisk(disk)
-	s.Start()
+	s.Kcoord.Start()
 	rig.Await(t, "a pause of the watcher while commits have space", func() bool {
 		out, _ := n.Admin("groups", "history", s.groups[0])
 		return strings.Contains(out, "disk is almost full") && hasMetric(n, "kcoord_disk_full 0") && hasMetric(n, "kcoord_disk_low 0")
 	})
-	s.Commit(s.name("own"), s.topic, 1)
-	_, err = rig.Ask[*kmsg.DeleteGroupsResponse](s.broker.Direct, &kmsg.DeleteGroupsRequest{Groups: s.groups})
+	s.Kcoord.Commit(s.name("own"), s.topic, 1)
+	_, err = rig.Ask[*kmsg.DeleteGroupsResponse](s.Broker().Direct, &kmsg.DeleteGroupsRequest{Groups: s.groups})
 	rig.Check(t, err)
 }
 
 func TestDeleteToMakeRoom(t *testing.T) {
-	aloneAndInQuorum(t, func(s *site) {
+	aloneAndInQuorum(t, func(s *smallDisks) {
 		for range 300 {
 			rig.Await(s.t, "a large group", s.addGroup)
 		}
-		for _, n := range s.Nodes {
+		for _, n := range s.Kcoord.Nodes {
 			n.FillDisk(1)
 		}
-		s.Admin(append([]string{"groups", "delete", "--yes"}, s.groups...)...)
+		s.Kcoord.Admin(append([]string{"groups", "delete", "--yes"}, s.groups...)...)
 		s.expectOffset(s.groups[0], -1)
-		s.Commit(s.name("first"), s.topic, 2)
-		s.Admin("groups", "restore", "--yes", s.groups[0])
+		s.Kcoord.Commit(s.name("first"), s.topic, 2)
+		s.Kcoord.Admin("groups", "restore", "--yes", s.groups[0])
 		s.expectOffset(s.groups[0], 7)
 	})
 }
 
 func TestGiveBackAndBackup(t *testing.T) {
-	aloneAndInQuorum(t, func(s *site) {
-		s.fill(s.Nodes...)
-		s.Admin("backup", "save", filepath.Join(s.t.TempDir(), "backup"))
-		s.Admin("groups", "give-back", "--yes", s.name("first"))
+	aloneAndInQuorum(t, func(s *smallDisks) {
+		s.fill(s.Kcoord.Nodes...)
+		s.Kcoord.Admin("backup", "save", filepath.Join(s.t.TempDir(), "backup"))
+		s.Kcoord.Admin("groups", "give-back", "--yes", s.name("first"))
 		s.expectOffset(s.name("first"), 1)
-		s.Commit(s.name("first"), s.topic, 2)
+		s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	})
 }
 
 // A running client retries by itself.
 func TestTransactionWaits(t *testing.T) {
-	aloneAndInQuorum(t, func(s *site) {
-		ctx, output, client := s.t.Context(), s.broker.NewTopic(), s.Franz(s.t, kgo.TransactionalID(s.name("id")))
+	aloneAndInQuorum(t, func(s *smallDisks) {
+		ctx, output, client := s.t.Context(), s.Broker().NewTopic(), s.Kcoord.Franz(s.t, kgo.TransactionalID(s.name("id")))
 		rig.Check(s.t, client.BeginTransaction())
-		free := s.fill(s.Nodes...)
+		free := s.fill(s.Kcoord.Nodes...)
 		written := make(chan error, 1)
 		client.Produce(ctx, &kgo.Record{Topic: output, Value: []byte("waits")}, func(_ *kgo.Record, err error) { written <- err })
-		s.expectForwarding(s.Leader())
+		s.expectForwarding(s.Kcoord.Leader())
 		s.expectRecords(output)
 		free()
 		rig.Check(s.t, <-written)
@@ -193,19 +192,19 @@ func TestTransactionWaits(t *testing.T) {
 // The others write more than the full node's reserve and their own retained log, so it needs a snapshot.
 func TestFullLeaderHandsOverAndCatchesUp(t *testing.T) {
 	s := start(t, true)
-	full := s.Leader()
+	full := s.Kcoord.Leader()
 	free := s.fill(full)
 	for range 400 {
 		rig.Await(t, "a large group", s.addGroup)
 	}
-	out, _ := s.Leader().Admin("quorum", "describe")
+	out, _ := s.Kcoord.Leader().Admin("quorum", "describe")
 	rig.Expect(t, out, "its disk is full")
 	full.Kill()
 	full.Start()
 	s.expectForwarding(full)
 	free()
-	s.AwaitReplication()
-	s.Leader().Kill()
-	s.Commit(s.name("first"), s.topic, 2)
+	s.Kcoord.AwaitReplication()
+	s.Kcoord.Leader().Kill()
+	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	s.expectGroups()
 }

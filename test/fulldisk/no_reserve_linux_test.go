@@ -11,7 +11,7 @@ import (
 )
 
 // restartWithoutSpace kills nodes, and gives their reserves to another program.
-func (s *site) restartWithoutSpace(nodes ...*rig.Node) (free func()) {
+func (s *smallDisks) restartWithoutSpace(nodes ...*rig.Node) (free func()) {
 	var frees []func()
 	for _, n := range nodes {
 		n.Kill()
@@ -32,43 +32,43 @@ func (s *site) restartWithoutSpace(nodes ...*rig.Node) (free func()) {
 
 func TestStartWithoutReserve(t *testing.T) {
 	s := start(t, false)
-	rig.Retry(t, "a group of the broker", func() error { return s.broker.Direct.Commit(s.name("broker"), s.topic, 1) })
-	member, output, producer := s.Join(s.topic), s.broker.NewTopic(), s.NewProducer(s.name("id"), 2)
+	rig.Retry(t, "a group of the broker", func() error { return s.Broker().Direct.Commit(s.name("broker"), s.topic, 1) })
+	member, output, producer := s.Kcoord.Join(s.topic), s.Broker().NewTopic(), s.Kcoord.NewProducer(s.name("id"), 2)
 	producer.Write(output, "before")
-	n := s.Leader()
+	n := s.Kcoord.Leader()
 	free := s.restartWithoutSpace(n)
 	for range 2 {
 		out, _ := n.Admin("groups", "delete", "--yes", s.name("first"))
 		rig.Expect(t, out, "reserve is used up")
 		s.expectRefusal()
 		s.heartbeat(member)
-		s.Commit(s.name("broker"), s.topic, 2)
+		s.Kcoord.Commit(s.name("broker"), s.topic, 2)
 		out, _ = n.Admin("backup", "save", filepath.Join(t.TempDir(), "backup"))
 		rig.Expect(t, out, "reserve is used up")
 		n.Stop()
 		n.Start()
 	}
 	free()
-	s.Commit(s.name("first"), s.topic, 2)
+	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	producer.Commit()
 	s.expectRecords(output, "before")
-	s.Kill()
-	s.Start()
+	s.Kcoord.Kill()
+	s.Kcoord.Start()
 	s.expectOffset(s.name("first"), 2)
 }
 
 func TestQuorumStartsWithoutReserve(t *testing.T) {
 	s := start(t, true)
-	free := s.restartWithoutSpace(s.Leader())
-	s.Commit(s.name("first"), s.topic, 2)
+	free := s.restartWithoutSpace(s.Kcoord.Leader())
+	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	free()
-	s.AwaitReplication()
+	s.Kcoord.AwaitReplication()
 
-	free = s.restartWithoutSpace(s.Nodes...)
-	s.Nodes[0].Stop()
-	s.Nodes[0].Start()
+	free = s.restartWithoutSpace(s.Kcoord.Nodes...)
+	s.Node().Stop()
+	s.Node().Start()
 	free()
 	s.expectOffset(s.name("first"), 2)
-	s.Commit(s.name("first"), s.topic, 3)
-	s.AwaitReplication()
+	s.Kcoord.Commit(s.name("first"), s.topic, 3)
+	s.Kcoord.AwaitReplication()
 }

@@ -43,7 +43,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 // broker, and the admin API of a sidecar.
 func startCoordinatorBrokers(t *testing.T, settings rig.Settings) (k *cluster, data *node, nodes []*node) {
 	k = newCluster(t, 3, merge(settings, rig.Settings{"transaction.partition.verification.enable": "true", "broker.session.timeout.ms": "60000"}))
-	split := &rig.Split{Brokers: k.Brokers, Data: k.Brokers[:1], Coordinators: k.Brokers[1:]}
+	split := &rig.Site{Brokers: k.Brokers, Data: k.Brokers[:1], Coordinators: k.Brokers[1:]}
 	for _, b := range split.Coordinators {
 		b.Listeners()["SECURE"].Advertised, b.Listeners()["TLS"].Advertised = freeport.Address(), freeport.Address()
 	}

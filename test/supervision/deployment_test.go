@@ -24,11 +24,12 @@ import (
 // partitions is the size of both internal topics. Each coordinator broker leads a third.
 const partitions = 6
 
-// site is a running data broker, and the commands for the pods of coordinator-brokers.yaml.
-type site struct {
+// deployment has the commands for the pods of coordinator-brokers.yaml. A supervisor runs them, and the rig runs only
+// the data broker.
+type deployment struct {
+	*rig.Site
 	t *testing.T
 	example
-	split *rig.Split
 	topic string
 	hosts []*host
 }
@@ -41,11 +42,11 @@ type host struct {
 	addresses               map[string]string // on loopback, by the port in the example
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{t: t, example: readExample(t, "coordinator-brokers.yaml")}
+func newDeployment(t *testing.T) *deployment {
+	s := &deployment{t: t, example: readExample(t, "coordinator-brokers.yaml")}
 	sizes := rig.Settings{"offsets.topic.num.partitions": strconv.Itoa(partitions), "transaction.state.log.num.partitions": strconv.Itoa(partitions)}
 	brokers := rig.NewBrokers(t, 1+s.replicas, sizes)
-	s.split = &rig.Split{Data: brokers[:1], Coordinators: brokers[1:]}
+	s.Site = &rig.Site{Brokers: brokers, Data: brokers[:1], Coordinators: brokers[1:]}
 	data := brokers[0]
 	data.Client.Name, data.Settings["transaction.partition.verification.enable"] = "CLIENT", "true"
 	data.Launch()
@@ -60,7 +61,7 @@ func newSite(t *testing.T) *site {
 	}
 	for i, h := range s.hosts {
 		s.prepareSidecar(h)
-		s.prepareBroker(h, s.split.Coordinators[i])
+		s.prepareBroker(h, s.Coordinators[i])
 	}
 	data.Start()
 	s.topic = "input"
@@ -71,7 +72,7 @@ func newSite(t *testing.T) *site {
 var podAddress = regexp.MustCompile(`(?:\w+-(\d)\.[\w.]+\.cluster\.local|0\.0\.0\.0|127\.0\.0\.1):(\d+)`)
 
 // onLoopback gives each port of each pod a free address.
-func (s *site) onLoopback(h *host, text string) string {
+func (s *deployment) onLoopback(h *host, text string) string {
 	return podAddress.ReplaceAllStringFunc(text, func(address string) string {
 		m, owner := podAddress.FindStringSubmatch(address), h
 		if index, err := strconv.Atoi(m[1]); err == nil {
@@ -85,7 +86,7 @@ func (s *site) onLoopback(h *host, text string) string {
 }
 
 // variables returns the environment of a container.
-func (s *site) variables(h *host, c containerSpec) map[string]string {
+func (s *deployment) variables(h *host, c containerSpec) map[string]string {
 	fields := map[string]string{
 		"metadata.name": fmt.Sprint(s.name, "-", h.index), "metadata.labels['apps.kubernetes.io/pod-index']": strconv.Itoa(h.index),
 	}
@@ -100,7 +101,7 @@ func (s *site) variables(h *host, c containerSpec) map[string]string {
 	return all
 }
 
-func (s *site) prepareSidecar(h *host) {
+func (s *deployment) prepareSidecar(h *host) {
 	dir := s.t.TempDir()
 	delete(s.config, "broker.groups") // as after the set-up
 	config, err := yaml.Marshal(s.config)
@@ -121,7 +122,7 @@ func (s *site) prepareSidecar(h *host) {
 }
 
 // prepareBroker turns the variables into settings and formats the broker, as Kafka's image does.
-func (s *site) prepareBroker(h *host, b *rig.Broker) {
+func (s *deployment) prepareBroker(h *host, b *rig.Broker) {
 	settings := rig.Settings{}
 	for name, value := range s.variables(h, s.broker) {
 		if name, ok := strings.CutPrefix(name, "KAFKA_"); ok {

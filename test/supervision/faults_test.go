@@ -32,24 +32,24 @@ type supervisor interface {
 
 // trial injects faults into the first host, the victim.
 type trial struct {
-	*site
+	*deployment
 	supervisors []supervisor
 	groups      []*group
 	firstStarts []string
 }
 
 // newTrial waits for the first start of the hosts, places the internal topics, and starts the groups.
-func newTrial(s *site, supervisors []supervisor) *trial {
-	r := &trial{site: s, supervisors: supervisors}
+func newTrial(s *deployment, supervisors []supervisor) *trial {
+	r := &trial{deployment: s, supervisors: supervisors}
 	for i, h := range s.hosts {
 		r.awaitReady(h)
 		r.firstStarts = append(r.firstStarts, supervisors[i].starts())
 	}
 	rig.Await(s.t, "all brokers to register", func() bool {
-		resp, _ := rig.Ask[*kmsg.MetadataResponse](s.split.Data[0].Direct, &kmsg.MetadataRequest{Version: 7})
+		resp, _ := rig.Ask[*kmsg.MetadataResponse](s.Data[0].Direct, &kmsg.MetadataRequest{Version: 7})
 		return len(resp.Brokers) == 1+len(s.hosts)
 	})
-	s.split.PlaceTopics()
+	s.PlaceTopics()
 	r.groups = s.startGroups()
 	return r
 }
@@ -102,7 +102,7 @@ func (r *trial) step(name string, inject func()) {
 // makeVictimLead gives the victim its third of the groups, and the quorum's leadership.
 func (r *trial) makeVictimLead() {
 	rig.Retry(r.t, "the preferred leaders", func() error {
-		_, err := rig.Ask[*kmsg.ElectLeadersResponse](r.split.Data[0].Direct, &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000})
+		_, err := rig.Ask[*kmsg.ElectLeadersResponse](r.Data[0].Direct, &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000})
 		return cmp.Or(err, r.checkPartitions(true))
 	})
 	rig.Retry(r.t, "the victim to lead the quorum", func() error {
@@ -112,7 +112,7 @@ func (r *trial) makeVictimLead() {
 }
 
 func (r *trial) checkPartitions(needsPreferredLeaders bool) error {
-	resp, err := rig.Ask[*kmsg.MetadataResponse](r.split.Data[0].Direct, &kmsg.MetadataRequest{Version: 7})
+	resp, err := rig.Ask[*kmsg.MetadataResponse](r.Data[0].Direct, &kmsg.MetadataRequest{Version: 7})
 	if !slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == "__consumer_offsets" }) {
 		return cmp.Or(err, fmt.Errorf("the topics are %v", resp.Topics))
 	}
@@ -163,7 +163,7 @@ func (r *trial) expectNoNeedlessRestarts() {
 		expectNoRestart(i)
 		r.supervisors[i].powerOff()
 	}
-	r.split.Data[0].Kill()
+	r.Data[0].Kill()
 	for range 6 { // more checks than any supervisor needs to give up
 		last := victim.lastCheck()
 		rig.Await(r.t, "a successful check of the lonely sidecar", func() bool { return victim.lastCheck() != last })

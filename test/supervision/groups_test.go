@@ -25,10 +25,10 @@ type group struct {
 }
 
 // startGroups starts a group for each partition of __consumer_offsets: consecutive names have consecutive hashes.
-func (s *site) startGroups() (groups []*group) {
+func (s *deployment) startGroups() (groups []*group) {
 	for i := range partitions {
 		g := &group{name: fmt.Sprint("group-", i)}
-		client, err := kgo.NewClient(kgo.SeedBrokers(s.split.Bootstrap()...), kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(s.topic), kgo.DisableAutoCommit(),
+		client, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(s.topic), kgo.DisableAutoCommit(),
 			// The client waits as long as Java's, so that it does not leave a hanging sidecar by itself within the 15 s.
 			kgo.RequestTimeoutOverhead(30*time.Second),
 			kgo.RetryBackoffFn(func(tries int) time.Duration { return min(100*time.Millisecond<<min(tries, 4), clientBackoff) }),

@@ -16,7 +16,7 @@ import (
 
 func TestKubelet(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newDeployment(t)
 	var all []supervisor
 	for _, h := range s.hosts {
 		p := &pod{t: t, example: s.example, host: h}

@@ -22,7 +22,7 @@ func TestSystemd(t *testing.T) {
 		t.Fatal("this test needs root, because it creates namespaces and a cgroup")
 	}
 	t.Parallel()
-	s := newSite(t)
+	s := newDeployment(t)
 	all := make([]supervisor, len(s.hosts))
 	for i, h := range slices.Backward(s.hosts) { // the first node formats its folder only when the others answer
 		m, format := startManager(t, h), rig.Background(t, "format", command(h.format...))

@@ -15,9 +15,9 @@ import (
 func TestOpenTransactionsOfKafkaJS(t *testing.T) {
 	for name, start := range map[string]layout{"kafka": kafkaAlone, "gateways": gateways, "coordinator-brokers": coordinatorBrokers} {
 		t.Run(name, func(t *testing.T) {
-			s := startSite(t, start, 1, "^java.copy$") // it shows when a new coordinator works
-			s.createTopic("open")
-			cmd := kafkaJSCommand(t, "testdata/kafkajs_open.js", strings.Join(s.bootstrap, ","))
+			s := startWorkload(t, start, 1, "^java.copy$") // it shows when a new coordinator works
+			s.CreateTopic(t, "open", partitions)
+			cmd := kafkaJSCommand(t, "testdata/kafkajs_open.js", strings.Join(s.Bootstrap(), ","))
 			input, err := cmd.StdinPipe()
 			rig.Check(t, err)
 			producers, rounds := rig.Background(t, "kafkajs", cmd), 0

@@ -20,42 +20,38 @@ var layouts = map[string]layout{
 	"gateways": gateways, "shared-address": sharedAddress, "sidecars": sidecars, "coordinator-brokers": coordinatorBrokers, "sasl": securedGateways,
 }
 
-func kafkaAlone(s *site) {
+func kafkaAlone(s *workload) {
 	settings := brokerSettings()
 	settings["transaction.partition.verification.enable"] = "true"
-	s.useBrokers(rig.StartBrokers(s.t, 3, settings))
-	for _, b := range s.brokers {
-		s.bootstrap = append(s.bootstrap, b.Client.Advertised)
-	}
+	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, settings), nil)
 }
 
 // passingGateways leave the applications' groups and transactional ids to the brokers.
-func passingGateways(s *site) {
-	s.useBrokers(rig.StartBrokers(s.t, 3, brokerSettings()))
+func passingGateways(s *workload) {
+	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, brokerSettings()), nil)
 	const apps = ".*[.](classic|consumer|copy)"
-	s.form(rig.NewQuorum(s.brokers[0], rig.Settings{"broker.groups": apps, "broker.transactional.ids": apps, "offsets.topic.num.partitions": "1"}))
+	s.form(rig.NewQuorum(s.Broker(), rig.Settings{"broker.groups": apps, "broker.transactional.ids": apps, "offsets.topic.num.partitions": "1"}))
 }
 
-func sidecars(s *site) {
-	s.useBrokers(rig.NewBrokers(s.t, 3, brokerSettings()))
-	quorum := rig.NewSidecars(s.brokers, kcoordSettings())
-	s.brokers.Start()
+func sidecars(s *workload) {
+	s.Site = rig.NewSite(rig.NewBrokers(s.t, 3, brokerSettings()), nil)
+	quorum := rig.NewSidecars(s.Brokers, kcoordSettings())
+	s.Brokers.Start()
 	s.form(quorum)
 	s.hasSidecars = true
 }
 
 // coordinatorBrokers sets no cordon, because Kafka would then refuse a new order of the replicas.
-func coordinatorBrokers(s *site) {
-	split := rig.NewSplit(s.t, 1, 3, brokerSettings(), kcoordSettings())
-	split.Brokers.Start()
-	split.PlaceTopics()
-	split.StartKcoord()
-	split.AwaitLayout()
-	s.brokers, s.data, s.coordinators = split.Brokers, split.Data, split.Coordinators
-	s.kcoord, s.bootstrap, s.hasSidecars = split.Kcoord, split.Bootstrap(), true
+func coordinatorBrokers(s *workload) {
+	s.Site = rig.NewSplit(s.t, 1, 3, brokerSettings(), kcoordSettings())
+	s.Brokers.Start()
+	s.PlaceTopics()
+	s.StartKcoord()
+	s.AwaitLayout()
+	s.hasSidecars = true
 }
 
-func securedGateways(s *site) {
+func securedGateways(s *workload) {
 	secured := rig.NewSecured(s.t, 3, brokerSettings())
 	for _, b := range secured.Brokers {
 		b.Client = b.Listeners()["CLIENT"]
@@ -64,10 +60,10 @@ func securedGateways(s *site) {
 	secured.GrantDefaults(s.t)
 	secured.Grant(s.t, "kcoord", rig.OnGroup("*", kmsg.ACLOperationAll), rig.OnTransaction("*", kmsg.ACLOperationAll),
 		rig.OnCluster(kmsg.ACLOperationDescribeConfigs))
-	s.useBrokers(secured.Brokers)
+	s.Site = rig.NewSite(secured.Brokers, nil)
 	certificate, err := tls.LoadX509KeyPair(rig.SecuredFile("kcoord.pem"), rig.SecuredFile("kcoord.pem"))
 	rig.Check(s.t, err)
-	quorum := rig.NewQuorum(s.brokers[0], kcoordSettings())
+	quorum := rig.NewQuorum(s.Broker(), kcoordSettings())
 	for _, n := range quorum.Nodes {
 		delete(n.Settings, "listen")
 		maps.Copy(n.Settings, rig.Settings{
@@ -81,9 +77,9 @@ func securedGateways(s *site) {
 	s.user = "alice"
 }
 
-func sharedAddress(s *site) {
-	s.useBrokers(rig.StartBrokers(s.t, 3, brokerSettings()))
-	quorum := rig.NewQuorum(s.brokers[0], kcoordSettings())
+func sharedAddress(s *workload) {
+	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, brokerSettings()), nil)
+	quorum := rig.NewQuorum(s.Broker(), kcoordSettings())
 	ports := map[string][]string{} // by broker
 	for _, n := range quorum.Nodes {
 		for entry := range strings.SplitSeq(n.Settings["gateway.listen"], ",") {
@@ -99,11 +95,11 @@ func sharedAddress(s *site) {
 		n.Settings["gateway.advertise"] = strings.Join(shared, ",")
 	}
 	s.form(quorum)
-	s.bootstrap = []string{s.balance(quorum.Seeds())}
+	s.Proxies = []string{s.balance(quorum.Seeds())}
 }
 
 // balance starts a TCP load balancer without health checks, and returns its address.
-func (s *site) balance(targets []string) string {
+func (s *workload) balance(targets []string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	rig.Check(s.t, err)
 	s.t.Cleanup(func() { l.Close() })

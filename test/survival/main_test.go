@@ -42,7 +42,7 @@ func copyOf(partition int32, offset int64) []byte {
 
 // TestLibrdkafka asserts no times, so it needs no control.
 func TestLibrdkafka(t *testing.T) {
-	s := startSite(t, gateways, 1, "^librdkafka")
+	s := startWorkload(t, gateways, 1, "^librdkafka")
 	for _, op := range []operation{transfer, killLeader, restartKcoord} {
 		for name, r := range s.run(op) {
 			if r.fate != survived {

@@ -17,27 +17,27 @@ import (
 var operations = []operation{
 	transfer,
 	killLeader,
-	{"kill-broker", (*site).killBroker, "kill"},
-	{"pause", (*site).pauseLeader, "pause"},
+	{"kill-broker", (*workload).killBroker, "kill"},
+	{"pause", (*workload).pauseLeader, "pause"},
 	restartKcoord,
-	{"restart-brokers", (*site).restartBrokers, "restart-brokers"},
-	{"election", (*site).electOthers, "election"},
-	{"cut-off", (*site).cutOff, "kill"},
-	{"replace", (*site).replaceVoter, "restart-brokers"},
-	{"give-back-and-take", (*site).giveBackAndTake, "election"},
+	{"restart-brokers", (*workload).restartBrokers, "restart-brokers"},
+	{"election", (*workload).electOthers, "election"},
+	{"cut-off", (*workload).cutOff, "kill"},
+	{"replace", (*workload).replaceVoter, "restart-brokers"},
+	{"give-back-and-take", (*workload).giveBackAndTake, "election"},
 }
 
 // longOutage exceeds a broker's session, so that Kafka replaces the broker.
 const longOutage = 12 * time.Second
 
 // killBroker leaves a sidecar running, as Kubernetes does. Then both crash, and the sidecar is back long before its broker.
-func (s *site) killBroker() {
+func (s *workload) killBroker() {
 	outage := func() {
 		time.Sleep(longOutage)
 		s.awaitApps(outageLimit)
 		s.repair()
 	}
-	s.broker().Kill()
+	s.victimBroker().Kill()
 	outage()
 	if !s.hasSidecars {
 		return
@@ -45,16 +45,16 @@ func (s *site) killBroker() {
 	s.lead(s.victim)
 	s.awaitApps(outageLimit)
 	s.logf("  kill both")
-	s.broker().Kill()
-	s.node().Kill()
-	s.node().Start()
+	s.victimBroker().Kill()
+	s.victimNode().Kill()
+	s.victimNode().Start()
 	outage()
 }
 
-func (s *site) pauseLeader() {
-	var process interface{ Signal(os.Signal) error } = s.broker()
-	if s.kcoord != nil {
-		process = s.node()
+func (s *workload) pauseLeader() {
+	var process interface{ Signal(os.Signal) error } = s.victimBroker()
+	if s.Kcoord != nil {
+		process = s.victimNode()
 	}
 	rig.Check(s.t, process.Signal(syscall.SIGSTOP))
 	time.Sleep(longOutage)
@@ -64,12 +64,12 @@ func (s *site) pauseLeader() {
 }
 
 // restartBrokers stops each sidecar after its broker, as the drop-ins for systemd do.
-func (s *site) restartBrokers() {
-	for _, b := range s.brokers[1:] {
+func (s *workload) restartBrokers() {
+	for _, b := range s.Brokers[1:] {
 		s.logf("  stop %s", b)
 		b.Stop()
 		if s.hasSidecars {
-			s.kcoord.Nodes[slices.Index(s.coordinators, b)].Stop()
+			s.SidecarOf(b).Stop()
 		}
 		s.awaitApps(outageLimit)
 		s.repair()
@@ -77,7 +77,7 @@ func (s *site) restartBrokers() {
 	}
 }
 
-func (s *site) electOthers() {
+func (s *workload) electOthers() {
 	s.prefer(0)
 	s.awaitApps(outageLimit)
 	s.prefer(s.victim)
@@ -87,8 +87,8 @@ func (s *site) electOthers() {
 const cutOffLimit = 45 * time.Second
 
 // cutOff restarts a node with settings for TLS that trust no other node. Clients still reach it.
-func (s *site) cutOff() {
-	n := s.node()
+func (s *workload) cutOff() {
+	n := s.victimNode()
 	before := maps.Clone(n.Settings)
 	n.Settings["quorum.ssl.keystore.location"] = rig.SecuredFile("server.pem")
 	n.Settings["quorum.ssl.truststore.location"] = rig.SecuredFile("issuer.crt")
@@ -96,8 +96,8 @@ func (s *site) cutOff() {
 	n.Start()
 	if s.hasSidecars {
 		rig.Await(s.t, "the sidecar to make room", func() bool { return strings.Contains(fmt.Sprint(n.Probe("/livez")), "cut off") })
-		s.logf("  stop %s", s.broker())
-		s.broker().Stop()
+		s.logf("  stop %s", s.victimBroker())
+		s.victimBroker().Stop()
 	}
 	s.awaitApps(cutOffLimit)
 	s.awaitApps(cutOffLimit)
@@ -109,23 +109,23 @@ func (s *site) cutOff() {
 }
 
 // replaceVoter gives the leader an empty folder.
-func (s *site) replaceVoter() {
-	n, order := s.node(), slices.Clone(s.kcoord.Nodes)
-	s.kcoord.Remove(n)
+func (s *workload) replaceVoter() {
+	n, order := s.victimNode(), slices.Clone(s.Kcoord.Nodes)
+	s.Kcoord.Remove(n)
 	if s.hasSidecars {
-		s.broker().Stop()
+		s.victimBroker().Stop()
 	}
 	n.Stop()
 	n.LoseDisk()
 	s.awaitApps(outageLimit)
-	s.kcoord.Add(n)
-	s.kcoord.Nodes = order
+	s.Kcoord.Add(n)
+	s.Kcoord.Nodes = order
 	s.repair()
 }
 
-func (s *site) giveBackAndTake() {
-	s.kcoord.Admin("groups", "give-back", ".*", "--yes")
+func (s *workload) giveBackAndTake() {
+	s.Kcoord.Admin("groups", "give-back", ".*", "--yes")
 	s.awaitApps(outageLimit)
 	s.logf("  take")
-	s.kcoord.Admin("groups", "take", ".*", "--yes")
+	s.Kcoord.Admin("groups", "take", ".*", "--yes")
 }

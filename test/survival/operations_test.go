@@ -11,34 +11,34 @@ import (
 // operation is one column of the table. It repairs its damage before it returns.
 type operation struct {
 	name string
-	run  func(*site)
+	run  func(*workload)
 	like string // the name of the matching operation with Kafka alone
 }
 
 // outageLimit is how long a process stays down if some applications do not continue without it.
 const outageLimit = 25 * time.Second
 
-var transfer = operation{"transfer", func(s *site) {
+var transfer = operation{"transfer", func(s *workload) {
 	s.lead(0)
 	s.awaitApps(outageLimit)
 }, "election"}
 
 // killLeader stops a sidecar's broker too, as the drop-ins for systemd do.
-var killLeader = operation{"kill", func(s *site) {
-	if s.kcoord == nil {
-		s.broker().Kill()
+var killLeader = operation{"kill", func(s *workload) {
+	if s.Kcoord == nil {
+		s.victimBroker().Kill()
 	} else {
-		s.node().Kill()
+		s.victimNode().Kill()
 	}
 	if s.hasSidecars {
-		s.broker().Stop()
+		s.victimBroker().Stop()
 	}
 	s.awaitApps(outageLimit)
 	s.repair()
 }, "kill"}
 
-var restartKcoord = operation{"restart-kcoord", func(s *site) {
-	for _, n := range s.kcoord.Nodes {
+var restartKcoord = operation{"restart-kcoord", func(s *workload) {
+	for _, n := range s.Kcoord.Nodes {
 		s.logf("  stop %s", n)
 		n.Stop()
 		s.repair()
@@ -46,23 +46,23 @@ var restartKcoord = operation{"restart-kcoord", func(s *site) {
 	}
 }, "restart-brokers"}
 
-func (s *site) broker() *rig.Broker { return s.coordinators[s.victim] }
-func (s *site) node() *rig.Node     { return s.kcoord.Nodes[s.victim] }
+func (s *workload) victimBroker() *rig.Broker { return s.Coordinators[s.victim] }
+func (s *workload) victimNode() *rig.Node     { return s.Kcoord.Nodes[s.victim] }
 
 // repair starts all processes that are down, and waits until they have caught up.
-func (s *site) repair() {
+func (s *workload) repair() {
 	s.logf("  repair")
-	if s.kcoord == nil {
-		s.brokers.Start()
+	if s.Kcoord == nil {
+		s.Brokers.Start()
 		s.elect()
 		return
 	}
-	for _, n := range s.kcoord.Nodes {
+	for _, n := range s.Kcoord.Nodes {
 		if !n.Runs() {
 			n.Start()
 		}
 	}
-	s.brokers.Start()
-	s.kcoord.Start()
+	s.Brokers.Start()
+	s.Kcoord.Start()
 	s.elect()
 }

@@ -7,8 +7,8 @@ import "testing"
 // TestNamesOfTheBroker kills each gateway in turn. One of them has the port of the broker that coordinates the applications. They
 // must find that broker's new address while the gateway stays down.
 func TestNamesOfTheBroker(t *testing.T) {
-	s := startSite(t, passingGateways, 1, "^(java|librdkafka|franz-go|sarama|aiokafka)")
-	for _, n := range s.kcoord.Nodes {
+	s := startWorkload(t, passingGateways, 1, "^(java|librdkafka|franz-go|sarama|aiokafka)")
+	for _, n := range s.Kcoord.Nodes {
 		for name, r := range s.observe(n.Kill) {
 			t.Logf("without %s, %s: %s", n, name, r)
 			if r.fate != survived {

@@ -50,7 +50,7 @@ func TestTable(t *testing.T) {
 		t.Fatal("-operations or -apps selects nothing")
 	}
 	var alone table
-	t.Run("kafka", func(t *testing.T) { alone = measure(t, kafkaAlone, seed, matching, (*site).runAndLog) })
+	t.Run("kafka", func(t *testing.T) { alone = measure(t, kafkaAlone, seed, matching, (*workload).runAndLog) })
 	for _, name := range slices.Sorted(maps.Keys(layouts)) {
 		t.Run(name, func(t *testing.T) {
 			if alone == nil {
@@ -61,8 +61,8 @@ func TestTable(t *testing.T) {
 	}
 }
 
-func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(*site, operation) map[string]result) table {
-	s, results := startSite(t, start, seed, *appPattern), table{}
+func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(*workload, operation) map[string]result) table {
+	s, results := startWorkload(t, start, seed, *appPattern), table{}
 	defer func() { t.Logf("the longest pauses:\n%s", results) }()
 	for _, i := range s.random.Perm(len(ops)) {
 		results[ops[i].name] = run(s, ops[i])
@@ -71,7 +71,7 @@ func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(
 	return results
 }
 
-func (s *site) runAndLog(op operation) map[string]result {
+func (s *workload) runAndLog(op operation) map[string]result {
 	results := s.run(op)
 	for name, r := range results {
 		if r.fate != survived || r.pause > margin {
@@ -85,7 +85,7 @@ func (s *site) runAndLog(op operation) map[string]result {
 type control table
 
 // runAndCompare returns the results of the first attempt.
-func (c control) runAndCompare(s *site, op operation) (first map[string]result) {
+func (c control) runAndCompare(s *workload, op operation) (first map[string]result) {
 	hasKeptLimit := map[string]bool{}
 	for attempt := 1; ; attempt++ {
 		latest := s.runAndLog(op)

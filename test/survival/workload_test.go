@@ -18,21 +18,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
-	"github.com/kcoord/kcoord/test/helpers/txnworker"
 )
 
-// site is a cluster with running applications.
-type site struct {
+// workload is a site with running applications. The first broker is the only controller, so no operation stops it.
+type workload struct {
 	t      *testing.T
 	random *rand.Rand
 
 	// A layout sets these fields.
-	brokers            rig.Brokers  // the first one is the only controller, so no operation stops it
-	data, coordinators rig.Brokers  // have the replicas of ordinary and of internal topics
-	kcoord             *rig.Cluster // nil with Kafka alone
-	hasSidecars        bool         // the nodes belong to the coordinators, in their order
-	bootstrap          []string
-	user               string
+	*rig.Site
+	hasSidecars bool
+	user        string
 
 	victim      int // the index of the coordinator and of the node that lead between the operations
 	direct      *kgo.Client
@@ -42,7 +38,7 @@ type site struct {
 }
 
 // layout starts the brokers and kcoord.
-type layout func(*site)
+type layout func(*workload)
 
 func brokerSettings() rig.Settings {
 	return rig.Settings{
@@ -58,25 +54,23 @@ func kcoordSettings() rig.Settings {
 	}
 }
 
-func gateways(s *site) {
-	s.useBrokers(rig.StartBrokers(s.t, 3, brokerSettings()))
-	s.form(rig.NewQuorum(s.brokers[0], kcoordSettings()))
+func gateways(s *workload) {
+	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, brokerSettings()), nil)
+	s.form(rig.NewQuorum(s.Broker(), kcoordSettings()))
 }
 
-func (s *site) useBrokers(all rig.Brokers) { s.brokers, s.data, s.coordinators = all, all, all }
-
-func (s *site) form(quorum *rig.Cluster) {
-	s.kcoord, s.bootstrap = quorum, quorum.Seeds()
+func (s *workload) form(quorum *rig.Cluster) {
+	s.Kcoord = quorum
 	quorum.Form()
 }
 
-// startSite starts the applications whose names match a pattern.
-func startSite(t *testing.T, start layout, seed uint64, pattern string) *site {
-	s := &site{t: t, random: rand.New(rand.NewPCG(seed, 0))}
+// startWorkload starts the applications whose names match a pattern.
+func startWorkload(t *testing.T, start layout, seed uint64, pattern string) *workload {
+	s := &workload{t: t, random: rand.New(rand.NewPCG(seed, 0))}
 	s.victim = 1 + s.random.IntN(2)
 	start(s)
-	s.direct = s.brokers[0].Direct.Franz(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	s.createTopic(inputTopic)
+	s.direct = s.Broker().Direct.Franz(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	s.CreateTopic(t, inputTopic, partitions)
 	for _, name := range appNames {
 		if regexp.MustCompile(pattern).MatchString(name) {
 			s.apps = append(s.apps, &app{t: t, name: name})
@@ -84,7 +78,7 @@ func startSite(t *testing.T, start layout, seed uint64, pattern string) *site {
 	}
 	for _, a := range s.apps {
 		if a.isCopy() {
-			s.createTopic(a.name)
+			s.CreateTopic(t, a.name, partitions)
 		}
 	}
 	rig.Retry(t, "the offsets topic", func() error { return s.admin().FindGroupCoordinators(t.Context(), "any").Error() })
@@ -92,7 +86,7 @@ func startSite(t *testing.T, start layout, seed uint64, pattern string) *site {
 	s.prefer(s.victim)
 	s.lead(s.victim)
 	for _, a := range s.apps {
-		a.start(s.bootstrap, s.user)
+		a.start(s.Bootstrap(), s.user)
 	}
 	s.every(50*time.Millisecond, func() {
 		for _, a := range s.apps {
@@ -103,18 +97,10 @@ func startSite(t *testing.T, start layout, seed uint64, pattern string) *site {
 	return s
 }
 
-func (s *site) admin() *kadm.Client { return kadm.NewClient(s.direct) }
-
-func (s *site) topic(name string) txnworker.Topic {
-	return txnworker.Topic{Broker: string(s.brokers[0].Direct), Name: name, Partitions: partitions}
-}
-
-func (s *site) createTopic(name string) {
-	rig.Retry(s.t, "the topic "+name, func() error { return s.topic(name).Create(s.t.Context(), int32(len(s.data))) })
-}
+func (s *workload) admin() *kadm.Client { return kadm.NewClient(s.direct) }
 
 // every repeats a function in the background, until the test ends or stop is called.
-func (s *site) every(interval time.Duration, f func()) (stop func()) {
+func (s *workload) every(interval time.Duration, f func()) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -129,7 +115,7 @@ func (s *site) every(interval time.Duration, f func()) (stop func()) {
 	}
 }
 
-func (s *site) feed() {
+func (s *workload) feed() {
 	for p := range int32(partitions) {
 		s.direct.Produce(s.t.Context(), &kgo.Record{Topic: inputTopic, Partition: p, Value: []byte("x")}, func(_ *kgo.Record, err error) {
 			if err != nil && s.t.Context().Err() == nil {
@@ -140,13 +126,13 @@ func (s *site) feed() {
 	s.fed.Add(1)
 }
 
-func (s *site) logf(format string, args ...any) {
+func (s *workload) logf(format string, args ...any) {
 	s.t.Helper()
 	s.t.Log(time.Now().Format(clock), fmt.Sprintf(format, args...))
 }
 
 // awaitApps waits for a limited time until the running applications have committed new records. It returns their offset.
-func (s *site) awaitApps(limit time.Duration) (offset int64) {
+func (s *workload) awaitApps(limit time.Duration) (offset int64) {
 	offset = s.fed.Load() + 3
 	isBehind := func(a *app) bool { return a.process.Runs() && !a.hasReached(offset) }
 	for end := time.Now().Add(limit); slices.ContainsFunc(s.apps, isBehind) && time.Now().Before(end); {
@@ -156,12 +142,12 @@ func (s *site) awaitApps(limit time.Duration) (offset int64) {
 }
 
 // revive starts the applications that do not run, and waits until all have reached an offset.
-func (s *site) revive(offset int64) {
+func (s *workload) revive(offset int64) {
 	rig.Retry(s.t, "all applications to work", func() (err error) {
 		for _, a := range s.apps {
 			if !a.process.Runs() {
 				a.parse(time.Now())
-				a.start(s.bootstrap, s.user)
+				a.start(s.Bootstrap(), s.user)
 			}
 			if !a.hasReached(offset) {
 				err = fmt.Errorf("%s has not reached offset %d", a.name, offset)
@@ -175,7 +161,7 @@ func (s *site) revive(offset int64) {
 const hangLimit = 50 * time.Second
 
 // run carries out an operation, and returns the results by application.
-func (s *site) run(op operation) map[string]result {
+func (s *workload) run(op operation) map[string]result {
 	return s.observe(func() {
 		s.logf("%s", op.name)
 		op.run(s)
@@ -184,7 +170,7 @@ func (s *site) run(op operation) map[string]result {
 }
 
 // observe returns how each application fares from the start of an action until it has continued afterwards.
-func (s *site) observe(action func()) map[string]result {
+func (s *workload) observe(action func()) map[string]result {
 	s.revive(s.fed.Load() + 1)
 	s.revive(s.fed.Load() + 3) // the first call may have waited for a restart, and left a backlog
 	for _, a := range s.apps {
@@ -204,7 +190,7 @@ func (s *site) observe(action func()) map[string]result {
 }
 
 // checkOutputs lets the applications finish the input, and compares their copies with it.
-func (s *site) checkOutputs() {
+func (s *workload) checkOutputs() {
 	s.revive(s.fed.Load() + 3)
 	s.stopFeeding()
 	s.revive(s.fed.Load())
@@ -213,9 +199,9 @@ func (s *site) checkOutputs() {
 		if !a.isCopy() {
 			continue
 		}
-		switch err := s.topic(a.name).Check(s.t.Context(), slices.Repeat([]int64{s.fed.Load()}, partitions)); {
+		switch err := s.Topic(a.name, partitions).Check(s.t.Context(), slices.Repeat([]int64{s.fed.Load()}, partitions)); {
 		case err == nil:
-		case s.kcoord == nil && a.name == failsWithKafka:
+		case s.Kcoord == nil && a.name == failsWithKafka:
 			s.t.Logf("%s: %v", a.name, err)
 		default:
 			s.t.Errorf("%s: %v", a.name, err)
@@ -224,30 +210,30 @@ func (s *site) checkOutputs() {
 }
 
 // lead makes a node the leader of kcoord's quorum.
-func (s *site) lead(index int) {
-	if s.kcoord == nil {
+func (s *workload) lead(index int) {
+	if s.Kcoord == nil {
 		return
 	}
-	if n := s.kcoord.Nodes[index]; s.kcoord.Leader() != n {
+	if n := s.Kcoord.Nodes[index]; s.Kcoord.Leader() != n {
 		s.logf("  transfer to %s", n)
-		s.kcoord.Admin("quorum", "transfer", fmt.Sprint(n.ID))
+		s.Kcoord.Admin("quorum", "transfer", fmt.Sprint(n.ID))
 	}
 }
 
 // prefer rotates the replicas of all partitions, and elects the first ones. The coordinator with the index then leads the
 // internal topics.
-func (s *site) prefer(index int) {
+func (s *workload) prefer(index int) {
 	rig.Retry(s.t, "a new order of the replicas", func() error {
-		resp, err := rig.Ask[*kmsg.MetadataResponse](s.brokers[0].Direct, &kmsg.MetadataRequest{Version: 4})
+		resp, err := rig.Ask[*kmsg.MetadataResponse](s.Broker().Direct, &kmsg.MetadataRequest{Version: 4})
 		if err != nil {
 			return err
 		}
 		var req kadm.AlterPartitionAssignmentsReq
 		var old error
 		for _, topic := range resp.Topics {
-			brokers := s.data
+			brokers := s.Data
 			if topic.IsInternal {
-				brokers = s.coordinators
+				brokers = s.Coordinators
 			}
 			for _, p := range topic.Partitions {
 				var ids []int32
@@ -268,7 +254,7 @@ func (s *site) prefer(index int) {
 	s.elect()
 }
 
-func (s *site) elect() {
-	s.brokers.AwaitPreferredLeaders()
+func (s *workload) elect() {
+	s.Brokers.AwaitPreferredLeaders()
 	s.logf("  the preferred replicas lead")
 }

@@ -37,7 +37,13 @@ type Broker struct {
 // Dev starts the broker inside `kcoord dev`. It needs no Java, but is no reference for transactions.
 func Dev(t T) *Broker {
 	t.Helper()
-	n := NewDev(t, nil)
+	return DevWith(t, nil)
+}
+
+// DevWith is like Dev, with settings for `kcoord dev`.
+func DevWith(t T, settings Settings) *Broker {
+	t.Helper()
+	n := NewDev(t, settings)
 	n.Start()
 	b := &Broker{t: t, Dev: n, Direct: n.Address, Client: &Listener{Address: string(n.Address), Advertised: string(n.Address)}}
 	b.cluster = Brokers{b}

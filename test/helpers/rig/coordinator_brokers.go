@@ -14,19 +14,10 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
-// Split is a cluster in which only the coordinator brokers have a sidecar. The data brokers have the first ids, so a
-// coordinator broker is never the controller.
-type Split struct {
-	Brokers            Brokers
-	Data, Coordinators Brokers
-	Kcoord             *Cluster // a node for each coordinator broker, in their order
-	// Replication has the listener between brokers, by broker. Broker.Direct does not lead through a sidecar.
-	Replication map[*Broker]*Listener
-}
-
-// NewSplit returns brokers and sidecars that are not started. The brokers verify the partitions of transactions. Both
-// settings may be nil.
-func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Split {
+// NewSplit returns a site in which only the coordinator brokers have a sidecar. It starts nothing. The data brokers have
+// the first ids, so a coordinator broker is never the controller. The brokers verify the partitions of transactions.
+// They reach each other through the sidecars, but Broker.Direct bypasses those. Both settings may be nil.
+func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Site {
 	t.Helper()
 	replicas := strconv.Itoa(coordinators)
 	all := Settings{
@@ -35,7 +26,7 @@ func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Split 
 		"transaction.state.log.min.isr": strconv.Itoa(min(coordinators, 2)),
 	}
 	maps.Copy(all, ofBrokers)
-	s := &Split{Brokers: NewBrokers(t, data+coordinators, all), Replication: map[*Broker]*Listener{}}
+	s := &Site{Brokers: NewBrokers(t, data+coordinators, all), Replication: map[*Broker]*Listener{}}
 	s.Data, s.Coordinators = s.Brokers[:data], s.Brokers[data:]
 	for _, b := range s.Brokers {
 		s.Replication[b] = b.Listen("REPLICATION", "PLAINTEXT")
@@ -60,8 +51,8 @@ func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Split 
 	return s
 }
 
-// Start starts the brokers, places the internal topics, cordons the coordinator brokers, and starts the sidecars.
-func (s *Split) Start() {
+// StartSplit starts the result of NewSplit, places the internal topics, and cordons the coordinator brokers.
+func (s *Site) StartSplit() {
 	s.Brokers.Start()
 	s.StartKcoord()
 	s.PlaceTopics()
@@ -69,16 +60,8 @@ func (s *Split) Start() {
 	s.AwaitLayout()
 }
 
-// StartKcoord starts the sidecars for the first time.
-func (s *Split) StartKcoord() {
-	if len(s.Kcoord.Nodes) > 1 {
-		s.Kcoord.Form()
-	}
-	s.Kcoord.Start()
-}
-
 // PlaceTopics creates the two internal topics on the coordinator brokers, which take turns as their leaders.
-func (s *Split) PlaceTopics() {
+func (s *Site) PlaceTopics() {
 	b := s.Data[0]
 	b.t.Helper()
 	for topic, count := range map[string]string{"__consumer_offsets": "offsets.topic.num.partitions", "__transaction_state": "transaction.state.log.num.partitions"} {
@@ -103,7 +86,7 @@ func (s *Split) PlaceTopics() {
 }
 
 // Cordon keeps new partitions away from the coordinator brokers.
-func (s *Split) Cordon() {
+func (s *Site) Cordon() {
 	for _, b := range s.Coordinators {
 		Retry(b.t, "the cordon of "+b.String(), func() error {
 			resp, err := Ask[*kmsg.IncrementalAlterConfigsResponse](b.Direct, &kmsg.IncrementalAlterConfigsRequest{
@@ -132,7 +115,7 @@ func (s *Split) Cordon() {
 }
 
 // AwaitLayout waits until all sidecars have recognized the layout.
-func (s *Split) AwaitLayout() {
+func (s *Site) AwaitLayout() {
 	for _, n := range s.Kcoord.Nodes {
 		Await(n.t, n.String()+" to recognize the layout", func() bool {
 			metrics, _ := n.Metrics()
@@ -148,7 +131,7 @@ func (n *Node) HasDataBrokers() bool {
 }
 
 // Restart starts a coordinator broker, and waits until it leads its partitions again. Its sidecar must run.
-func (s *Split) Restart(b *Broker) {
+func (s *Site) Restart(b *Broker) {
 	b.t.Helper()
 	b.Start()
 	Retry(b.t, b.String()+" to lead its partitions", func() error {
@@ -166,13 +149,5 @@ func (s *Split) Restart(b *Broker) {
 		}
 		return err
 	})
-	s.Kcoord.Nodes[slices.Index(s.Coordinators, b)].AwaitReady()
-}
-
-// Bootstrap returns the addresses of the data brokers for clients.
-func (s *Split) Bootstrap() (addresses []string) {
-	for _, b := range s.Data {
-		addresses = append(addresses, b.Client.Advertised)
-	}
-	return addresses
+	s.SidecarOf(b).AwaitReady()
 }

@@ -8,6 +8,8 @@
 //	brokers.Start()
 //	sidecars.Form()
 //
+// A Site holds the brokers and the kcoords of any layout. A suite embeds it, and adds its own clients and faults.
+//
 // Processes end with the test, and their logs are shown if it fails. TestMain must call Main, and a main function must
 // call Program. Apache Kafka needs Java 17 and Maven.
 //
