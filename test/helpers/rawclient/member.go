@@ -17,6 +17,7 @@ const ConsumerHeartbeatVersion = 1
 type Member struct {
 	Group, ID string
 	Topics    []string
+	Pattern   *string // optional: a regular expression for more topics
 	Assignor  *string // optional
 
 	Epoch   int32 // 0 joins the group, and -1 leaves it
@@ -30,6 +31,7 @@ func (m *Member) Request() *kmsg.ConsumerGroupHeartbeatRequest {
 	req.Version, req.Group, req.MemberID, req.MemberEpoch = ConsumerHeartbeatVersion, m.Group, m.ID, m.Epoch
 	if m.Epoch == 0 {
 		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.ServerAssignor = int32(ResponseTimeout.Milliseconds()), m.Topics, m.Assignor
+		req.SubscribedTopicRegex = m.Pattern
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	} else if m.OwesAck {
 		req.Topics = m.Owned
