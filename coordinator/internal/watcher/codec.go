@@ -135,7 +135,7 @@ func (c *codec) group(g *group) {
 	number(c, &g.through.Offset)
 	number(c, &g.latest, &g.sampled, &g.quietUntil, &g.lostSince, &g.lostUntil, &g.rebalanced)
 	number(c, &g.kind)
-	number(c, &g.sessions)
+	number(c, &g.streaks)
 	c.flags(&g.wasOwn, &g.isCopy)
 	c.name(&g.protocolType)
 	list(c, &g.members, c.member)
@@ -161,7 +161,7 @@ func (c *codec) offset(o, previous *offset) *offset {
 	relative(c, &o.offset, previous.offset)
 	relative(c, &o.committed, previous.committed)
 	relative(c, &o.at, previous.at)
-	number(c, &o.session)
+	number(c, &o.streak)
 	habit, hasOwnMetadata := o.habit.Bits()^previous.habit.Bits(), o.metadata != previous.metadata
 	number(c, &habit)
 	c.flags(&o.isDoubted, &hasOwnMetadata)

@@ -16,14 +16,14 @@ func fullGroup() *group {
 	m := newMember("m", "app", "/10.0.0.1")
 	m.topics, m.mayReadOthers = []string{"t"}, true
 	m.assigned = []assignment{{topic: "t", partitions: []int32{0, 7}}, {topicID: [16]byte{2}, partitions: []int32{1}}}
-	first := offset{partition: 0, leaderEpoch: 4, offset: 900, committed: 5000, at: 11, metadata: "note", habit: history.HabitOf(77), session: 2}
+	first := offset{partition: 0, leaderEpoch: 4, offset: 900, committed: 5000, at: 11, metadata: "note", habit: history.HabitOf(77), streak: 2}
 	second := offset{partition: 7, leaderEpoch: -1, offset: 3, committed: 4000, at: -1, isDoubted: true}
 	return &group{
 		membership: membership{kind: consumerKind, generation: 6, protocolType: "consumer", members: []*member{m}, rebalanced: 3000},
 		topics:     []topicOffsets{{name: "t", id: [16]byte{1}, offsets: []offset{first, second}}},
 		pending:    []pendingOffsets{{producer: 8, entries: []entry{{topic: "u", offset: first}}}},
 		partition:  49, through: topiclog.Position{Offset: 12, Epoch: 3},
-		latest: 5001, sampled: 5002, quietUntil: 5003, lostSince: 5004, lostUntil: 5005, sessions: 2, wasOwn: true, isCopy: true,
+		latest: 5001, sampled: 5002, quietUntil: 5003, lostSince: 5004, lostUntil: 5005, streaks: 2, wasOwn: true, isCopy: true,
 	}
 }
 

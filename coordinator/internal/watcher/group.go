@@ -48,7 +48,7 @@ type group struct {
 	askedAt         millis // the start of the latest poll that has got its offsets; not stored
 	// The history lacks this range. It has an end once a doubted offset has got its next record.
 	lostSince, lostUntil millis
-	sessions             uint8 // counts the senders that are no members
+	streaks              uint8 // the number of the latest streak: see step.streak
 
 	wasOwn   bool // kcoord had the group at its latest record
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
@@ -73,7 +73,7 @@ type offset struct {
 	metadata               string
 	habit                  history.Habit
 	reader                 *member // nil: unknown; see findReaders
-	session                uint8
+	streak                 uint8
 	isDoubted              bool
 }
 

@@ -191,8 +191,8 @@ const withEpochs, withoutEpochs, inTransaction = "with leader epochs", "without 
 
 // commitOutside applies a commit to a group without members.
 func (s *step) commitOutside(entries []entry) {
-	by, session := history.Actor{ClientID: withoutEpochs}, s.session(entries)
-	connection := uint64(session)
+	by, streak := history.Actor{ClientID: withoutEpochs}, s.streak(entries)
+	connection := uint64(streak)
 	switch {
 	case s.isOfTxn:
 		by.ClientID, connection = inTransaction, uint64(s.producer)
@@ -202,29 +202,30 @@ func (s *step) commitOutside(entries []entry) {
 	case slices.ContainsFunc(entries, func(e entry) bool { return e.leaderEpoch >= 0 }):
 		by.ClientID = withEpochs
 	}
-	s.follow(entries, history.Commit{By: history.NewCommitter(&by, connection), HadMembers: s.g.protocolType != ""}, by, session)
+	s.follow(entries, history.Commit{By: history.NewCommitter(&by, connection), HadMembers: s.g.protocolType != ""}, by, streak)
 }
 
 // maxPause is the longest time between two commits of a running consumer. It is Flink's default timeout for a checkpoint.
 const maxPause = 10 * time.Minute
 
-// session stands in for the connection of a commit. A commit begins a new one unless it goes on like a running consumer.
-func (s *step) session(entries []entry) (session uint8) {
+// streak returns the number of the series of commits to which a commit belongs. It replaces the connection, which the log
+// does not name. A rewind, a jump or a long pause begins a new streak.
+func (s *step) streak(entries []entry) (streak uint8) {
 	for i := range entries {
 		_, o := s.g.find(entries[i].topic, entries[i].partition)
 		if step := entries[i].offset.offset - o.offset; step != 0 && (step < 0 || o.habit.IsJump(step) || s.at.since(o.committed) > maxPause) {
-			s.g.sessions++
-			return s.g.sessions
+			s.g.streaks++
+			return s.g.streaks
 		}
 		if i == 0 {
-			session = o.session
+			streak = o.streak
 		}
 	}
-	return session
+	return streak
 }
 
 // follow applies the commit of one sender, and emits an event if it is unusual.
-func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, session uint8) {
+func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, streak uint8) {
 	c.At, c.IsPending = s.at.time(), s.isOfTxn
 	isPlan := s.note != nil && s.note.IsPlan
 	isExact := s.g.partition != polled // otherwise the change may include those of other senders
@@ -233,7 +234,7 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 		e := &entries[i]
 		t, o := s.g.find(e.topic, e.partition)
 		next := e.offset
-		next.reader, next.session = o.reader, session
+		next.reader, next.streak = o.reader, streak
 		isNew := o.at < 0 && o.offset == history.None
 		c.HasClientTime = !s.isOfTxn && s.at.since(e.committed).Abs() > time.Minute
 		habit, cause := o.habit.Follow(&c, o.offset, next.offset, o.committed.time())
