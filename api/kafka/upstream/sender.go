@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,7 +56,7 @@ func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (resp k
 	if err != nil {
 		return nil, cluster.NotSent{Cause: err}
 	}
-	defer s.put(l, p, req)
+	defer s.release(l, p, req)
 	if bug := panics.Catch(func() { resp, err = s.sendOrRetry(ctx, l, req) }); bug != nil {
 		l.close() // a response may be unread, or the broker's identity unchecked
 		return nil, bug
@@ -127,6 +128,16 @@ func (s *sender) take(ctx context.Context, node int32, req kmsg.Request) (*link,
 	// At a broker's limit of connections, only the first maxLinks links may close a client's connection.
 	l.isEssential = len(p.busyWith(req)) <= maxLinks
 	return l, p, nil
+}
+
+// release returns a link to its pool. After a throttled Fetch, the broker ignores the connection for the throttle time.
+// The link stays busy until then, so that a quota for records does not delay other requests.
+func (s *sender) release(l *link, p *pool, req kmsg.Request) {
+	if req.Key() == kmsg.Fetch.Int16() && l.nc != nil && l.throttle > 0 {
+		time.AfterFunc(l.throttle, func() { s.put(l, p, req) })
+		return
+	}
+	s.put(l, p, req)
 }
 
 func (s *sender) put(l *link, p *pool, req kmsg.Request) {

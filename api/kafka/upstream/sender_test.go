@@ -125,3 +125,28 @@ func TestLookupOfAddressKeepsPriority(t *testing.T) {
 		}
 	}
 }
+
+func TestThrottledFetchDelaysNoOtherRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		untyped, closeAll := newBroker().open(t, Options{}).Sender()
+		defer closeAll()
+		s, req := untyped.(*sender), kmsg.NewPtrFetchRequest()
+		muted, p, err := s.take(t.Context(), cluster.AnyBroker, req)
+		if err == nil {
+			err = muted.open(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		muted.throttle = 5 * time.Second
+		s.release(muted, p, req)
+		for _, isOver := range []bool{false, true} {
+			next, _, _ := s.take(t.Context(), cluster.AnyBroker, req)
+			s.put(next, p, req)
+			if (next == muted) != isOver {
+				t.Errorf("the throttle time is over: %t; the link is used: %t", isOver, next == muted)
+			}
+			time.Sleep(6 * time.Second)
+		}
+	})
+}
