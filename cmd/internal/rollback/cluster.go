@@ -90,7 +90,7 @@ func (f follower) Leader(ctx context.Context, _ string, _ int32, req kmsg.Reques
 		req.ReplicaID = debuggingReplica
 	case *kmsg.FetchRequest:
 		// Version 15 has moved the replica id to a tagged field. kmsg would also send that in version 12, where brokers refuse it.
-		req.Version, req.ReplicaID = topiclog.LastFetchByName, debuggingReplica
+		req.Version, req.ReplicaID = topiclog.PlainFetch, debuggingReplica
 	}
 	return f.brokers.Send(ctx, f.node, req)
 }

@@ -167,6 +167,18 @@ func (b *broker) elect(group string, lost int) {
 	}
 }
 
+// backdate elects a replica that has written all batches of a group's partition in the first epoch.
+func (b *broker) backdate(group string) {
+	b.set(func() {
+		p := entity.Partition(group, partitions)
+		b.epochs[p] = nil
+		for i := range b.logs[p] {
+			b.logs[p][i].epoch = 0
+		}
+	})
+	b.elect(group, 0)
+}
+
 func (b *broker) set(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -142,8 +142,6 @@ func (s *session) newFetch(leader int32, partitions []*partition, ticket uint64)
 
 // fetch runs on its own goroutine.
 func (w *Watcher) fetch(ctx context.Context, f fetched) fetched {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	if err := panics.Catch(func() { f.topic.Tail(ctx, w.o.Brokers, f.parts) }); err != nil {
 		for _, part := range f.parts {
 			part.Err = err
@@ -215,7 +213,7 @@ var errHole = errors.New("compaction has removed records")
 // consume applies the batches of a partition.
 func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part) (err error) {
 	if part.IsTruncated {
-		return s.reread(ctx, p, part.End)
+		return s.reread(ctx, p, part.End, true)
 	}
 	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
 		if b.Next-p.Offset != int64(len(b.Records)) {
@@ -243,7 +241,7 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 		}
 	})
 	if errors.Is(err, errHole) {
-		if err = s.reread(ctx, p, p.furthest.Offset); err == nil {
+		if err = s.reread(ctx, p, p.furthest.Offset, false); err == nil {
 			return s.consume(ctx, p, part)
 		}
 	}

@@ -34,10 +34,9 @@ func (s *session) groupsOf(p *partition) (all []*group) {
 
 var errEnough = errors.New("the reader has reached its position")
 
-// reread compares the groups of a partition with the records that the log still has, and begins a gap. The cut is the
-// furthest position, or an earlier offset at which the log was truncated.
-func (s *session) reread(ctx context.Context, p *partition, cut int64) error {
-	isTruncated := cut < p.furthest.Offset
+// reread compares the groups of a partition with the records that the log still has, and begins a gap. It reads up to
+// the offset cut. After a truncation, the log may also have other records before the cut, so every group goes back to the log.
+func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncated bool) error {
 	limit := func(id string) int64 {
 		if g := s.find(id); g != nil {
 			return min(max(g.through.Offset, p.Offset), cut)
@@ -51,10 +50,10 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64) error {
 	s.locked(func() {
 		s.now, p.gap, p.pending = now(), &gap{until: p.at}, map[int64][]*group{}
 		if isTruncated {
-			s.o.Log.Warn().Int32("partition", p.number).Int64("records", p.furthest.Offset-cut).
+			s.o.Log.Warn().Int32("partition", p.number).Int64("records", max(p.furthest.Offset-cut, 1)).
 				Msg("the brokers have lost the latest records of a partition of __consumer_offsets, so some offsets have gone back")
-			p.furthest = topiclog.Position{Offset: cut, Epoch: end.Epoch}
-			if p.Offset >= cut {
+			p.furthest = end.Position // the cut may be within a batch of the new log
+			if p.Offset >= end.Offset {
 				p.Position = p.furthest
 			}
 			for id := range survivors { // the log may have lost their deletions
@@ -62,10 +61,10 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64) error {
 			}
 		}
 		for _, g := range s.groupsOf(p) {
-			if isTruncated && (g.through.Offset > cut || p.Offset == cut) {
+			if isTruncated && max(g.through.Offset, p.Offset) >= end.Offset {
 				g.through = p.furthest
 			}
-			s.compare(p, g, survivors[g.id], isTruncated && g.through.Offset == cut)
+			s.compare(p, g, survivors[g.id], isTruncated)
 		}
 	})
 	if s.fatal == nil {
@@ -102,15 +101,15 @@ func (s *session) readSurvivors(ctx context.Context, number int32, until int64, 
 	return groups, p.position, err
 }
 
-// compare doubts the offsets of a group whose records are gone. If the group has lost records in a truncation, it goes back to
-// the survivor instead. The survivor may be nil.
-func (s *session) compare(p *partition, g, survivor *group, hasLost bool) {
+// compare doubts the offsets of a group whose records are gone. After a truncation, the group first goes back to the
+// survivor. The survivor may be nil.
+func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	if survivor == nil {
 		survivor = new(group)
 	}
 	s.sample(g)
 	g.isDirty = true
-	if hasLost {
+	if isTruncated {
 		s.goBack(p, g, survivor)
 	}
 	for t, o := range g.all {
@@ -138,7 +137,7 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 		own, o := g.find(t.name, kept.partition)
 		if o == nil {
 			own, o = g.add(t.name, kept.partition, 0)
-		} else if o.at == kept.at {
+		} else if o.at == kept.at && o.offset == kept.offset {
 			continue
 		}
 		changes = append(changes, history.Change{Topic: t.name, Partition: o.partition, Before: o.position(own.id), After: kept.position(t.id)})

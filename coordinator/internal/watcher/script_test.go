@@ -31,7 +31,7 @@ import (
 //	convert G P=OFFSET...  a batch that begins with a tombstone
 //	recreate               the topic gets a new id; refresh tells the catalog
 //	crowd N                commits of N other groups
-//	compact [tombstones], elect G LOST, damage G, broker FLAG..., disk short|ample, sleep DURATION
+//	compact [tombstones], elect G LOST, backdate G, damage G, broker FLAG..., disk short|ample, sleep DURATION
 //
 //	start [watch-only|no-history|no-watch], stop, kill, sync
 //	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there, and taken ends its take
@@ -167,6 +167,8 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 		b.compact(len(args) > 0)
 	case "elect":
 		b.elect(args[0], must(strconv.Atoi(args[1])))
+	case "backdate":
+		b.backdate(args[0])
 	case "damage":
 		r := offsetRecords(args[0], map[int32]int64{0: 0}, 0)[0]
 		b.append(args[0], storage.Txn{}, recordbatch.Record{Key: r.Key, Value: r.Value[:3]}, recordbatch.Record{Key: []byte{1, 0}, Value: r.Value})

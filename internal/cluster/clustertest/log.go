@@ -80,7 +80,7 @@ func (b *Broker) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	t, sent := kmsg.FetchResponseTopic{Topic: req.Topics[0].Topic, TopicID: req.Topics[0].TopicID}, 0
 	for _, asked := range req.Topics[0].Partitions {
 		log := b.Logs[asked.Partition]
-		p := kmsg.FetchResponseTopicPartition{Partition: asked.Partition, HighWatermark: log.End()}
+		p := kmsg.FetchResponseTopicPartition{Partition: asked.Partition, HighWatermark: log.End(), PreferredReadReplica: -1}
 		p.ErrorCode = cmp.Or(b.leaderCode(kmsg.Fetch, asked.CurrentLeaderEpoch), codeIf(asked.FetchOffset > log.End(), kerr.OffsetOutOfRange))
 		for _, batch := range log.Batches {
 			if p.ErrorCode == 0 && batch.Next > asked.FetchOffset && (b.MaxBatches == 0 || sent < b.MaxBatches) {

@@ -2,8 +2,10 @@ package topiclog
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,21 +14,31 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// Reader reads one partition from its beginning. It is not safe for concurrent use.
+// A Reader waits for a new leader's high watermark with this many attempts, and this pause between them.
+const attempts, backoff = 50, 100 * time.Millisecond
+
+// Consume handles the bytes of a fetch from an offset. They may begin with earlier batches, and end within a batch. It
+// returns the offset after the last batch that it has handled, also with an error.
+type Consume func(batches []byte, from int64) (next int64, err error)
+
+// Reader reads one partition from its beginning. It follows elections, and fails if the new leader lacks records that it
+// has consumed. It is not safe for concurrent use.
 type Reader struct {
 	topic     Topic
 	partition int32
-	next      int64 // -1 before the first fetch
+	pacer     *pacer
+	consumed  Position
+	next      int64 // beyond consumed if the log begins later
 	end       int64
 	epoch     int32 // of the leader that has sent the latest response; -1: unknown
 }
 
 // Reader returns a reader of a partition. It sends no request yet.
 func (t Topic) Reader(partition int32) *Reader {
-	return &Reader{topic: t, partition: partition, next: -1, epoch: -1}
+	return &Reader{topic: t, partition: partition, pacer: newPacer(), epoch: -1}
 }
 
-// Next returns the offset after the last consumed batch.
+// Next returns the offset of the next fetch.
 func (r *Reader) Next() int64 { return r.next }
 
 // End returns the offset up to which the current call of CatchUp reads.
@@ -38,16 +50,9 @@ func (r *Reader) LeaderEpoch() int32 { return r.epoch }
 // CatchUp passes the batches that earlier calls have not consumed, up to the partition's present end or beyond. The bytes
 // are valid during the call. After an error, the next call goes on with the batch that has failed.
 func (r *Reader) CatchUp(ctx context.Context, consume Consume) error {
-	// A new leader's high watermark may lag. A fetch would show it, but ListOffsets fails until it is current (KIP-207).
-	err := retry(ctx, func() (err error) {
-		r.end, err = r.offsetAt(ctx, latest)
-		return err
-	})
-	if err == nil && r.end < r.next {
-		err = errTruncated(r.end)
-	}
+	err := retry(ctx, func() error { return r.findEnd(ctx) })
 	for err == nil && r.next < r.end {
-		err = retry(ctx, func() error { return r.fetch(ctx, consume) })
+		err = retry(ctx, func() error { return r.advance(ctx, consume) })
 	}
 	if err != nil {
 		return explain(r.topic.name, fmt.Errorf("partition %d: %w", r.partition, err))
@@ -68,125 +73,88 @@ func retry(ctx context.Context, request func() error) error {
 	}
 }
 
-// ask sends a request to the leader. It fails unless that leader's log continues the one that was read.
+func (r *Reader) part() *Part {
+	return &Part{Partition: r.partition, From: r.next, Verify: r.consumed, leaderEpoch: -1}
+}
+
+// findEnd asks for the high watermark. That of a new leader may lag. A fetch would return the stale value, but ListOffsets
+// fails until it is current (KIP-207).
+func (r *Reader) findEnd(ctx context.Context) error {
+	p := r.part()
+	r.end = r.topic.listOffsets(ctx, r.askVerified, []*Part{p}, latest)[p]
+	if p.Err == nil && r.end < r.next {
+		return errTruncated(r.end)
+	}
+	return p.Err
+}
+
+// advance consumes the batches of one response.
+func (r *Reader) advance(ctx context.Context, consume Consume) (err error) {
+	p := r.part()
+	r.topic.read(ctx, r.askVerified, r.pacer, []*Part{p})
+	switch {
+	case p.Err != nil:
+		return p.Err
+	case p.IsTruncated:
+		return errTruncated(p.End)
+	}
+	from := max(p.From, p.Start)
+	r.next, err = consume(p.Batches, from)
+	if r.next > from {
+		r.consumed = Position{r.next, epochBefore(p.Batches, r.next)}
+	}
+	if err == nil && r.next == p.From {
+		return kerr.OffsetNotAvailable // the high watermark of a new leader lags
+	}
+	return err
+}
+
+// ask sends a request to the broker that the witnesses name as the leader.
 func (r *Reader) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
+	return r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
+}
+
+// askVerified is like ask, but fails unless the leader has all consumed records.
+func (r *Reader) askVerified(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := r.ask(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	epoch := *cluster.CurrentLeaderEpoch(req)
-	switch {
-	case epoch < r.epoch:
+	if epoch < r.epoch {
 		return nil, fmt.Errorf("a deposed leader has answered, with epoch %d after %d: try again", epoch, r.epoch)
-	case epoch > r.epoch && r.epoch >= 0 && r.next > 0:
-		if err := r.checkTruncation(ctx); err != nil {
-			return nil, err
+	}
+	if epoch > r.epoch && r.epoch >= 0 && r.consumed.Offset > 0 {
+		p := r.part()
+		r.topic.verify(ctx, r.ask, []*Part{p})
+		switch {
+		case p.Err != nil:
+			return nil, p.Err
+		case p.IsTruncated:
+			return nil, errTruncated(p.End)
+		case p.End < 0:
+			return nil, errors.New("the new leader cannot tell whether it has the records that were read: try again")
 		}
 	}
 	r.epoch = epoch
 	return resp, nil
 }
 
-// checkTruncation asks a new leader how much it has of the former leader's log (KIP-320).
-func (r *Reader) checkTruncation(ctx context.Context) error {
-	req, p := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	req.ReplicaID, p.Partition, p.LeaderEpoch = -1, r.partition, r.epoch
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: r.topic.name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
-	resp, err := r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
-	if err != nil {
-		return err
-	}
-	topics := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics
-	if len(topics) == 0 || len(topics[0].Partitions) == 0 {
-		return errMissing
-	}
-	end := topics[0].Partitions[0]
-	if end.ErrorCode == 0 && end.EndOffset < r.next {
-		return errTruncated(max(end.EndOffset, 0))
-	}
-	return kerr.ErrorForCode(end.ErrorCode)
-}
-
 func errTruncated(at int64) error {
-	return fmt.Errorf("the log was truncated to offset %d while it was read: try again", at)
+	return fmt.Errorf("the log was truncated to offset %d or earlier while it was read: try again", at)
 }
 
-// The special timestamps of ListOffsets.
-const latest, earliest = -1, -2
-
-func (r *Reader) offsetAt(ctx context.Context, timestamp int64) (int64, error) {
-	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp = r.partition, timestamp
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: r.topic.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := r.ask(ctx, req)
-	if err != nil {
-		return 0, err
-	}
-	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
-		for _, p := range t.Partitions {
-			return p.Offset, kerr.ErrorForCode(p.ErrorCode)
+// epochBefore returns the leader epoch of the last batch before an offset. It returns -1 for the formats without epochs.
+func epochBefore(batches []byte, offset int64) int32 {
+	const atLength, atEpoch, atMagic = 8, 12, 16
+	epoch := int32(-1)
+	for len(batches) > atMagic && int64(binary.BigEndian.Uint64(batches)) < offset {
+		epoch = -1
+		if batches[atMagic] == 2 {
+			epoch = int32(binary.BigEndian.Uint32(batches[atEpoch:]))
 		}
+		size := atEpoch + int64(binary.BigEndian.Uint32(batches[atLength:]))
+		batches = batches[min(size, int64(len(batches))):]
 	}
-	return 0, errMissing
-}
-
-// fetch consumes the batches of one response.
-func (r *Reader) fetch(ctx context.Context, consume Consume) error {
-	if r.next < 0 {
-		return r.skipToStart(ctx)
-	}
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.partition, r.next, fetchBytes
-	resp, err := r.ask(ctx, r.topic.fetchRequest(p))
-	if err != nil {
-		return err
-	}
-	fetched := resp.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
-		return err
-	}
-	for _, t := range fetched.Topics {
-		for _, p := range t.Partitions {
-			return r.handle(ctx, &p, consume)
-		}
-	}
-	return errMissing
-}
-
-func (t Topic) fetchRequest(partitions ...kmsg.FetchRequestTopicPartition) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.SessionEpoch = fetchBytes, -1
-	if t.id == [16]byte{} {
-		req.Version = LastFetchByName // for kcoord's sender, this is the highest version to use
-	}
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: partitions}}
-	return req
-}
-
-func (r *Reader) handle(ctx context.Context, p *kmsg.FetchResponseTopicPartition, consume Consume) (err error) {
-	switch err := kerr.ErrorForCode(p.ErrorCode); {
-	case errors.Is(err, kerr.OffsetOutOfRange):
-		return r.skipToStart(ctx)
-	case err != nil:
-		return err
-	}
-	from := r.next
-	r.next, err = consume(p.RecordBatches, from)
-	if err == nil && r.next == from {
-		return kerr.OffsetNotAvailable // a new leader, or a quota
-	}
-	return err
-}
-
-// skipToStart moves to the first offset, which grows when compaction has emptied the oldest segments.
-func (r *Reader) skipToStart(ctx context.Context) error {
-	start, err := r.offsetAt(ctx, earliest)
-	switch {
-	case err != nil:
-		return err
-	case start <= r.next:
-		return fmt.Errorf("the broker has lost the records before offset %d", r.next)
-	}
-	r.next = start
-	return nil
+	return epoch
 }

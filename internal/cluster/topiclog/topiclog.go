@@ -1,12 +1,12 @@
 // Package topiclog reads a topic of the brokers from its beginning, such as __consumer_offsets.
 //
-// A [Reader] holds one fetch in memory, whatever the size of its partition. It reads up to the high watermark, so it
-// sees every commit that the broker has acknowledged. It also returns the records of open and aborted transactions,
-// with their markers: the caller decides what they mean, as Kafka's coordinator does.
+// [Topic.Tail] reads the next batches of many partitions from one broker. A [Reader] repeats the same read for one
+// partition until it reaches the end, and holds one fetch in memory. Both read up to the high watermark, so they see every
+// commit that the broker has acknowledged. They also return the records of open and aborted transactions, with their
+// markers: the caller decides what they mean, as Kafka's coordinator does.
 //
-// A Reader follows elections. It fails if the new leader lacks records that it has already consumed.
-//
-// [Topic.Tail] is for callers that follow all partitions for a long time. It asks one broker for many of them at once.
+// After an election, both check that the new leader has the records that were read. Both wait while a quota throttles
+// them. They do not follow the leader's advice to read from another replica, because that replica may lag.
 package topiclog
 
 import (
@@ -14,30 +14,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const (
-	fetchBytes = 4 << 20 // the broker exceeds it only for a single batch
-	attempts   = 50
-	backoff    = 100 * time.Millisecond
-
-	// LastFetchByName is the last version of Fetch that needs no topic id. Clusters with ZooKeeper may have none.
-	LastFetchByName = 12
-)
+// PlainFetch is the last version of Fetch in which the leader cannot refer to a preferred replica (KIP-392). It needs no
+// topic id, which clusters with ZooKeeper may lack.
+const PlainFetch = 10
 
 // Brokers is the part of *cluster.Client that this package uses.
 type Brokers interface {
 	Topic(ctx context.Context, name string) (t kmsg.MetadataResponseTopic, live []int32, err error)
 	Leader(ctx context.Context, topic string, partition int32, req kmsg.Request) (kmsg.Response, error)
 }
-
-// Consume handles the bytes of a fetch from an offset. They may begin with earlier batches, and end within a batch. It
-// returns the offset after the last batch that it has handled, also with an error.
-type Consume func(batches []byte, from int64) (next int64, err error)
 
 // ErrDenied means that the account lacks a right.
 var ErrDenied = errors.New("the account may not read the topic")
@@ -67,7 +57,14 @@ func Open(ctx context.Context, brokers Brokers, name string) (Topic, error) {
 	return Topic{len(t.Partitions), name, brokers, t.TopicID, leaders}, explain(name, err)
 }
 
-var errMissing = errors.New("the broker's response does not contain it")
+// Leader is the broker that leads a partition. Its Node is -1 if there is none.
+type Leader struct{ Node, Epoch int32 }
+
+// Leader returns the leader that a partition had when the topic was opened.
+func (t Topic) Leader(partition int32) Leader { return t.leaders[partition] }
+
+// ID returns the topic's id, or zero if the brokers have none.
+func (t Topic) ID() [16]byte { return t.id }
 
 func explain(topic string, err error) error {
 	switch {

@@ -52,7 +52,7 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		}
 	}
 	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), topiclog.LastFetchByName)
+	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), topiclog.PlainFetch)
 	client, err := kgo.NewClient(append(account.ClientOptions(address, account.Dial),
 		kgo.ClientID("kcoord"), kgo.MaxVersions(versions), kgo.RetryTimeout(5*time.Second))...)
 	if err != nil {
