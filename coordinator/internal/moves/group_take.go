@@ -197,7 +197,9 @@ func (m *Groups) store(ctx context.Context, id string, s *source) error {
 	}
 	var records *state.Group
 	for {
-		if err := s.catchUp(ctx); err != nil {
+		if err := s.catchUp(ctx); errors.Is(err, topiclog.ErrThrottled) {
+			return notYet{err} // the take waits for the quota while the broker serves the group again
+		} else if err != nil {
 			return err
 		}
 		if records, err = m.records(ctx, s, id, described); err != nil {
