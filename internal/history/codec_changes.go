@@ -1,6 +1,10 @@
 package history
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/kcoord/kcoord/internal/varint"
+)
 
 // maxMetadata limits the metadata of all offsets in one event, in bytes. The rest of a change is smaller than the record
 // of Kafka that it describes. An event must fit well into the 16 MiB that a name may take on disk, where it is stored twice.
@@ -32,7 +36,7 @@ func appendChanges(b []byte, changes []Change) []byte {
 		b = appendPosition(appendPosition(b, &last.Before, &c.Before), &last.After, &c.After)
 		if c.Topic != last.Topic {
 			b[flagsAt] |= hasTopic
-			b = appendSized(b, c.Topic)
+			b = varint.AppendSized(b, c.Topic)
 		}
 		b = binary.AppendVarint(b, int64(c.Partition-last.Partition))
 		last = c
@@ -55,28 +59,24 @@ func appendPosition(b []byte, last, p *Position) []byte {
 	}
 	if p.Metadata != "" {
 		b[flagsAt] |= hasMetadata
-		b = appendSized(b, p.Metadata)
+		b = varint.AppendSized(b, p.Metadata)
 	}
 	return b
 }
 
-func appendSized(b []byte, s string) []byte {
-	return append(binary.AppendVarint(b, int64(len(s))), s...)
-}
-
 func decodeChanges(b []byte) (changes []Change, ok bool) {
-	r := changeReader{rest: b}
+	r := varint.Reader{Rest: b}
 	var c Change
-	for len(r.rest) > 0 {
-		flags := r.position(&c.Before)
-		r.position(&c.After)
+	for len(r.Rest) > 0 {
+		flags := readPosition(&r, &c.Before)
+		readPosition(&r, &c.After)
 		if flags&hasTopic != 0 {
-			c.Topic = string(r.take(r.int()))
+			c.Topic = string(r.Sized())
 		}
-		c.Partition += int32(r.int())
+		c.Partition += int32(r.Int())
 		changes = append(changes, c)
 	}
-	return changes, !r.isDamaged
+	return changes, !r.IsDamaged
 }
 
 // A stored context is two bytes: the relation with the flag below, and the usual step.
@@ -106,56 +106,29 @@ func decodeContexts(b []byte, changes []Change) (ok bool) {
 	return true
 }
 
-// changeReader returns zero values once it has found damage.
-type changeReader struct {
-	rest      []byte
-	isDamaged bool
-}
-
-// position turns the previous position of a side into the next one.
-func (r *changeReader) position(p *Position) (flags byte) {
-	if b := r.take(1); len(b) == 1 {
+// readPosition turns the previous position of a side into the next one.
+func readPosition(r *varint.Reader, p *Position) (flags byte) {
+	if b := r.Bytes(1); len(b) == 1 {
 		flags = b[0]
 	}
 	if flags > allFlags {
-		r.fail()
+		r.Fail()
 	}
 	if flags&hasOffset != 0 {
-		p.Offset += r.int()
+		p.Offset += r.Int()
 	}
 	if flags&hasCommitted != 0 {
-		p.Committed = instant(millis(p.Committed) + r.int())
+		p.Committed = instant(millis(p.Committed) + r.Int())
 	}
 	if flags&hasLeaderEpoch != 0 {
-		p.LeaderEpoch += int32(r.int())
+		p.LeaderEpoch += int32(r.Int())
 	}
 	if flags&hasTopicID != 0 {
-		copy(p.TopicID[:], r.take(int64(len(p.TopicID))))
+		copy(p.TopicID[:], r.Bytes(len(p.TopicID)))
 	}
 	p.Metadata = ""
 	if flags&hasMetadata != 0 {
-		p.Metadata = string(r.take(r.int()))
+		p.Metadata = string(r.Sized())
 	}
 	return flags
 }
-
-func (r *changeReader) int() int64 {
-	n, size := binary.Varint(r.rest)
-	if size <= 0 {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
-
-func (r *changeReader) take(n int64) (b []byte) {
-	if n < 0 || n > int64(len(r.rest)) {
-		r.fail()
-		return nil
-	}
-	b, r.rest = r.rest[:n], r.rest[n:]
-	return b
-}
-
-func (r *changeReader) fail() { r.rest, r.isDamaged = nil, true }

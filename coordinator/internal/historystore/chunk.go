@@ -6,6 +6,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/varint"
 )
 
 // The streams that the keeper writes. Each record is a chunk. The values are stored, so they never change.
@@ -80,61 +81,23 @@ func parseChunk(b []byte) (chunk, bool) {
 	if len(b) == 0 || b[0] != formatPlain && b[0] != formatZstd {
 		return chunk{}, false
 	}
-	r := reader{rest: b[1:]}
-	c := chunk{count: int(r.int()), first: r.int(), isCompressed: b[0] == formatZstd}
-	c.last = c.first + r.int()
-	c.body = r.rest
-	return c, !r.isDamaged && c.count > 0 && 0 <= c.first && c.first <= c.last
+	r := varint.Reader{Rest: b[1:]}
+	c := chunk{count: int(r.Int()), first: r.Int(), isCompressed: b[0] == formatZstd}
+	c.last = c.first + r.Int()
+	c.body = r.Rest
+	return c, !r.IsDamaged && c.count > 0 && 0 <= c.first && c.first <= c.last
 }
 
 // open returns a reader of the uncompressed body.
-func (c *chunk) open() reader {
+func (c *chunk) open() varint.Reader {
 	if !c.isCompressed {
-		return reader{rest: c.body}
+		return varint.Reader{Rest: c.body}
 	}
 	r, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxBody))
 	defer r.Close()
 	body, err := r.DecodeAll(c.body, nil)
 	if err != nil {
-		return reader{isDamaged: true}
+		return varint.Reader{IsDamaged: true}
 	}
-	return reader{rest: body}
-}
-
-// reader reads varints and sized bytes. After an error it returns zero values.
-type reader struct {
-	rest      []byte
-	isDamaged bool
-}
-
-func (r *reader) fail() { r.rest, r.isDamaged = nil, true }
-
-func (r *reader) int() int64 {
-	n, size := binary.Varint(r.rest)
-	if size <= 0 {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
-
-// count reads the number of the items that follow. Each of them takes at least one byte.
-func (r *reader) count() int {
-	n := r.int()
-	if n < 0 || n > int64(len(r.rest)) {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (r *reader) sized() (b []byte) {
-	n := r.count()
-	b, r.rest = r.rest[:n:n], r.rest[n:]
-	return b
-}
-
-func appendSized[S string | []byte](b []byte, s S) []byte {
-	return append(binary.AppendVarint(b, int64(len(s))), s...)
+	return varint.Reader{Rest: body}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/varint"
 )
 
 // event is an exact event as its machine has written it. The keeper never changes the value, so it keeps the fields of
@@ -29,18 +30,18 @@ func isMinor(value []byte) bool {
 // addEvent appends an event after the chunk's previous one, which is zero for an empty chunk.
 func (c *chunk) addEvent(previous, e *event) {
 	c.body = binary.AppendVarint(binary.AppendVarint(c.body, e.at-previous.at), int64(e.sequence-previous.sequence))
-	c.body = appendSized(c.body, e.value)
+	c.body = varint.AppendSized(c.body, e.value)
 	c.add(e.at)
 }
 
 // appendEvents appends the events of a chunk, up to the first damaged one.
 func (c *chunk) appendEvents(all []event) []event {
 	var e event
-	for r := c.open(); len(r.rest) > 0; {
-		e.at += r.int()
-		e.sequence += uint64(r.int())
-		e.value = r.sized()
-		if !r.isDamaged {
+	for r := c.open(); len(r.Rest) > 0; {
+		e.at += r.Int()
+		e.sequence += uint64(r.Int())
+		e.value = r.Sized()
+		if !r.IsDamaged {
 			all = append(all, e)
 		}
 	}

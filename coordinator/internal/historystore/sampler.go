@@ -115,10 +115,10 @@ func (k *Keeper) extend(recent record, next *sample) (records []record) {
 	c, _ := parseChunk(recent.value)
 	var latest sample
 	r := c.open()
-	for r.nextSample(&latest) {
+	for nextSample(&r, &latest) {
 	}
 	switch {
-	case r.isDamaged || c.isCompressed || latest.offsets == nil:
+	case r.IsDamaged || c.isCompressed || latest.offsets == nil:
 		c, latest = chunk{}, sample{}
 	case next.at == latest.at:
 		return nil

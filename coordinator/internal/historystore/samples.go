@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/varint"
 )
 
 // sample contains all offsets of a group at one time. The parts that rarely change stay encoded, and samples share them.
@@ -26,7 +27,7 @@ func newSample(at time.Time, changes []history.Change) sample {
 		for n < len(changes) && changes[n].Topic == first.Topic && changes[n].After.TopicID == first.After.TopicID {
 			n++
 		}
-		s.partitions = binary.AppendVarint(appendSized(appendSized(s.partitions, first.Topic), first.After.TopicID[:]), int64(n))
+		s.partitions = binary.AppendVarint(varint.AppendSized(varint.AppendSized(s.partitions, first.Topic), first.After.TopicID[:]), int64(n))
 		var previous int32
 		for i := range n {
 			c := &changes[i]
@@ -41,21 +42,21 @@ func newSample(at time.Time, changes []history.Change) sample {
 // event is the reverse of newSample. The result is false for a damaged sample.
 func (s *sample) event() (history.Event, bool) {
 	changes := make([]history.Change, 0, len(s.offsets))
-	r, epochs := reader{rest: s.partitions}, reader{rest: s.epochs}
-	for len(r.rest) > 0 {
-		c := history.Change{Topic: string(r.sized()), Before: history.Position{Offset: history.None, LeaderEpoch: -1}}
-		copy(c.After.TopicID[:], r.sized())
-		for range r.count() {
+	r, epochs := varint.Reader{Rest: s.partitions}, varint.Reader{Rest: s.epochs}
+	for len(r.Rest) > 0 {
+		c := history.Change{Topic: string(r.Sized()), Before: history.Position{Offset: history.None, LeaderEpoch: -1}}
+		copy(c.After.TopicID[:], r.Sized())
+		for range r.Count() {
 			if len(changes) == len(s.offsets) {
 				return history.Event{}, false
 			}
-			c.Partition += int32(r.int())
-			c.After.Offset, c.After.LeaderEpoch = s.offsets[len(changes)], int32(epochs.int())
+			c.Partition += int32(r.Int())
+			c.After.Offset, c.After.LeaderEpoch = s.offsets[len(changes)], int32(epochs.Int())
 			changes = append(changes, c)
 		}
 	}
 	e := history.Event{At: time.UnixMilli(s.at).UTC(), Kind: history.Progress, Changes: changes}
-	return e, !r.isDamaged && !epochs.isDamaged && len(changes) == len(s.offsets)
+	return e, !r.IsDamaged && !epochs.IsDamaged && len(changes) == len(s.offsets)
 }
 
 // addSample appends how a sample differs from the chunk's previous one, which is zero for an empty chunk. Empty
@@ -64,14 +65,14 @@ func (c *chunk) addSample(previous, s *sample) {
 	b := binary.AppendVarint(c.body, s.at-previous.at)
 	base := previous.offsets
 	if bytes.Equal(s.partitions, previous.partitions) && len(s.offsets) == len(base) {
-		b = appendSized(b, "")
+		b = varint.AppendSized(b, "")
 	} else {
-		b, base = binary.AppendVarint(appendSized(b, s.partitions), int64(len(s.offsets))), make([]int64, len(s.offsets))
+		b, base = binary.AppendVarint(varint.AppendSized(b, s.partitions), int64(len(s.offsets))), make([]int64, len(s.offsets))
 	}
 	if bytes.Equal(s.epochs, previous.epochs) {
-		b = appendSized(b, "")
+		b = varint.AppendSized(b, "")
 	} else {
-		b = appendSized(b, s.epochs)
+		b = varint.AppendSized(b, s.epochs)
 	}
 	for i, offset := range s.offsets {
 		b = binary.AppendVarint(b, offset-base[i])
@@ -81,30 +82,30 @@ func (c *chunk) addSample(previous, s *sample) {
 }
 
 // nextSample changes a sample to the one that follows it. It returns false at the end, and for a damaged sample.
-func (r *reader) nextSample(s *sample) bool {
-	if len(r.rest) == 0 {
+func nextSample(r *varint.Reader, s *sample) bool {
+	if len(r.Rest) == 0 {
 		return false
 	}
-	s.at += r.int()
-	if partitions := r.sized(); len(partitions) > 0 {
-		s.partitions, s.offsets = partitions, make([]int64, r.count())
+	s.at += r.Int()
+	if partitions := r.Sized(); len(partitions) > 0 {
+		s.partitions, s.offsets = partitions, make([]int64, r.Count())
 	}
-	if epochs := r.sized(); len(epochs) > 0 {
+	if epochs := r.Sized(); len(epochs) > 0 {
 		s.epochs = epochs
 	}
 	for i := range s.offsets {
-		s.offsets[i] += r.int()
+		s.offsets[i] += r.Int()
 	}
 	if len(s.offsets) == 0 {
-		r.fail()
+		r.Fail()
 	}
-	return !r.isDamaged
+	return !r.IsDamaged
 }
 
 // appendSamples appends the samples of a chunk, up to the first damaged one.
 func (c *chunk) appendSamples(all []sample) []sample {
 	var s sample
-	for r := c.open(); r.nextSample(&s); s.offsets = slices.Clone(s.offsets) {
+	for r := c.open(); nextSample(&r, &s); s.offsets = slices.Clone(s.offsets) {
 		all = append(all, s)
 	}
 	return all

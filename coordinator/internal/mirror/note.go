@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/varint"
 )
 
 // find returns the entry of a list for the partition of o. All lists of offsets in this package are sorted.
@@ -118,7 +119,7 @@ func appendOffsets(b []byte, offsets []cluster.Offset) []byte {
 			b = append(b, 0)
 		} else {
 			topic = o.Topic
-			b = append(binary.AppendVarint(b, int64(len(topic))), topic...)
+			b = varint.AppendSized(b, topic)
 		}
 		b = binary.AppendVarint(binary.AppendVarint(b, int64(o.Partition)), o.Offset)
 	}
@@ -127,62 +128,37 @@ func appendOffsets(b []byte, offsets []cluster.Offset) []byte {
 
 // decodeNote returns an empty note for damaged bytes. Then the broker's offsets count as foreign.
 func decodeNote(b []byte) note {
-	d := decoder{rest: b}
-	n := note{taken: d.number(), refreshed: d.number(), deleted: d.number()}
-	for range d.length() {
-		n.sent = append(n.sent, write{at: d.number(), offsets: d.offsets()})
+	r := &varint.Reader{Rest: b}
+	n := note{taken: r.Int(), refreshed: r.Int(), deleted: r.Int()}
+	for range r.Count() {
+		n.sent = append(n.sent, write{at: r.Int(), offsets: readOffsets(r)})
 	}
-	n.copies, n.left, n.atTake = d.offsets(), d.offsets(), d.offsets()
-	if len(d.rest) > 0 {
-		n.unanswered = d.number()
+	n.copies, n.left, n.atTake = readOffsets(r), readOffsets(r), readOffsets(r)
+	if len(r.Rest) > 0 {
+		n.unanswered = r.Int()
 	} else if len(n.sent) > 0 { // release e65fcdbe has written the note
 		n.unanswered = n.sent[len(n.sent)-1].at
 	}
-	if len(d.rest) > 0 {
-		n.isBypassed = d.number() != 0
-		n.atBypass = d.offsets()
+	if len(r.Rest) > 0 {
+		n.isBypassed = r.Int() != 0
+		n.atBypass = readOffsets(r)
 	}
-	if len(d.rest) > 0 {
-		n.written = d.number()
+	if len(r.Rest) > 0 {
+		n.written = r.Int()
 	}
-	if d.failed {
+	if r.IsDamaged {
 		return note{}
 	}
 	return n
 }
 
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) number() int64 {
-	v, size := binary.Varint(d.rest)
-	if size <= 0 {
-		d.failed = true
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return v
-}
-
-// length reads the length of a list or a string.
-func (d *decoder) length() int {
-	n := d.number()
-	if n < 0 || n > int64(len(d.rest)) {
-		d.failed = true
-		return 0
-	}
-	return int(n)
-}
-
-func (d *decoder) offsets() []cluster.Offset {
-	offsets, topic := make([]cluster.Offset, d.length()), ""
+func readOffsets(r *varint.Reader) []cluster.Offset {
+	offsets, topic := make([]cluster.Offset, r.Count()), ""
 	for i := range offsets {
-		if n := d.length(); n > 0 {
-			topic, d.rest = string(d.rest[:n]), d.rest[n:]
+		if name := r.Sized(); len(name) > 0 {
+			topic = string(name)
 		}
-		offsets[i] = cluster.Offset{Topic: topic, Partition: int32(d.number()), Offset: d.number()}
+		offsets[i] = cluster.Offset{Topic: topic, Partition: int32(r.Int()), Offset: r.Int()}
 	}
 	return offsets
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/varint"
 )
 
 // A value is this version, followed by varints and sized strings. A release that cannot read a record starts anew.
@@ -19,9 +20,9 @@ func progressKey() []byte { return append(history.Watched.Prefix(), 'p') }
 
 // codec writes or reads a value, so that one function describes both directions.
 type codec struct {
-	b         []byte
+	b         []byte // the written bytes
+	r         varint.Reader
 	isReading bool
-	isDamaged bool
 	intern    func([]byte) string
 }
 
@@ -29,13 +30,13 @@ func newWriter() *codec { return &codec{b: append(make([]byte, 0, 256), codecVer
 
 func newReader(b []byte, intern func([]byte) string) *codec {
 	if len(b) == 0 || b[0] != codecVersion {
-		return &codec{isReading: true, isDamaged: true, intern: intern}
+		return &codec{r: varint.Reader{IsDamaged: true}, isReading: true, intern: intern}
 	}
-	return &codec{b: b[1:], isReading: true, intern: intern}
+	return &codec{r: varint.Reader{Rest: b[1:]}, isReading: true, intern: intern}
 }
 
 func (c *codec) err() error {
-	if c.isDamaged || len(c.b) > 0 {
+	if c.r.IsDamaged || len(c.r.Rest) > 0 {
 		return errUnreadable
 	}
 	return nil
@@ -43,12 +44,10 @@ func (c *codec) err() error {
 
 func number[N ~int | ~int32 | ~int64 | ~uint8 | ~uint64](c *codec, all ...*N) {
 	for _, n := range all {
-		if !c.isReading {
-			c.b = binary.AppendVarint(c.b, int64(*n))
-		} else if v, size := binary.Varint(c.b); size > 0 {
-			*n, c.b = N(v), c.b[size:]
+		if c.isReading {
+			*n = N(c.r.Int())
 		} else {
-			c.b, c.isDamaged = nil, true
+			c.b = binary.AppendVarint(c.b, int64(*n))
 		}
 	}
 }
@@ -77,25 +76,19 @@ func (c *codec) flags(all ...*bool) {
 
 // count handles the number of the items that follow. Each of them takes at least one byte.
 func (c *codec) count(n int) int {
-	number(c, &n)
-	if c.isReading && (n < 0 || n > len(c.b) || c.isDamaged) {
-		c.b, c.isDamaged = nil, true
-		return 0
+	if c.isReading {
+		return c.r.Count()
 	}
+	number(c, &n)
 	return n
-}
-
-func (c *codec) take(n int) (b []byte) {
-	b, c.b = c.b[:n], c.b[n:]
-	return b
 }
 
 func (c *codec) text(all ...*string) {
 	for _, s := range all {
-		if n := c.count(len(*s)); c.isReading {
-			*s = string(c.take(n))
+		if c.isReading {
+			*s = string(c.r.Sized())
 		} else {
-			c.b = append(c.b, *s...)
+			c.b = varint.AppendSized(c.b, *s)
 		}
 	}
 }
@@ -103,7 +96,7 @@ func (c *codec) text(all ...*string) {
 // name is like text, for strings that many groups share.
 func (c *codec) name(s *string) {
 	if c.isReading {
-		*s = c.intern(c.take(c.count(0)))
+		*s = c.intern(c.r.Sized())
 	} else {
 		c.text(s)
 	}
@@ -112,12 +105,11 @@ func (c *codec) name(s *string) {
 func (c *codec) uuid(id *[16]byte) {
 	switch {
 	case c.isReading:
-		copy(id[:], c.take(c.count(0)))
+		copy(id[:], c.r.Sized())
 	case *id == [16]byte{}:
 		c.count(0)
 	default:
-		c.count(len(id))
-		c.b = append(c.b, id[:]...)
+		c.b = varint.AppendSized(c.b, id[:])
 	}
 }
 
