@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // The settings that KnownSettings interprets.
@@ -86,6 +89,21 @@ func LiveBrokers(ctx context.Context, broker kmsg.Requestor) ([]int32, error) {
 		nodes = append(nodes, b.NodeID)
 	}
 	return nodes, nil
+}
+
+// readEachBroker asks some brokers at once.
+func readEachBroker(ctx context.Context, s Sender, nodes []int32, names []string) []KnownSettings {
+	all := make([]KnownSettings, len(nodes))
+	var asking sync.WaitGroup
+	for i, node := range nodes {
+		asking.Go(func() {
+			if err := panics.Catch(func() { all[i] = readBrokerSettings(ctx, s, node, names) }); err != nil {
+				all[i].Err = err
+			}
+		})
+	}
+	asking.Wait()
+	return all
 }
 
 func readBrokerSettings(ctx context.Context, s Sender, node int32, names []string) KnownSettings {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,7 @@ type SettingsCache struct {
 	mu       sync.Mutex // not held during a request
 	brokers  settingsEntries
 	topics   settingsEntries
-	inFlight map[settingsKey]chan struct{} // each is closed when its request ends
+	inFlight map[string]chan struct{} // each is closed when its call ends
 }
 
 // settingsKey has either a node or a topic.
@@ -40,32 +41,36 @@ type settingsEntry struct {
 
 type settingsEntries map[settingsKey]settingsEntry
 
-// OfBroker returns some settings of a broker, or of AnyBroker. Concurrent calls share a request, unless maxAge is 0.
-// To use a kgo client or another kmsg.Requestor, pass Through(client).
+// OfBroker returns some settings of a broker, or of AnyBroker. Equal calls at the same time share a request, unless maxAge
+// is 0. To use a kgo client or another kmsg.Requestor, pass Through(client).
 func (c *SettingsCache) OfBroker(ctx context.Context, s Sender, node int32, maxAge time.Duration, names ...string) KnownSettings {
-	key := settingsKey{node: node, names: strings.Join(names, ",")}
+	return c.OfBrokers(ctx, s, []int32{node}, maxAge, names...)[0]
+}
+
+// OfBrokers is like OfBroker for several brokers. The results have the order of nodes.
+//
+// It renews all entries together, and counts their age from the last response. Otherwise the entry of one slow broker would
+// expire during the wait for another one, and each call would wait.
+func (c *SettingsCache) OfBrokers(ctx context.Context, s Sender, nodes []int32, maxAge time.Duration, names ...string) []KnownSettings {
+	joined := strings.Join(names, ",")
 	if maxAge > 0 {
-		unlock, err := c.lockKey(ctx, key)
-		cached, isFresh := c.find(&c.brokers, key, maxAge)
+		unlock, err := c.lockCall(ctx, fmt.Sprint(nodes, joined))
+		cached, areFresh := c.findBrokers(nodes, joined, maxAge)
 		if err != nil {
-			return KnownSettings{Values: cached.Values, Err: err}
+			for i := range cached {
+				cached[i] = KnownSettings{Values: cached[i].Values, Err: err}
+			}
+			return cached
 		}
 		defer unlock()
-		if isFresh {
+		if areFresh {
 			return cached
 		}
 	}
-	return c.store(&c.brokers, key, readBrokerSettings(ctx, s, node, names))
-}
-
-// OfBrokers calls OfBroker for some brokers at once. The results have the order of nodes.
-func (c *SettingsCache) OfBrokers(ctx context.Context, s Sender, nodes []int32, maxAge time.Duration, names ...string) []KnownSettings {
-	all := make([]KnownSettings, len(nodes))
-	var asking sync.WaitGroup
+	all := readEachBroker(ctx, s, nodes, names)
 	for i, node := range nodes {
-		asking.Go(func() { all[i] = c.OfBroker(ctx, s, node, maxAge, names...) })
+		all[i] = c.store(&c.brokers, settingsKey{node: node, names: joined}, all[i])
 	}
-	asking.Wait()
 	return all
 }
 
@@ -91,8 +96,8 @@ func (c *SettingsCache) OfTopics(ctx context.Context, broker kmsg.Requestor, top
 	return all
 }
 
-// lockKey waits until no other call has locked the key.
-func (c *SettingsCache) lockKey(ctx context.Context, key settingsKey) (unlock func(), err error) {
+// lockCall waits until no call with the same key is in flight.
+func (c *SettingsCache) lockCall(ctx context.Context, key string) (unlock func(), err error) {
 	c.mu.Lock()
 	for c.inFlight[key] != nil {
 		other := c.inFlight[key]
@@ -106,7 +111,7 @@ func (c *SettingsCache) lockKey(ctx context.Context, key settingsKey) (unlock fu
 	}
 	defer c.mu.Unlock()
 	if c.inFlight == nil {
-		c.inFlight = map[settingsKey]chan struct{}{}
+		c.inFlight = map[string]chan struct{}{}
 	}
 	c.inFlight[key] = make(chan struct{})
 	return func() {
@@ -115,6 +120,16 @@ func (c *SettingsCache) lockKey(ctx context.Context, key settingsKey) (unlock fu
 		close(c.inFlight[key])
 		delete(c.inFlight, key)
 	}, nil
+}
+
+func (c *SettingsCache) findBrokers(nodes []int32, names string, maxAge time.Duration) (all []KnownSettings, areFresh bool) {
+	areFresh = true
+	for _, node := range nodes {
+		cached, isFresh := c.find(&c.brokers, settingsKey{node: node, names: names}, maxAge)
+		all = append(all, cached)
+		areFresh = areFresh && isFresh
+	}
+	return all, areFresh
 }
 
 func (c *SettingsCache) find(entries *settingsEntries, key settingsKey, maxAge time.Duration) (_ KnownSettings, isFresh bool) {
