@@ -1,17 +1,14 @@
 package watcher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
@@ -24,9 +21,8 @@ const (
 
 // facts caches the brokers' answers that explain deletions.
 type facts struct {
-	retention   time.Duration // 0: unknown
-	retentionAt time.Time
-	topicIDs    map[string]topicFact
+	settings *cluster.SettingsCache // nil until the first use
+	topicIDs map[string]topicFact
 }
 
 type topicFact struct {
@@ -77,14 +73,14 @@ func (s *session) explainExpiry(ctx context.Context, d *draft) {
 	}
 }
 
-// isTopicDeleted reports whether the topic of an offset that was deleted at a time is certainly gone.
+// isTopicDeleted reports whether the topic of a deleted offset is certainly gone. The time is that of the deletion.
 func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.Time) bool {
 	var none [16]byte
 	fact := s.findTopic(ctx, c.Topic, at)
 	return fact.isMissing || fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
 }
 
-// findTopic returns an answer about a topic that is later than a time.
+// findTopic describes a topic. It asks the brokers again unless their last answer came after the given time.
 func (s *session) findTopic(ctx context.Context, name string, at time.Time) topicFact {
 	const mostTopics = 1 << 12
 	fact := s.topicIDs[name]
@@ -101,19 +97,13 @@ func (s *session) findTopic(ctx context.Context, name string, at time.Time) topi
 	return fact
 }
 
-// findRetention returns offsets.retention.minutes of a broker, or 0.
+// findRetention returns the last known offsets.retention.minutes of a broker, or 0.
 func (s *session) findRetention(ctx context.Context) time.Duration {
-	const name, askAgain = "offsets.retention.minutes", 10 * time.Minute
-	if !s.retentionAt.IsZero() && time.Since(s.retentionAt) < askAgain {
-		return s.retention
+	const maxAge = 10 * time.Minute
+	if s.settings == nil {
+		s.settings = &cluster.SettingsCache{RetryAfter: maxAge} // a hanging broker must not delay each event
 	}
 	ctx, cancel := context.WithTimeout(ctx, factTimeout)
 	defer cancel()
-	s.retentionAt = time.Now()
-	if _, live, _ := s.o.Brokers.Topic(ctx, entity.Topic(entity.Group)); len(live) > 0 {
-		values, _ := cluster.Settings(ctx, s.o.Brokers, live[0], name)
-		minutes, _ := strconv.Atoi(values[name])
-		s.retention = cmp.Or(time.Duration(min(minutes, 100*365*24*60))*time.Minute, s.retention)
-	}
-	return s.retention
+	return s.settings.OfBroker(ctx, s.o.Brokers, cluster.AnyBroker, maxAge, cluster.OffsetsRetentionKey).OffsetsRetention()
 }
