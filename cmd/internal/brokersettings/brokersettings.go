@@ -14,15 +14,12 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -38,30 +35,50 @@ const (
 	keepAbsent = time.Hour
 )
 
+// Known has the last known settings of all brokers. Its maps are shared, and must not be changed.
+type Known struct {
+	Values    map[int32]map[string]string // by node id and name
+	IsPending bool                        // not all brokers have answered since the start
+	IsRefused bool                        // a broker does not show its settings to kcoord's account
+
+	OffsetsBatchBytes int // max.message.bytes of __consumer_offsets; 0: unknown
+}
+
 // Watcher reads the settings of all brokers.
 type Watcher struct {
 	log     zerolog.Logger
+	names   []string
 	wake    chan struct{}
-	updates chan config.Brokers
+	updates chan Known
+	latest  atomic.Pointer[Known]
 
 	// Only Run uses these fields.
-	known          config.Brokers
-	listed         map[int32]time.Time // when Metadata last contained each broker
-	hasWarned      bool                // of brokers that have not answered
-	wasRefused     bool
-	topicRefusedAt time.Time
+	cache       cluster.SettingsCache
+	known       Known
+	listed      map[int32]time.Time // when Metadata last contained each broker
+	hasWarned   bool                // of brokers that have not answered
+	wasRefused  bool
+	topicMaxAge time.Duration // above 0 only after a refusal
 }
 
-// New returns a Watcher that has not asked yet.
-func New(log zerolog.Logger) *Watcher {
+// New returns a Watcher for the settings with these names. Call Run to start it.
+func New(log zerolog.Logger, names ...string) *Watcher {
 	return &Watcher{
-		log: log, wake: make(chan struct{}, 1), updates: make(chan config.Brokers, 1),
-		known: config.Brokers{IsPending: true}, listed: map[int32]time.Time{},
+		log: log, names: names, wake: make(chan struct{}, 1), updates: make(chan Known, 1),
+		known: Known{IsPending: true}, listed: map[int32]time.Time{},
 	}
 }
 
 // Updates returns a channel with the latest values. It gets one after the first attempt, and one after each change.
-func (w *Watcher) Updates() <-chan config.Brokers { return w.updates }
+func (w *Watcher) Updates() <-chan Known { return w.updates }
+
+// Latest returns the values of the latest update.
+func (w *Watcher) Latest() Known {
+	if known := w.latest.Load(); known != nil {
+		return *known
+	}
+	return Known{IsPending: true}
+}
 
 // Wake makes the Watcher ask again now. It does not wait.
 func (w *Watcher) Wake() { wait.Signal(w.wake) }
@@ -79,6 +96,7 @@ func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 			case <-w.updates: // replace values that nobody has read yet
 			default:
 			}
+			w.latest.Store(new(w.known))
 			w.updates <- w.known
 		}
 		w.report(refusal, err, retry == interval)
@@ -94,14 +112,14 @@ func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 		select {
 		case <-time.After(pause):
 		case <-w.wake:
-			retry, w.topicRefusedAt = firstRetry, time.Time{}
+			retry, w.topicMaxAge = firstRetry, 0
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// report logs when kcoord cannot tell the brokers' values, and when it can again.
+// report warns once if the brokers do not show their settings, and logs when they do again.
 func (w *Watcher) report(refusal, err error, isLasting bool) {
 	switch {
 	case refusal != nil && !w.wasRefused:
@@ -120,31 +138,25 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 // askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts as an
 // answer, because otherwise nothing would ever expire.
 func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := req.RequestWith(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
+	nodes, err := cluster.LiveBrokers(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Brokers) == 0 {
-		return nil, errors.New("the Metadata response contains no brokers")
-	}
-	var nodes []int32
-	for _, b := range resp.Brokers {
-		nodes = append(nodes, b.NodeID)
-	}
-	values, errs := Ask(ctx, s, nodes)
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answers := w.cache.OfBrokers(limited, s, nodes, 0, w.names...)
 	all, isComplete := map[int32]map[string]string{}, true
 	maps.Copy(all, w.known.Values) // the receiver of an update still uses the old map
 	for i, node := range nodes {
 		w.listed[node] = time.Now()
-		switch {
-		case errs[i] == nil:
-			all[node] = values[i]
-		case IsRefusal(errs[i]):
-			refusal = cmp.Or(refusal, fmt.Errorf("broker %d: %w", node, errs[i]))
+		switch answer := answers[i]; {
+		case answer.Err == nil:
+			all[node] = answer.Values
+		case answer.IsRefused:
+			refusal = cmp.Or(refusal, fmt.Errorf("broker %d: %w", node, answer.Err))
 		default:
-			err, isComplete = cmp.Or(err, fmt.Errorf("broker %d: %w", node, errs[i])), isComplete && all[node] != nil
+			err = cmp.Or(err, fmt.Errorf("broker %d: %w", node, answer.Err))
+			isComplete = isComplete && all[node] != nil
 		}
 	}
 	for node, at := range w.listed {
@@ -154,7 +166,7 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 		}
 	}
 	w.known.Values, w.known.IsPending, w.known.IsRefused = all, w.known.IsPending && !isComplete, refusal != nil
-	answered := slices.IndexFunc(errs, func(err error) bool { return err == nil || IsRefusal(err) })
+	answered := slices.IndexFunc(answers, func(a cluster.KnownSettings) bool { return a.Err == nil || a.IsRefused })
 	if answered >= 0 {
 		err = cmp.Or(err, w.askOffsetsTopic(ctx, s, nodes[answered]))
 	}
@@ -164,73 +176,15 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 // askOffsetsTopic reads the limit of __consumer_offsets. After a failure or a refusal, the earlier value stays.
 func (w *Watcher) askOffsetsTopic(ctx context.Context, s cluster.Sender, node int32) error {
 	const key = "max.message.bytes"
-	if time.Since(w.topicRefusedAt) < refusalPause {
-		return nil
-	}
-	values, err := describe(ctx, s, node, kmsg.DescribeConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: entity.Topic(entity.Group), ConfigNames: []string{key},
-	})
+	topic := entity.Topic(entity.Group)
+	answer := w.cache.OfTopics(ctx, cluster.Broker(s, node).WithTimeout(timeout), []string{topic}, w.topicMaxAge, key)[topic]
+	w.known.OffsetsBatchBytes, _ = strconv.Atoi(answer.Values[key]) // 0 if it is missing
+	w.topicMaxAge = 0
 	switch {
-	case err == nil:
-		w.known.OffsetsBatchBytes, _ = strconv.Atoi(values[key]) // 0 if it is missing
-	case IsRefusal(err):
-		w.topicRefusedAt = time.Now()
-	case !errors.Is(err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf("broker %d: %w", node, err)
+	case answer.IsRefused:
+		w.topicMaxAge = refusalPause
+	case answer.Err != nil && !errors.Is(answer.Err, kerr.UnknownTopicOrPartition):
+		return fmt.Errorf("broker %d: %w", node, answer.Err)
 	}
 	return nil
-}
-
-// IsRefusal reports whether the broker would give the same error again.
-func IsRefusal(err error) bool {
-	if e, is := errors.AsType[*kerr.Error](err); is {
-		_, isResponse := errors.AsType[responseError](err) // a failed login has a Kafka error, too
-		return isResponse && !e.Retriable && e != kerr.UnknownServerError
-	}
-	return errors.Is(err, cluster.ErrUnsupported)
-}
-
-// responseError is the error code in a response to DescribeConfigs.
-type responseError struct{ error }
-
-func (e responseError) Unwrap() error { return e.error }
-
-// Ask asks some brokers at once. The results have the order of nodes.
-func Ask(ctx context.Context, s cluster.Sender, nodes []int32) ([]map[string]string, []error) {
-	values, errs := make([]map[string]string, len(nodes)), make([]error, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
-		asking.Go(func() { values[i], errs[i] = ask(ctx, s, node) })
-	}
-	asking.Wait()
-	return values, errs
-}
-
-func ask(ctx context.Context, s cluster.Sender, node int32) (map[string]string, error) {
-	return describe(ctx, s, node, kmsg.DescribeConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)),
-		ConfigNames: slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey}),
-	})
-}
-
-func describe(ctx context.Context, s cluster.Sender, node int32, resource kmsg.DescribeConfigsRequestResource) (map[string]string, error) {
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{resource}}
-	resp, err := req.RequestWith(ctx, cluster.Broker(s, node).WithTimeout(timeout))
-	if err != nil {
-		return nil, err
-	}
-	resources := resp.Resources
-	if len(resources) != 1 {
-		return nil, errors.New("the DescribeConfigs response is incomplete")
-	}
-	if err := kerr.ErrorForCode(resources[0].ErrorCode); err != nil {
-		return nil, responseError{err}
-	}
-	values := map[string]string{}
-	for _, c := range resources[0].Configs {
-		if c.Value != nil {
-			values[c.Name] = *c.Value
-		}
-	}
-	return values, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -13,8 +14,6 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/cmd/internal/config"
 )
 
 // fakeCluster has brokers 0, 1, … Each has a value for the key k, or is "absent" from Metadata, "hangs" or "denies".
@@ -77,7 +76,7 @@ func runSteps(t *testing.T, steps ...step) *fakeCluster {
 	c := &fakeCluster{}
 	synctest.Test(t, func(t *testing.T) {
 		w := New(zerolog.New(c))
-		var latest config.Brokers
+		var latest Known
 		go w.Run(t.Context(), c)
 		for _, s := range steps {
 			synctest.Wait()
@@ -95,6 +94,9 @@ func runSteps(t *testing.T, steps ...step) *fakeCluster {
 			}
 			if got := strings.ReplaceAll(fmt.Sprint(latest.IsPending, latest.Values), "map", ""); got != s.want {
 				t.Errorf("%+v: got %s", s, got)
+			}
+			if !reflect.DeepEqual(w.Latest(), latest) {
+				t.Errorf("%+v: Latest returns %v, but the update has %v", s, w.Latest(), latest)
 			}
 			if denies := strings.Contains(s.brokers, "denies"); s.brokers != "" && latest.IsRefused != denies {
 				t.Errorf("%+v: refused: %t", s, latest.IsRefused)

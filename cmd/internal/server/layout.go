@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
@@ -32,7 +31,7 @@ type layout struct {
 	look     func()    // nil until watchLayout
 	lookedAt time.Time // when the latest look ended
 
-	recent recentSettings
+	askSettings func(brokers []int32) []cluster.KnownSettings // set together with look
 }
 
 const (
@@ -61,7 +60,7 @@ func (s *server) watchLayout() {
 	s.onClose(func(context.Context) error { cancel(); <-ended; disconnect(); return nil })
 	s.metrics.MustRegister(&s.layout)
 	s.layout.looking.Lock()
-	s.layout.recent.ask = func(brokers []int32) ([]map[string]string, []error) { return brokersettings.Ask(ctx, sender, brokers) }
+	s.layout.askSettings = newAskSettings(ctx, sender)
 	s.layout.look = s.newLook(ctx, cluster.Broker(sender, cluster.AnyBroker).WithTimeout(upstreamTimeout))
 	s.layout.looking.Unlock()
 	go func() {

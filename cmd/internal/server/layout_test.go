@@ -56,6 +56,7 @@ func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
 func TestTakeLooksAtTheBrokersItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, live := &server{brokerSettings: brokersettings.New(zerolog.Nop())}, []int32{1}
+		s.layout.askSettings = newAskSettings(t.Context(), &settingsCounter{})
 		s.layout.look = func() {
 			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: live, Replicas: map[string][]int32{sidecars.OffsetsTopic: live}}}, false)
 		}
@@ -111,10 +112,17 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 				Sidecars:  map[int32][]string{1: sidecar, 2: sidecar}, Settings: map[int32]map[string]string{1: right, 2: c.before},
 				HidesSettings: name == "hidden elsewhere",
 			})
-			s.layout.recent.ask = func(brokers []int32) ([]map[string]string, []error) {
-				reads++
-				return []map[string]string{right, c.now}[:len(brokers)], []error{nil, c.err}[:len(brokers)]
-			}
+			second := cluster.KnownSettings{Values: c.before}
+			s.layout.askSettings = newAskSettings(t.Context(), settingsFunc(func(broker int32) (map[string]string, error) {
+				if broker == 1 {
+					reads++
+					return right, nil
+				}
+				return second.Values, second.Err
+			}))
+			s.layout.askSettings(both) // an earlier take
+			time.Sleep(settingsFreshness)
+			second, reads = cluster.KnownSettings{Values: c.now, Err: c.err}, 0
 			for range 2 {
 				if got := fmt.Sprint(s.checkOffsetsReplicas()); !strings.Contains(got, c.want) {
 					t.Errorf("%s, a group: got %s, want %s", name, got, c.want)
@@ -129,6 +137,18 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 			}
 		}
 	})
+}
+
+// settingsFunc is a cluster.Sender that answers only DescribeConfigs.
+type settingsFunc func(broker int32) (map[string]string, error)
+
+func (f settingsFunc) Send(_ context.Context, broker int32, _ kmsg.Request) (kmsg.Response, error) {
+	values, err := f(broker)
+	var r kmsg.DescribeConfigsResponseResource
+	for name, value := range values {
+		r.Configs = append(r.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
+	}
+	return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{r}}, err
 }
 
 // settingsCounter is a broker that counts how often its settings are read.

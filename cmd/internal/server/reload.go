@@ -92,7 +92,7 @@ func (s *server) watchBrokerSettings() {
 func (s *server) awaitBrokerSettings() {
 	select {
 	case b := <-s.brokerSettings.Updates():
-		s.followBrokers(b)
+		s.followBrokers(config.Brokers(b))
 	case <-time.After(time.Second):
 	}
 }

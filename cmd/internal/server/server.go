@@ -28,6 +28,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
+	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/splice"
@@ -106,7 +107,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
 	}
 	splice.Limit(s.fileLimits.pipes)
-	s.brokerSettings, s.brokers.IsPending = brokersettings.New(s.log), !s.isEmbedded
+	s.brokerSettings = brokersettings.New(s.log, slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey})...)
+	s.brokers.IsPending = !s.isEmbedded
 	s.current = c.Follow(s.brokers)
 	s.metrics.MustRegister(log, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if len(c.Ignored) > 0 {
@@ -154,7 +156,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 		case <-hangup:
 			s.reload()
 		case b := <-s.brokerSettings.Updates():
-			s.followBrokers(b)
+			s.followBrokers(config.Brokers(b))
 		case <-ctx.Done():
 			s.systemd.stopping()
 			s.log.Info().Msgf("%v: shutting down, completing pending requests for up to %s", context.Cause(ctx), s.currentConfig().ShutdownTimeout)

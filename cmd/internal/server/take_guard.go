@@ -1,14 +1,14 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // checkVerification is coordinator.Options.CheckVerification.
@@ -46,39 +46,33 @@ func (l *layout) forTake() *sidecars.Facts {
 	f.Settings, f.Unanswered = map[int32]map[string]string{}, map[int32]error{}
 	maps.Copy(f.Settings, current.Settings)
 	brokers := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
-	values, errs := l.recent.of(brokers)
-	for i, broker := range brokers {
-		f.Settings[broker] = values[i]
+	for i, answer := range l.askSettings(brokers) {
+		broker := brokers[i]
+		delete(f.Settings, broker) // a take does not trust the last known values of a live broker
 		switch {
-		case brokersettings.IsRefusal(errs[i]):
+		case answer.Err == nil:
+			f.Settings[broker] = answer.Values
+		case answer.IsRefused:
 			f.HidesSettings = true
-		case errs[i] != nil:
-			f.Unanswered[broker] = errs[i]
+		default:
+			f.Unanswered[broker] = answer.Err
 		}
 	}
 	return &f
 }
 
-// settingsFreshness is shorter than the restart of a broker.
-const settingsFreshness = time.Second
+const (
+	// settingsFreshness is how long the names of a take share the brokers' answers. No broker restarts in this time.
+	settingsFreshness = time.Second
+	settingsTimeout   = 5 * time.Second
+)
 
-// recentSettings lets the names of a take share the brokers' answers.
-type recentSettings struct {
-	ask func(brokers []int32) ([]map[string]string, []error)
-
-	mu         sync.Mutex
-	brokers    []int32
-	values     []map[string]string
-	errs       []error
-	answeredAt time.Time
-}
-
-func (r *recentSettings) of(brokers []int32) ([]map[string]string, []error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(brokers) > 0 && (time.Since(r.answeredAt) >= settingsFreshness || !slices.Equal(brokers, r.brokers)) {
-		r.values, r.errs = r.ask(brokers)
-		r.brokers, r.answeredAt = brokers, time.Now()
+// newAskSettings returns a function that reads the listeners of some brokers.
+func newAskSettings(ctx context.Context, s cluster.Sender) func(brokers []int32) []cluster.KnownSettings {
+	cache := &cluster.SettingsCache{RetryAfter: settingsFreshness}
+	return func(brokers []int32) []cluster.KnownSettings {
+		ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
+		defer cancel()
+		return cache.OfBrokers(ctx, s, brokers, settingsFreshness, sidecars.Keys...)
 	}
-	return r.values, r.errs
 }
