@@ -65,7 +65,7 @@ var rules = []rule{
 	{of: []string{"storage/recordbatch"}, only: []string{"storage"}, why: "record batches are bytes in, bytes out"},
 	{of: []string{"api/...", "cmd/...", "coordinator/...", "internal/...", "storage/pebblelog"}, never: []string{"hash/crc32"}, why: "only storage/recordbatch reads and writes record batches"},
 	{of: []string{"groupmeta", "txnlog"}, only: []string{"internal/recordbin"}, std: true, why: "codecs are leaves"},
-	{of: []string{"api/..."}, never: []string{"cmd/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the API uses the node, not the packages below it"},
+	{of: []string{"api/...", guards}, never: []string{"cmd/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the API uses the node, not the packages below it"},
 	{
 		of:    []string{"api/kafka/internal/..."},
 		never: []string{"net", "api/kafka/proxy", "api/kafka/internal/groups", "api/kafka/internal/offsets", "api/kafka/internal/txns"},
@@ -84,7 +84,7 @@ var rules = []rule{
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
-	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "cmd/internal/yamltext", "coordinator/group", "coordinator/txn", "internal/textfile"}, why: "settings are only data"},
+	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "internal/yamltext", "coordinator/group", "coordinator/txn", "internal/textfile"}, why: "settings are only data"},
 	{
 		of: []string{"cmd/internal/cli/..."},
 		never: []string{

@@ -15,7 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/placement"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )

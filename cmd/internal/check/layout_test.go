@@ -8,7 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )

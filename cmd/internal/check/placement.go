@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/placement"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 // PlaceTopics is the command that findings print. The caller adds the sidecar's flags.

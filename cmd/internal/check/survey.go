@@ -14,8 +14,8 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 // front is a listener of the sidecar, with the addresses that the brokers advertise on the listener behind it.

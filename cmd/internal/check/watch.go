@@ -12,7 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 const offsetsTopic = sidecars.OffsetsTopic

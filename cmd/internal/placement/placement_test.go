@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 // fakeKafka needs 2 s to learn of a lifted cordon, and five minutes for a reassignment.

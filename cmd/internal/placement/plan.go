@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 // Kafka's settings that a plan changes.

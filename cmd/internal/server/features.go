@@ -11,12 +11,12 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/leader"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/cmd/internal/featureguard"
-	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/guard/featureguard"
+	"github.com/kcoord/kcoord/internal/guard/rollback"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/cmd/internal/brokersettings"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/brokersettings"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )

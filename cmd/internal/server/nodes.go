@@ -7,11 +7,11 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/cmd/internal/featureguard"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/guard/featureguard"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 

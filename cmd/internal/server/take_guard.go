@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/cmd/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 // checkVerification is coordinator.Options.CheckVerification.

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kcoord/kcoord/cmd/internal/yamltext"
+	"github.com/kcoord/kcoord/internal/yamltext"
 )
 
 // The tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the first changes

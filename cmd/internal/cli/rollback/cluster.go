@@ -12,11 +12,11 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/guard/rollback"
 )
 
 // readCluster replays one replica of each partition of a running cluster.

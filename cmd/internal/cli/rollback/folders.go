@@ -6,7 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/logdir"
-	"github.com/kcoord/kcoord/cmd/internal/rollback"
+	"github.com/kcoord/kcoord/internal/guard/rollback"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )

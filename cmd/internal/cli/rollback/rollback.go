@@ -1,5 +1,5 @@
 // Package rollback implements kcoord downgrade --source. It reads the folders of brokers or a running cluster, and prints
-// the report of package cmd/internal/rollback.
+// the report of package internal/guard/rollback.
 package rollback
 
 import (
@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/guard/rollback"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 

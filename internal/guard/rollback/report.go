@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kcoord/kcoord/cmd/internal/yamltext"
 	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/yamltext"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
