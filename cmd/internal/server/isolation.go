@@ -174,7 +174,7 @@ func (q *quorumNode) witnesses(status quorum.Status) map[int32][]sidecarPort {
 		return all
 	}
 	for _, l := range q.s.clientListeners {
-		for broker, address := range sidecars.OthersOnListener(q.s.currentBrokers().Values, l.address()) {
+		for broker, address := range sidecars.OthersOnListener(q.s.brokerSettings.Latest().Values, l.address()) {
 			all[broker] = append(all[broker], sidecarPort{address, l.config})
 		}
 	}

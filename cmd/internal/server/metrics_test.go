@@ -37,7 +37,7 @@ func describeMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), watchMetrics(nil), featureMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{}, &layout{})
+	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), watchMetrics(nil), featureMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{}, layoutMetrics{})
 	var lines []string
 	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLost, gaugeMaybeLost, gaugeUnknown, gaugeFindings, gaugeDenied, gaugeUnread, gaugeLagAge, gaugeLagComplete} {
 		lines = append(lines, g.name+"|"+g.labels+"|"+g.help)

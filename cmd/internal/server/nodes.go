@@ -41,7 +41,9 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
 		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.upstream.Sender, c.BrokerGroups, c.BrokerTxns
-		o.CheckVerification, o.CheckOffsetsReplicas = s.layout.checkVerification, s.checkOffsetsReplicas
+	}
+	if s.isSidecar() {
+		o.CheckVerification, o.CheckOffsetsReplicas = s.layout.CheckVerification, s.layout.CheckOffsetsReplicas
 	}
 	if s.config.Data != "" {
 		o.RestoredUntil = datafolder.RestoredUntil(s.config.Data)

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/nodekey"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -95,7 +96,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
 	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
-	i.HasDataBrokers = q.s.layout.hasDataBrokers.Load()
+	i.HasDataBrokers = q.s.layout.SeesDataBrokers()
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
 	i.Retention = map[string]string{
@@ -176,7 +177,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	defer tick.Stop()
 	var published info
 	var roster rosterAge
-	var inSyncAt time.Time
+	handover := sidecars.Handover{Layout: &q.s.layout}
 	for hadBroker := time.Now(); ; {
 		select {
 		case <-tick.C:
@@ -197,10 +198,8 @@ func (q *quorumNode) watch(ctx context.Context) {
 		if err := checkCluster(published.Cluster, q.replica.Status()); err != nil {
 			q.s.fail(err)
 		}
-		if q.s.layout.isInSync(published.Broker) {
-			inSyncAt = time.Now()
-		} else if time.Since(inSyncAt) < maxWithoutBroker { // later, a broker that still responds merely lags
-			q.leaveStoppingBroker(ctx, live)
+		if successors := handover.Successors(time.Now(), published.Broker); successors != nil {
+			q.leaveStoppingBroker(ctx, live, successors)
 		}
 		if published.HasBroker {
 			hadBroker = time.Now()
@@ -252,14 +251,9 @@ func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
 	return live, silent
 }
 
-// leaveStoppingBroker hands the leadership over after this sidecar's broker has left the in-sync replicas, which is how a clean stop
-// begins. As in Kafka, clients then learn of their new coordinator before the old one leaves Metadata. Beside data brokers, they
-// follow the leaders of the partitions instead.
-func (q *quorumNode) leaveStoppingBroker(ctx context.Context, voters []quorum.Member) {
-	if q.s.layout.hasDataBrokers.Load() {
-		return
-	}
-	mayStop := func(v quorum.Member) bool { return !q.s.layout.isInSync(infoOf(v).Broker) }
+// leaveStoppingBroker hands the leadership to a voter whose broker is one of the successors.
+func (q *quorumNode) leaveStoppingBroker(ctx context.Context, voters []quorum.Member, successors []int32) {
+	mayStop := func(v quorum.Member) bool { return !slices.Contains(successors, infoOf(v).Broker) }
 	q.transferToBroker(ctx, slices.DeleteFunc(slices.Clone(voters), mayStop), "the broker stops, or its replicas lag")
 }
 

@@ -49,7 +49,7 @@ type server struct {
 	fatal       func(error) // ends the process at once after storage has failed
 	metrics     registry
 	nodes       nodes
-	layout      layout
+	layout      sidecars.Layout // stays empty unless kcoord is a sidecar
 	isolation   isolation
 	lags        lag.Cache
 	space       *diskspace.Disk

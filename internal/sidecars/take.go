@@ -1,4 +1,4 @@
-package server
+package sidecars
 
 import (
 	"context"
@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
-// checkVerification is coordinator.Options.CheckVerification.
-func (l *layout) checkVerification() (isKcoords bool, err error) {
+// CheckVerification guards the take of a transactional id. It returns true if the brokers ask kcoord to verify transactions.
+// If they do not, it fails only if the cluster has data brokers, or if a broker does not answer.
+func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
 		return false, nil
@@ -23,21 +23,18 @@ func (l *layout) checkVerification() (isKcoords bool, err error) {
 	return err == nil, err
 }
 
-// checkOffsetsReplicas is coordinator.Options.CheckOffsetsReplicas.
-func (s *server) checkOffsetsReplicas() error {
-	if !s.isSidecar() {
-		return nil
-	}
-	f := s.layout.forTake()
+// CheckOffsetsReplicas guards the take of a group. It fails if the brokers could send the group's clients past kcoord.
+func (l *Layout) CheckOffsetsReplicas() error {
+	f := l.forTake()
 	if f == nil {
 		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
 	}
 	return f.CheckGroups()
 }
 
-// forTake is like current, but asks the live brokers that have a sidecar for their settings. Those of the layout may be from
-// before a broker's restart.
-func (l *layout) forTake() *sidecars.Facts {
+// forTake is like current, but asks the live brokers that have a sidecar for their settings. The known settings may be
+// older than a broker's restart.
+func (l *Layout) forTake() *Facts {
 	current := l.current()
 	if current == nil {
 		return nil
@@ -73,6 +70,6 @@ func newAskSettings(ctx context.Context, s cluster.Sender) func(brokers []int32)
 	return func(brokers []int32) []cluster.KnownSettings {
 		ctx, cancel := context.WithTimeout(ctx, settingsTimeout)
 		defer cancel()
-		return cache.OfBrokers(ctx, s, brokers, settingsFreshness, sidecars.Keys...)
+		return cache.OfBrokers(ctx, s, brokers, settingsFreshness, Keys...)
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package sidecars
 
 import (
 	"context"
@@ -16,16 +16,15 @@ import (
 	"github.com/kcoord/kcoord/internal/brokersettings"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, leader := &layout{}, int32(2)
+		l, leader := &Layout{}, int32(2)
 		l.look = func() {
 			l.readAt.Store(new(time.Now()))
-			l.facts.Store(&sidecars.Facts{
-				Placement: sidecars.Placement{Leaders: map[string]map[int32]int32{sidecars.OffsetsTopic: {0: leader}}},
+			l.facts.Store(&Facts{
+				Placement: Placement{Leaders: map[string]map[int32]int32{OffsetsTopic: {0: leader}}},
 				Sidecars:  map[int32][]string{2: nil, 3: nil},
 			})
 		}
@@ -55,17 +54,17 @@ func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
 
 func TestTakeLooksAtTheBrokersItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, live := &server{brokerSettings: brokersettings.New(zerolog.Nop())}, []int32{1}
-		s.layout.askSettings = newAskSettings(t.Context(), &settingsCounter{})
-		s.layout.look = func() {
-			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: live, Replicas: map[string][]int32{sidecars.OffsetsTopic: live}}}, false)
+		l, live := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop())}}, []int32{1}
+		l.askSettings = newAskSettings(t.Context(), &settingsCounter{})
+		l.look = func() {
+			l.setFacts(&Facts{Placement: Placement{Live: live, Replicas: map[string][]int32{OffsetsTopic: live}}}, false)
 		}
-		if err := s.checkOffsetsReplicas(); err != nil {
+		if err := l.CheckOffsetsReplicas(); err != nil {
 			t.Errorf("with a single broker: %v", err)
 		}
 		live = []int32{1, 2}
 		time.Sleep(layoutInterval / 10)
-		if s.checkOffsetsReplicas() == nil {
+		if l.CheckOffsetsReplicas() == nil {
 			t.Error("a group may be taken, although a broker without a sidecar has come")
 		}
 	})
@@ -73,14 +72,14 @@ func TestTakeLooksAtTheBrokersItself(t *testing.T) {
 
 func TestTakeOfManyGroupsWaitsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := &server{}, time.Now()
-		s.layout.look = func() { time.Sleep(upstreamTimeout) }
+		l, began := &Layout{}, time.Now()
+		l.look = func() { time.Sleep(lookTimeout) }
 		for range 100 {
-			if s.checkOffsetsReplicas() == nil {
+			if l.CheckOffsetsReplicas() == nil {
 				t.Fatal("a group may be taken, although the brokers are unknown")
 			}
 		}
-		if waited := time.Since(began); waited > upstreamTimeout {
+		if waited := time.Since(began); waited > lookTimeout {
 			t.Errorf("the refusals took %s", waited)
 		}
 	})
@@ -105,29 +104,29 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 			"hidden elsewhere":    {both, right, wrong, nil, "does not advertise its sidecar at k:9191"},
 			"down":                {[]int32{1}, right, nil, errors.New("timeout"), "<nil>"},
 		} {
-			s, reads := &server{}, 0
-			s.layout.hasDataBrokers.Store(name != "silent")
-			s.layout.facts.Store(&sidecars.Facts{
-				Placement: sidecars.Placement{Live: c.live, Replicas: map[string][]int32{sidecars.OffsetsTopic: both, sidecars.TransactionsTopic: both}},
+			l, reads := &Layout{}, 0
+			l.hasDataBrokers.Store(name != "silent")
+			l.facts.Store(&Facts{
+				Placement: Placement{Live: c.live, Replicas: map[string][]int32{OffsetsTopic: both, TransactionsTopic: both}},
 				Sidecars:  map[int32][]string{1: sidecar, 2: sidecar}, Settings: map[int32]map[string]string{1: right, 2: c.before},
 				HidesSettings: name == "hidden elsewhere",
 			})
 			second := cluster.KnownSettings{Values: c.before}
-			s.layout.askSettings = newAskSettings(t.Context(), settingsFunc(func(broker int32) (map[string]string, error) {
+			l.askSettings = newAskSettings(t.Context(), settingsFunc(func(broker int32) (map[string]string, error) {
 				if broker == 1 {
 					reads++
 					return right, nil
 				}
 				return second.Values, second.Err
 			}))
-			s.layout.askSettings(both) // an earlier take
+			l.askSettings(both) // an earlier take
 			time.Sleep(settingsFreshness)
 			second, reads = cluster.KnownSettings{Values: c.now, Err: c.err}, 0
 			for range 2 {
-				if got := fmt.Sprint(s.checkOffsetsReplicas()); !strings.Contains(got, c.want) {
+				if got := fmt.Sprint(l.CheckOffsetsReplicas()); !strings.Contains(got, c.want) {
 					t.Errorf("%s, a group: got %s, want %s", name, got, c.want)
 				}
-				if _, err := s.layout.checkVerification(); name != "hidden now" && !strings.Contains(fmt.Sprint(err), c.want) {
+				if _, err := l.CheckVerification(); name != "hidden now" && !strings.Contains(fmt.Sprint(err), c.want) {
 					t.Errorf("%s, a transactional id: got %v, want %s", name, err, c.want)
 				}
 				time.Sleep(settingsFreshness)
@@ -166,17 +165,26 @@ func (c *settingsCounter) Send(_ context.Context, _ int32, req kmsg.Request) (km
 
 func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, reads := &server{brokerSettings: brokersettings.New(zerolog.Nop())}, &settingsCounter{}
-		go s.brokerSettings.Run(t.Context(), reads)
+		l, reads := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop())}}, &settingsCounter{}
+		go l.o.Settings.Run(t.Context(), reads)
 		for _, step := range []struct {
 			live  []int32
 			reads int32
 		}{{[]int32{1, 2}, 1}, {[]int32{1, 2}, 1}, {[]int32{1}, 1}, {[]int32{1, 2}, 2}} {
-			s.setLayout(&sidecars.Facts{Placement: sidecars.Placement{Live: step.live}}, false)
+			l.setFacts(&Facts{Placement: Placement{Live: step.live}}, false)
 			synctest.Wait()
 			if reads.Load() != step.reads {
 				t.Errorf("with the brokers %v, the settings were read %d times, want %d", step.live, reads.Load(), step.reads)
 			}
 		}
 	})
+}
+
+func TestRestartedSidecarKeepsItsBroker(t *testing.T) {
+	brokerOf := map[int32]int32{}
+	addressesByBroker([]Node{{ID: 1, Broker: 5}}, brokerOf)
+	got := addressesByBroker([]Node{{1, -1, []string{"a:1"}}, {2, -1, []string{"b:1"}}}, brokerOf)
+	if fmt.Sprint(got) != "map[5:[a:1]]" {
+		t.Errorf("got %v", got)
+	}
 }

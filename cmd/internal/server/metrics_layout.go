@@ -1,0 +1,36 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kcoord/kcoord/internal/sidecars"
+)
+
+// layoutMetrics collects the metrics about brokers without a sidecar.
+type layoutMetrics struct{ layout *sidecars.Layout }
+
+var (
+	descReplicasWithoutSidecar = desc("kcoord_replicas_without_sidecar",
+		"Brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar. Only on a sidecar. Missing if it cannot describe these topics or the brokers' settings.")
+	descDataBrokers = desc("kcoord_data_brokers", "Live brokers that have no sidecar. Only on a sidecar.")
+)
+
+// Describe implements prometheus.Collector.
+func (layoutMetrics) Describe(ch chan<- *prometheus.Desc) {
+	ch <- descReplicasWithoutSidecar
+	ch <- descDataBrokers
+}
+
+// Collect implements prometheus.Collector.
+func (m layoutMetrics) Collect(ch chan<- prometheus.Metric) {
+	f := m.layout.Facts()
+	if f == nil {
+		return
+	}
+	ch <- prometheus.MustNewConstMetric(descDataBrokers, prometheus.GaugeValue, float64(len(slices.DeleteFunc(slices.Clone(f.Live), f.HasSidecar))))
+	if without, isComplete := f.ReplicasWithoutSidecar(m.layout.SeesDataBrokers()); isComplete || without != nil {
+		ch <- prometheus.MustNewConstMetric(descReplicasWithoutSidecar, prometheus.GaugeValue, float64(len(without)))
+	}
+}

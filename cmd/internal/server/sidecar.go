@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/kcoord/kcoord/internal/sidecars"
+)
+
+func (s *server) isSidecar() bool { return !s.isEmbedded && !s.isGateway() && !s.config.WatchesOnly }
+
+// watchLayout keeps the layout of a sidecar up to date until the shutdown.
+func (s *server) watchLayout() {
+	if !s.isSidecar() {
+		return
+	}
+	sender, disconnect := s.upstream.Sender()
+	o := sidecars.Options{Brokers: sender, Settings: s.brokerSettings, Nodes: s.singleSidecar, Log: s.log}
+	if s.quorum != nil {
+		o.Quorum, o.Nodes = s.quorum, s.quorum.sidecars
+	}
+	stop := s.layout.Start(o)
+	s.onClose(func(context.Context) error { stop(); disconnect(); return nil })
+	s.metrics.MustRegister(layoutMetrics{&s.layout})
+}
+
+// singleSidecar describes a kcoord that runs alone. It returns nil while the broker is unknown.
+func (s *server) singleSidecar() []sidecars.Node {
+	c, isKnown := s.upstream.Cluster()
+	if !isKnown || c.NodeID < 0 {
+		return nil
+	}
+	n := sidecars.Node{Broker: c.NodeID}
+	for _, l := range s.clientListeners {
+		n.Addresses = append(n.Addresses, l.address())
+	}
+	return []sidecars.Node{n}
+}
+
+// sidecars describes the members of the quorum.
+func (q *quorumNode) sidecars() (all []sidecars.Node) {
+	status := q.replica.Status()
+	for _, m := range slices.Concat(status.Observers, status.Voters) {
+		i := infoOf(m)
+		n := sidecars.Node{ID: m.Node, Broker: i.Broker}
+		if i.Port == 0 { // the node has shared nothing yet
+			n.Broker = -1
+		}
+		for _, at := range i.Listeners {
+			n.Addresses = append(n.Addresses, net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
+		}
+		slices.Sort(n.Addresses)
+		all = append(all, n)
+	}
+	return all
+}
+
+// Leads implements sidecars.Quorum.
+func (q *quorumNode) Leads() bool { return q.Role().Node != nil }
+
+// LeaderSeesDataBrokers implements sidecars.Quorum.
+func (q *quorumNode) LeaderSeesDataBrokers() bool {
+	i, _, ok := q.leadersInfo()
+	return ok && i.HasDataBrokers
+}

@@ -1,0 +1,36 @@
+package sidecars
+
+import (
+	"slices"
+	"time"
+)
+
+// handoverWindow is how long a broker counts as stopping after it has left the in-sync replicas. If it still responds after
+// that, it only lags.
+const handoverWindow = 2 * time.Second
+
+// Handover decides when the leader of a quorum resigns because its broker stops. A broker that stops cleanly first leaves
+// the in-sync replicas. If its sidecar resigns then, clients learn of the new coordinator before the old one leaves Metadata,
+// as in Kafka. A cluster with data brokers needs no handover, because its clients follow the leaders of the partitions.
+type Handover struct {
+	Layout *Layout
+
+	inSyncAt time.Time
+}
+
+// Successors returns the brokers whose sidecars may take over, or nil if no handover is due. Call it regularly with this
+// sidecar's broker.
+func (h *Handover) Successors(now time.Time, broker int32) []int32 {
+	f := h.Layout.Facts()
+	if f == nil {
+		return nil
+	}
+	if slices.Contains(f.InSync, broker) {
+		h.inSyncAt = now
+		return nil
+	}
+	if now.Sub(h.inSyncAt) >= handoverWindow || h.Layout.SeesDataBrokers() {
+		return nil
+	}
+	return f.InSync
+}
