@@ -43,7 +43,7 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 	if !s.listening.Load() {
 		return errors.New("kcoord does not accept clients")
 	}
-	if err := s.isolation.check(); err != nil {
+	if err := s.isolation.Check(); err != nil {
 		return err
 	}
 	if err := s.checkDisk(); err != nil {
@@ -155,8 +155,8 @@ func (s *server) reachWarning() string {
 // checkAlive returns why a sidecar's broker must stop, or nil. It does not return while a shard hangs.
 func (s *server) checkAlive() error {
 	s.awaitShards()
-	<-s.isolation.judged
-	return s.isolation.check()
+	<-s.isolation.Judged()
+	return s.isolation.Check()
 }
 
 // awaitShards takes the lock of every shard, so it does not return while a shard hangs.

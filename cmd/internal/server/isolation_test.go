@@ -1,55 +1,20 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"net"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
-
-// In the looks, c is connected, L is left out, and - is no evidence. In the verdicts, ? is none yet, and X is isolated.
-func TestVerdictsOnIsolation(t *testing.T) {
-	for name, c := range map[string]struct{ looks, verdicts string }{
-		"no majority":            {"c--------------", "..............."},
-		"a first start":          {"------------LLc", "..............."},
-		"a restart":              {"LLc", "??."},
-		"cut off, and back":      {"cLLLLLLLLLLLLcL", "...........XX.."},
-		"a restart when cut off": {"LLLLLLLLLLLL", "??????????XX"},
-		"lost answers":           {"cLLLL-LLLLLL-L", "...........XXX"},
-		"the quorum fails too":   {"cLLLLLLLLLLL-----L", "...........XXXXX.."},
-		"old evidence":           {"cLLLLLLLLL-----L", "................"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			i, looks := &isolation{judged: make(chan struct{})}, make(chan standing)
-			defer close(looks)
-			go i.run(t.Context(), isolationDelay, func(context.Context) standing { return <-looks }, func(bool) {})
-			got := ""
-			for _, look := range c.looks {
-				looks <- map[rune]standing{'c': connected, 'L': leftOut, '-': noEvidence}[look]
-				synctest.Wait()
-				select {
-				case <-i.judged:
-					got += map[error]string{nil: ".", errIsolated: "X"}[i.check()]
-				default:
-					got += "?"
-				}
-			}
-			if got != c.verdicts {
-				t.Errorf("%s: got %s, want %s", name, got, c.verdicts)
-			}
-		})
-	}
-}
 
 func TestVoterThatReplicatesNeedsAMajorityOfWitnesses(t *testing.T) {
 	s := quorum.Status{Role: quorum.Follower, HasLeader: true, Voters: make([]quorum.Member, 5)}
@@ -88,7 +53,7 @@ func TestIsolatedSidecar(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() error {
-		return expect("an exit with the reason", strings.Contains(supervised.logged(), "\n"+errIsolated.Error()), true)
+		return expect("an exit with the reason", strings.Contains(supervised.logged(), "\n"+sidecars.ErrIsolated.Error()), true)
 	})
 	message := make([]byte, 100)
 	systemd.SetDeadline(time.Now().Add(time.Minute))

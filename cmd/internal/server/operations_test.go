@@ -19,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -102,7 +103,7 @@ func TestStalledDisk(t *testing.T) {
 			}
 			return nil
 		}))
-		s := &server{log: zerolog.New(log), backend: must(pebblelog.Open("data", coordinator.Index, pebblelog.Options{FS: fs}))}
+		s := &server{log: zerolog.New(log), isolation: sidecars.NewIsolation(), backend: must(pebblelog.Open("data", coordinator.Index, pebblelog.Options{FS: fs}))}
 		defer s.backend.Close()
 		defer close(stop)
 		s.listening.Store(true)

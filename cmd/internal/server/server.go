@@ -50,7 +50,7 @@ type server struct {
 	metrics     registry
 	nodes       nodes
 	layout      sidecars.Layout // stays empty unless kcoord is a sidecar
-	isolation   isolation
+	isolation   *sidecars.Isolation
 	lags        lag.Cache
 	space       *diskspace.Disk
 	backend     *pebblelog.Backend // nil in a quorum
@@ -104,7 +104,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	s := &server{
 		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: log.Logger,
 		metrics: registry{prometheus.NewRegistry()}, failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
-		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()),
+		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()), isolation: sidecars.NewIsolation(),
 	}
 	splice.Limit(s.fileLimits.pipes)
 	s.brokerSettings = brokersettings.New(s.log, slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey})...)
@@ -137,7 +137,7 @@ func Run(ctx context.Context, o Options) (err error) {
 // wait reloads changed files, and the settings on SIGHUP or when those of the brokers change. It returns when ctx is
 // canceled or a listener fails.
 func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
-	judged := s.isolation.judged
+	judged := s.isolation.Judged()
 	ended := make(chan struct{})
 	defer close(ended)
 	go s.systemd.runWatchdog(ended, s.awaitShards)
@@ -148,7 +148,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 		select {
 		case <-judged:
 			judged = nil
-			if s.isolation.check() == nil || !s.systemd.stopsBroker { // otherwise the process is about to exit
+			if s.isolation.Check() == nil || !s.systemd.stopsBroker { // otherwise the process is about to exit
 				s.systemd.ready()
 			}
 		case <-tick.C:

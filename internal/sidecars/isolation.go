@@ -1,0 +1,90 @@
+package sidecars
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// Isolation notices that a sidecar is cut off from a quorum that works. Kafka sends clients to such a sidecar until its
+// broker stops. A missing leader alone is not enough, because a quorum without a majority would then stop all brokers.
+//
+// A follower with a full or stalled disk is not isolated: it still passes requests to the leader.
+type Isolation struct {
+	isIsolated atomic.Bool
+	judged     chan struct{}
+}
+
+// NewIsolation returns an Isolation without a verdict. Call Run or Skip.
+func NewIsolation() *Isolation { return &Isolation{judged: make(chan struct{})} }
+
+// Judged returns a channel that is closed at the first verdict. Until then the process must not report that it is alive.
+// Otherwise each restart of an isolated sidecar would start its broker, or reset the broker's count of failed probes.
+func (i *Isolation) Judged() <-chan struct{} { return i.judged }
+
+// Skip replaces Run in a process that is not the sidecar of a quorum. Such a process is never isolated.
+func (i *Isolation) Skip() { close(i.judged) }
+
+// ErrIsolated is the verdict on an isolated sidecar.
+var ErrIsolated = errors.New("this sidecar is cut off from its quorum, which works without it, so its broker must stop: " +
+	"check the network between the quorum ports, quorum.ssl.* and quorum.node.principals")
+
+const (
+	// isolationDelay is the shortest time for which the quorum must work without this node.
+	isolationDelay    = 10 * time.Second
+	isolationInterval = time.Second
+	// evidenceLifetime keeps one lost answer from restarting the delay.
+	evidenceLifetime = 5 * time.Second
+)
+
+// Standing is the result of one look at the quorum.
+type Standing int
+
+// The standings.
+const (
+	NoEvidence Standing = iota
+	Connected
+	LeftOut // the quorum works without this node
+)
+
+// Run keeps the verdict up to date until ctx ends, and reports its changes. It needs the quorum's fetch timeout.
+func (i *Isolation) Run(ctx context.Context, fetchTimeout time.Duration, look func(context.Context) Standing, changed func(isIsolated bool)) {
+	delay := max(isolationDelay, 3*fetchTimeout) // the other nodes need time to notice a lost leader
+	markJudged := sync.OnceFunc(func() { close(i.judged) })
+	judge := func(isIsolated bool) {
+		if i.isIsolated.Swap(isIsolated) != isIsolated {
+			changed(isIsolated)
+		}
+		markJudged()
+	}
+	var first, latest time.Time // of the current evidence
+	for ctx.Err() == nil {
+		found := look(ctx)
+		switch {
+		case found == LeftOut:
+			latest = time.Now()
+			first = cmp.Or(first, latest)
+			if latest.Sub(first) >= delay {
+				judge(true)
+			}
+		case found == Connected, time.Since(latest) >= evidenceLifetime:
+			first, latest = time.Time{}, time.Time{}
+			judge(false)
+		}
+		_ = wait.Sleep(ctx, isolationInterval) // the loop checks ctx
+	}
+	markJudged()
+}
+
+// Check returns ErrIsolated or nil.
+func (i *Isolation) Check() error {
+	if i.isIsolated.Load() {
+		return ErrIsolated
+	}
+	return nil
+}
