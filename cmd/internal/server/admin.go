@@ -81,7 +81,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 	}
 	o.Access, o.Backups, o.CurrentNode, o.Lag = s.adminAccess, s, s.nodes.latest.Load, &s.lags
 	if !s.isEmbedded {
-		o.ClusterVersion, o.FeatureNeeds = s.clusterVersion, s.nodes.featureNeeds
+		o.ClusterVersion, o.FeatureNeeds = s.clusterVersion, s.features.Needs
 	}
 	limited := limitAdmin(l.admin, s.fileLimits.admin, &o.Access)
 	a := admin.New(o)

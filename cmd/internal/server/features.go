@@ -1,103 +1,41 @@
 package server
 
 import (
-	"context"
 	"strconv"
-	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/api/leader"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
-	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/guard/featureguard"
-	"github.com/kcoord/kcoord/internal/guard/rollback"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// startGuard starts the guard and the monitor of a coordinator. The guard runs with every features.scope, because other
-// nodes may have another one, and a request may be pending from an earlier start.
+// startGuard starts the guard and the monitor of a coordinator.
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
-	guard := featureguard.New(guardedNode{monitoredNode{node.Versions, node}, s.quorum}, guardedBrokers{cluster.New(sender)}, s.log)
-	s.nodes.guard.Store(guard)
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { guard.Run(ctx) })
-	if !s.isEmbedded && !s.config.WatchesOnly {
-		monitor := featureguard.NewMonitor(monitoredNode{node.Versions, node}, s.clusterFeatures, s.log)
-		s.nodes.monitor.Store(monitor)
-		running.Go(func() { monitor.Run(ctx) })
+	o := featureguard.Options{Node: node, Brokers: sender, Log: s.log}
+	if s.quorum != nil {
+		o.CheckTxnVersionChange = s.quorum.checkTxnVersionChange
 	}
+	if !s.isEmbedded && !s.config.WatchesOnly {
+		o.ClusterFeatures = s.clusterFeatures
+	}
+	stopService := s.features.Start(o)
 	return func() {
-		s.nodes.guard.Store(nil)
-		s.nodes.monitor.Store(nil)
-		cancel()
-		running.Wait()
+		stopService()
 		disconnect()
 	}
 }
 
-// guardedNode implements featureguard.Versions.
-type guardedNode struct {
-	monitoredNode
-	quorum *quorumNode // nil for a single kcoord
-}
-
-func (n guardedNode) CheckTxnVersionChange() error {
-	if n.quorum == nil {
+// clusterFeatures returns the broker's latest ApiVersions response, or nil while the broker does not respond.
+func (s *server) clusterFeatures() *kmsg.ApiVersionsResponse {
+	if s.upstream.Down() != nil {
 		return nil
 	}
-	return n.quorum.checkTxnVersionChange()
-}
-
-// guardedBrokers implements featureguard.Brokers.
-type guardedBrokers struct{ *cluster.Client }
-
-func (b guardedBrokers) Versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
-	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: upstream.SoftwareName, ClientSoftwareVersion: "1"}
-	versions, err := req.RequestWith(ctx, cluster.Broker(b, cluster.AnyBroker))
-	if err != nil {
-		return nil, err
-	}
-	return versions, kerr.ErrorForCode(versions.ErrorCode)
-}
-
-func (b guardedBrokers) Obstacles(ctx context.Context, from, to metadataversion.Target) ([]string, error) {
-	return rollback.Obstacles(ctx, b.Client, from, to)
-}
-
-// leadersGuard implements features.Guard. On a follower, it asks the leader.
-type leadersGuard struct{ *server }
-
-func (s leadersGuard) MeansCluster() bool {
-	return s.config.FeaturesScope.MeansCluster(s.finalized().PrefersCluster)
-}
-
-func (s leadersGuard) Do(ctx context.Context, c features.Call) (refusal string, err error) {
-	if s.quorum != nil {
-		if session, isFollower := s.quorum.Role().Leader.(*leader.Session); isFollower {
-			return session.GuardFeatures(ctx, c)
-		}
-	}
-	return s.guardFeatures(ctx, c)
-}
-
-// guardFeatures does a step on this node.
-func (s *server) guardFeatures(ctx context.Context, c features.Call) (refusal string, err error) {
-	guard := s.nodes.guard.Load()
-	if guard == nil {
-		return "", coordinator.ErrNotCoordinator
-	}
-	if refusal, err = guard.Do(ctx, c); err != nil {
-		s.log.Warn().Err(err).Msg("a step of a change of features has failed, and will be retried")
-	}
-	return refusal, err
+	return s.upstream.Versions()
 }
 
 // finalized has the epoch 0 until a new node of a quorum has received the finalized version.

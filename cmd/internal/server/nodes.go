@@ -11,7 +11,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
-	"github.com/kcoord/kcoord/internal/guard/featureguard"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -20,10 +19,8 @@ import (
 type nodes struct {
 	// latest stays set after its term, because a closed node refuses requests by itself. The admin API uses it only
 	// after this process has led.
-	latest  atomic.Pointer[coordinator.Node]
-	open    atomic.Pointer[coordinator.Node]     // nil unless this process coordinates
-	guard   atomic.Pointer[featureguard.Guard]   // of the open node
-	monitor atomic.Pointer[featureguard.Monitor] // of the open node; nil for kcoord dev and kcoord watch
+	latest atomic.Pointer[coordinator.Node]
+	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
 }
 
 // openNode opens a coordinator. The caller sets the options that concern storage.

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/guard/featureguard"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -55,7 +56,7 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	}
 	s.coreClosers = len(s.closers)
 	s.metrics.MustRegister(&coordinatorMetrics{s.nodes.stats, s.logStats}, &txnMetrics{s.nodes.txnStats, time.Now}, &ownerMetrics{s.nodes.ownerStats, time.Now})
-	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats), watchMetrics(s.nodes.open.Load), featureMetrics(s.nodes.featureNeeds))
+	s.metrics.MustRegister(historyMetrics(s.nodes.historyStats), watchMetrics(s.nodes.open.Load), featureMetrics(s.features.Needs))
 	if s.isEmbedded {
 		s.awaitEmbedded()
 	} else if !s.config.WatchesOnly {
@@ -209,9 +210,6 @@ func (s *server) newKafka() *kafka.Server {
 		Upstream: s.upstream, Instance: s.instance, OnlyClassicGroups: s.config.OnlyClassicGroups,
 		Limits: s.kafkaLimits(s.currentConfig()), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
 	}
-	if !s.isEmbedded {
-		o.Features = leadersGuard{s}
-	}
 	if s.isSidecar() {
 		o.Layout = &s.layout
 	}
@@ -220,6 +218,9 @@ func (s *server) newKafka() *kafka.Server {
 	} else {
 		node := s.nodes.open.Load()
 		o.Coordinator, o.Transactions, o.Versions = node, node, node.Versions
+	}
+	if !s.isEmbedded {
+		o.Features = featureguard.Router{Local: &s.features, Quorum: o.Quorum, Scope: s.config.FeaturesScope, Finalized: s.finalized}
 	}
 	return kafka.New(o)
 }

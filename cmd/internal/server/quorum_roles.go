@@ -149,7 +149,7 @@ func (q *quorumNode) serveFollower(nc net.Conn) {
 	}
 	leader.Term{
 		Coordinator: r.node, TopicsChanged: q.s.upstream.Topics().Changed, GroupSettingsChanged: q.s.upstream.GroupSettingsChanged,
-		Owners: r.node.Owners, GuardFeatures: q.s.guardFeatures, Relay: q.s.kafka.Relay(&r.kafka),
+		Owners: r.node.Owners, GuardFeatures: q.s.features.Do, Relay: q.s.kafka.Relay(&r.kafka),
 		Answer: func(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
 			return q.s.kafka.Answer(ctx, &r.kafka, client, principal, frame)
 		},

@@ -29,6 +29,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/internal/brokersettings"
 	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/guard/featureguard"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/splice"
@@ -49,6 +50,7 @@ type server struct {
 	fatal       func(error) // ends the process at once after storage has failed
 	metrics     registry
 	nodes       nodes
+	features    featureguard.Service
 	layout      sidecars.Layout // stays empty unless kcoord is a sidecar
 	isolation   *sidecars.Isolation
 	lags        lag.Cache

@@ -1,0 +1,23 @@
+package server
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kcoord/kcoord/internal/features"
+)
+
+// featureMetrics collects the metric about the cluster's features.
+type featureMetrics func() []features.Need
+
+var descFeatureTooLow = desc("kcoord_cluster_feature_too_low",
+	"Groups or transactional ids of kcoord that need a feature which is at level 0 in the cluster. It is 0 for a cluster below 4.0 that never had the feature. Absent on followers, and while kcoord cannot tell.", "feature")
+
+// Describe implements prometheus.Collector.
+func (featureMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- descFeatureTooLow }
+
+// Collect implements prometheus.Collector.
+func (m featureMetrics) Collect(ch chan<- prometheus.Metric) {
+	for _, need := range m() {
+		ch <- prometheus.MustNewConstMetric(descFeatureTooLow, prometheus.GaugeValue, float64(need.Affected), need.Feature)
+	}
+}
