@@ -29,7 +29,8 @@ func (f Facts) HasSidecar(broker int32) bool {
 	return exists && len(f.unadvertised(broker)) == 0
 }
 
-// unadvertised returns the addresses of a broker's sidecar that its settings are known to lack.
+// unadvertised returns the addresses of a broker's sidecar that the broker does not advertise. The result is empty if
+// the broker's settings are unknown.
 func (f Facts) unadvertised(broker int32) []string {
 	advertised := slices.Collect(maps.Values(ListenersOf(f.Settings[broker]).Advertised))
 	return slices.DeleteFunc(slices.Clone(f.Sidecars[broker]), func(address string) bool {
@@ -95,8 +96,8 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is like HasSidecar, but needs the broker's settings, unless they are hidden. A broker that is down counts by
-// its last settings. It may return with other ones, but so may any broker after a take.
+// reachesSidecar is like HasSidecar, but needs the broker's settings, unless they are hidden. For a broker that is down, it
+// uses the last known settings. These may change with a restart, but that risk exists for every broker after a take.
 func (f Facts) reachesSidecar(broker int32) bool {
 	return f.HasSidecar(broker) && f.Unanswered[broker] == nil && (f.HidesSettings || f.Settings[broker] != nil)
 }
@@ -146,7 +147,7 @@ const startDelay = 10 * time.Second
 
 // Detector notices data brokers. The zero value has seen none.
 type Detector struct {
-	since time.Time // from when some live broker has had no sidecar; zero if all have one
+	since time.Time // when a live broker was first seen without a sidecar; zero if all have one
 	has   bool
 }
 

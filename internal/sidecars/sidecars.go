@@ -3,6 +3,9 @@
 // A broker without a sidecar is a data broker. It names the leaders of two internal topics as the coordinators, and asks
 // them about transactions. So all replicas of these topics need a sidecar, also on the listener between brokers. Any other
 // replica could take over, with only the mirror's offsets and none of the transactions.
+//
+// A [Layout] follows a running cluster, and guards each take. [Handover] decides when a sidecar gives up the leadership of
+// its quorum, and [Isolation] decides when its broker must stop.
 package sidecars
 
 import (

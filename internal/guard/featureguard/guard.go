@@ -39,7 +39,7 @@ type Versions interface {
 type Brokers interface {
 	// Versions asks a broker for its features.
 	Versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error)
-	// Obstacles returns what a change would lose or stop at the brokers' coordinators.
+	// Obstacles lists the brokers' records that a change would lose, and the clients that it would stop.
 	Obstacles(ctx context.Context, from, to mv.Target) ([]string, error)
 }
 
@@ -59,7 +59,7 @@ type Guard struct {
 	busy    chan struct{} // a lock whose waiters can give up
 }
 
-// New returns a guard. Call Run to follow the requests that no client completes.
+// New returns a guard. Call Run, which completes a request if its client has gone.
 func New(own Versions, brokers Brokers, log zerolog.Logger) *Guard {
 	return &Guard{own, brokers, log, make(chan struct{}, 1)}
 }
@@ -92,7 +92,7 @@ func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err er
 	return "", fmt.Errorf("featureguard: unknown step %d", c.Step)
 }
 
-// isEndOfTerm reports whether another leader, or this kcoord after a restart, may not have the error.
+// isEndOfTerm reports whether an error means that this node no longer coordinates. A retry may then succeed.
 func isEndOfTerm(err error) bool {
 	return errors.Is(err, storage.ErrDeposed) || errors.Is(err, storage.ErrClosed) || errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, context.Canceled)
 }

@@ -37,7 +37,7 @@ type Coordinator interface {
 // Monitor notices when the cluster has turned off a feature that kcoord's groups or transactional ids need. The Guard
 // cannot prevent that, because a request can go directly to a controller, or to a broker without a sidecar.
 //
-// It also compares if it has seen no change. So it finds a downgrade from before a start or a failover.
+// It compares regularly, so it also finds a downgrade that happened before a start or a failover.
 type Monitor struct {
 	own     Coordinator
 	cluster func() *kmsg.ApiVersionsResponse
@@ -151,8 +151,8 @@ func IsKafka4ForGood(cluster *kmsg.ApiVersionsResponse) bool {
 	return features.Level(cluster, mv.FeatureName) >= mv.V4_0_IV1.Level()
 }
 
-// affectedGroups returns the groups that lack group.version. kcoord also serves their protocol in front of an older cluster
-// that never had it, which is no fault. So it remembers whether such a cluster had the feature.
+// affectedGroups returns kcoord's consumer groups if the cluster has turned group.version off. An older cluster may never
+// have had the feature, which is harmless. To tell the two cases apart, kcoord stores whether the cluster had it.
 func (m *Monitor) affectedGroups(ctx context.Context, cluster *kmsg.ApiVersionsResponse) (groups []string, err error) {
 	own := m.own.Finalized()
 	isOn := features.Level(cluster, mv.GroupVersion.String()) > 0

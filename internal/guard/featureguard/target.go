@@ -46,8 +46,8 @@ func ownTarget(now mv.Target, r features.Request) mv.Target {
 }
 
 // ownPart returns the part of a request that kcoord's records follow. They may be newer than the cluster, so a downgrade
-// that is compatible for the cluster can be incompatible for them. Without force, they then keep their metadata.version,
-// and the result avoided has the versions that they do not cross.
+// that is compatible for the cluster can be incompatible for them. They then keep their metadata.version, unless the request
+// is unsafe. The second result lists the incompatible versions that were avoided.
 func ownPart(now mv.Target, r features.Request) (part features.Request, avoided mv.Crossed) {
 	avoided = mv.IncompatibleBetween(now.Version, ownTarget(now, r).Version)
 	if avoided == nil || r.IsUnsafe {

@@ -1,5 +1,5 @@
-// Package rollback finds out what an older release of Kafka would make of the logs of a real cluster's coordinators. It
-// prints nothing.
+// Package rollback checks whether an older release of Kafka can load the logs of a cluster's coordinators. It prints
+// nothing.
 //
 // kcoord's own downgrade rewrites the latest records and removes all others. A rollback of Kafka rewrites nothing, and the
 // older broker replays every record that compaction has left. So the rules differ:

@@ -32,7 +32,7 @@ type reading struct {
 	isTooNew bool // the release knows the type, but not the version of the value
 }
 
-// layout contains all that the reading of an intact record depends on.
+// layout has the properties of an intact record that decide how a release reads it.
 type layout struct {
 	log          mv.Log
 	typ, version int16

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// WorstReplica returns the most recent replica of a partition, unless only another one has a record that stops the load.
+// WorstReplica prefers a replica with a record that stops the load. Otherwise it returns the partition's most recent replica.
 // Each broker compacts its own replica, and any of them can become the leader. The error is that of the first other
 // replica that cannot be read; the result is valid even then.
 func WorstReplica[R any](s *Survey, log mv.Log, recent R, others []R, read func(R, func(*recordbatch.Scanned) error) error) (_ R, unread error) {

@@ -53,7 +53,7 @@ type Topic struct {
 	Missing    []int32 `yaml:"missing"`
 }
 
-// Loss is one thing that the records of one type lose.
+// Loss counts the records of one type that lose the same field, or are lost entirely.
 type Loss struct {
 	Log        string          `yaml:"log"`
 	Type       string          `yaml:"type"`

@@ -71,7 +71,7 @@ type tally struct {
 	byEntity map[string]*EntityRecords
 }
 
-// eachTally calls visit for each thing that a record loses.
+// eachTally calls visit for each loss of a record.
 func (s *Survey) eachTally(rec *record, visit func(*tally)) {
 	for rest := rec.lost | rec.ignored; rest != 0; rest &= rest - 1 {
 		what := mv.Fields(1) << bits.TrailingZeros32(uint32(rest))
