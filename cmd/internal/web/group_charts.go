@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // charts are the charts of a group. They share their axis of time.
@@ -94,11 +95,11 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	events = append(movesAsSamples(events), now)
 
 	// A partition begins with its first known offset. Otherwise a sum would jump at the first sample of each partition.
-	offsets, chosen := map[partitionID]*int64{}, g.chosenPartition()
+	offsets, chosen := map[entity.TopicPartition]*int64{}, g.chosenPartition()
 	for _, e := range events {
 		for _, m := range e.GetChanges() {
-			id := partitionID{m.GetTopic(), m.GetPartition()}
-			if _, isKnown := offsets[id]; isKnown || chosen != nil && id != (partitionID{chosen[0].Topic, chosen[0].Partitions[0]}) {
+			id := entity.PartitionOf(m.GetTopic(), m.GetPartition())
+			if _, isKnown := offsets[id]; isKnown || chosen != nil && id != entity.PartitionOf(chosen[0].Topic, chosen[0].Partitions[0]) {
 				continue
 			}
 			offsets[id] = m.Before
@@ -109,7 +110,7 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	}
 	lines, lineOf := assignLines(slices.Collect(maps.Keys(offsets)))
 	sums, counts := make([]int64, len(lines)), make([]int, len(lines))
-	count := func(id partitionID, sign int) {
+	count := func(id entity.TopicPartition, sign int) {
 		if offset := offsets[id]; offset != nil {
 			sums[lineOf[id]] += int64(sign) * *offset
 			counts[lineOf[id]] += sign
@@ -121,7 +122,7 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	apply := func(e *adminpb.GroupEvent, offset func(*adminpb.OffsetMove) *int64) {
 		isChanged := e == now
 		for _, m := range e.GetChanges() {
-			id := partitionID{m.GetTopic(), m.GetPartition()}
+			id := entity.PartitionOf(m.GetTopic(), m.GetPartition())
 			if _, isShown := lineOf[id]; isShown {
 				count(id, -1)
 				offsets[id], isChanged = offset(m), true
@@ -172,21 +173,19 @@ func legend(lines []chart.Line) (names []string) {
 }
 
 // assignLines returns at most maxLines empty lines, and the index of the line of each partition.
-func assignLines(ids []partitionID) (lines []chart.Line, lineOf map[partitionID]int) {
-	slices.SortFunc(ids, func(a, b partitionID) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.number, b.number))
-	})
+func assignLines(ids []entity.TopicPartition) (lines []chart.Line, lineOf map[entity.TopicPartition]int) {
+	slices.SortFunc(ids, entity.TopicPartition.Compare)
 	sizes := map[string]int{}
 	for _, id := range ids {
-		sizes[id.topic]++
+		sizes[id.Topic]++
 	}
-	lineOf = map[partitionID]int{}
+	lineOf = map[entity.TopicPartition]int{}
 	for i, id := range ids {
-		switch isNewTopic := i == 0 || id.topic != ids[i-1].topic; {
+		switch isNewTopic := i == 0 || id.Topic != ids[i-1].Topic; {
 		case len(ids) <= maxLines:
-			lines = append(lines, chart.Line{Name: fmt.Sprint(shortTopic(id.topic), " ", id.number)})
+			lines = append(lines, chart.Line{Name: fmt.Sprint(shortTopic(id.Topic), " ", id.Number)})
 		case len(sizes) <= maxLines && isNewTopic:
-			lines = append(lines, chart.Line{Name: shortTopic(id.topic) + ", sum of " + count(sizes[id.topic], "partition")})
+			lines = append(lines, chart.Line{Name: shortTopic(id.Topic) + ", sum of " + count(sizes[id.Topic], "partition")})
 		case i == 0:
 			lines = append(lines, chart.Line{Name: "sum of " + count(len(ids), "partition") + " in " + count(len(sizes), "topic")})
 		}

@@ -5,17 +5,13 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // partition is a row of the table of offsets.
 type partition struct {
 	*adminpb.PartitionOffset
 	Member *adminpb.Member // nil if it is not assigned
-}
-
-type partitionID struct {
-	topic  string
-	number int32
 }
 
 // lagSum is the lag of several partitions.
@@ -69,11 +65,11 @@ type offsetTables struct {
 }
 
 func (g *groupView) offsetTables() *offsetTables {
-	readers := map[partitionID]*adminpb.Member{}
+	readers := map[entity.TopicPartition]*adminpb.Member{}
 	for _, m := range g.Group.GetMembers() {
 		for _, t := range m.GetAssignment() {
 			for _, p := range t.GetPartitions() {
-				readers[partitionID{t.GetTopic(), p}] = m
+				readers[entity.PartitionOf(t.GetTopic(), p)] = m
 			}
 		}
 	}
@@ -84,7 +80,7 @@ func (g *groupView) offsetTables() *offsetTables {
 		byName = map[string]*topic{}
 	)
 	for _, o := range slices.Concat(g.Group.GetOffsets(), g.Group.GetUncommitted()) {
-		rows = append(rows, partition{o, readers[partitionID{o.GetTopic(), o.GetPartition()}]})
+		rows = append(rows, partition{o, readers[entity.PartitionOf(o.GetTopic(), o.GetPartition())]})
 		if byName[o.GetTopic()] == nil {
 			byName[o.GetTopic()] = &topic{Name: o.GetTopic()}
 			topics = append(topics, byName[o.GetTopic()])

@@ -23,6 +23,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // brokerClient reads and writes the offsets of a broker's own group coordinator. It bypasses the kcoord in front of the
@@ -216,7 +217,7 @@ func (b *brokerClient) awaitCoordinator(ctx context.Context) error {
 }
 
 // offsets returns the committed offsets of a group. A group that does not exist has none.
-func (b *brokerClient) offsets(ctx context.Context, group string) (map[topicPartition]committedOffset, error) {
+func (b *brokerClient) offsets(ctx context.Context, group string) (map[entity.TopicPartition]committedOffset, error) {
 	var fetched kadm.OffsetResponses
 	err := b.checked(ctx, func() (err error) {
 		if fetched, err = b.FetchOffsets(ctx, group); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
@@ -227,14 +228,14 @@ func (b *brokerClient) offsets(ctx context.Context, group string) (map[topicPart
 	if err != nil {
 		return nil, err
 	}
-	offsets := map[topicPartition]committedOffset{}
+	offsets := map[entity.TopicPartition]committedOffset{}
 	for topic, partitions := range fetched {
 		for p, o := range partitions {
 			if o.Err != nil {
 				return nil, fmt.Errorf("cannot read the offset of group %q for %s-%d on %s: %s", group, topic, p, b.address, check.ShortError(o.Err))
 			}
 			if o.At >= 0 {
-				offsets[topicPartition{topic, p}] = committedOffset{o.At, o.LeaderEpoch, o.Metadata}
+				offsets[entity.PartitionOf(topic, p)] = committedOffset{o.At, o.LeaderEpoch, o.Metadata}
 			}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -232,14 +233,14 @@ func describeChanges(offsets, groups int) string {
 }
 
 // kcoordOffsets returns the committed offsets of a group in kcoord. A group that does not exist has none.
-func kcoordOffsets(ctx context.Context, api cli.API, group string) (map[topicPartition]committedOffset, error) {
+func kcoordOffsets(ctx context.Context, api cli.API, group string) (map[entity.TopicPartition]committedOffset, error) {
 	resp, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: group})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
-	offsets := map[topicPartition]committedOffset{}
+	offsets := map[entity.TopicPartition]committedOffset{}
 	for _, o := range resp.GetOffsets() {
-		offsets[topicPartition{o.GetTopic(), o.GetPartition()}] = committedOffset{o.GetOffset(), o.GetLeaderEpoch(), o.GetMetadata()}
+		offsets[entity.PartitionOf(o.GetTopic(), o.GetPartition())] = committedOffset{o.GetOffset(), o.GetLeaderEpoch(), o.GetMetadata()}
 	}
 	return offsets, nil
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 // copyTarget receives the offsets of a copy. It is kcoord or a broker.
 type copyTarget interface {
 	// ends returns the end offsets of the topics' partitions, and whether a missing partition is known not to exist.
-	ends(ctx context.Context, topics []string) (ends map[topicPartition]int64, isComplete bool)
+	ends(ctx context.Context, topics []string) (ends map[entity.TopicPartition]int64, isComplete bool)
 	// check returns the errors that commit would return. It only warns of groups with members.
 	check(ctx context.Context, a *cli.AdminFlags, copies []groupCopy) []error
 	commit(ctx context.Context, plan *adminpb.OffsetsPlan) error
@@ -28,17 +29,17 @@ type copyTarget interface {
 
 type kcoordTarget struct{ api cli.API }
 
-func (k kcoordTarget) ends(ctx context.Context, topics []string) (map[topicPartition]int64, bool) {
+func (k kcoordTarget) ends(ctx context.Context, topics []string) (map[entity.TopicPartition]int64, bool) {
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	req, ends := &adminpb.ListOffsetsRequest{WithoutGroup: true}, map[topicPartition]int64{}
+	req, ends := &adminpb.ListOffsetsRequest{WithoutGroup: true}, map[entity.TopicPartition]int64{}
 	for _, topic := range topics {
 		req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: topic})
 	}
 	listed, err := k.api.ListOffsets(ctx, req)
 	for _, p := range listed.GetOffsets() {
 		if p.EndOffset != nil {
-			ends[topicPartition{p.GetTopic(), p.GetPartition()}] = p.GetEndOffset()
+			ends[entity.PartitionOf(p.GetTopic(), p.GetPartition())] = p.GetEndOffset()
 		}
 	}
 	return ends, err == nil && listed.GetEndsUnknown() == ""
@@ -57,14 +58,14 @@ func (k kcoordTarget) commit(ctx context.Context, plan *adminpb.OffsetsPlan) err
 	return k.api.Apply(ctx, plan)
 }
 
-func (b *brokerClient) ends(ctx context.Context, topics []string) (map[topicPartition]int64, bool) {
+func (b *brokerClient) ends(ctx context.Context, topics []string) (map[entity.TopicPartition]int64, bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the client would retry an offline partition for longer
 	defer cancel()
 	listed, err := b.ListEndOffsets(ctx, topics...)
-	ends, isComplete := map[topicPartition]int64{}, err == nil
+	ends, isComplete := map[entity.TopicPartition]int64{}, err == nil
 	listed.Each(func(end kadm.ListedOffset) {
 		if end.Err == nil {
-			ends[topicPartition{end.Topic, end.Partition}] = end.Offset
+			ends[entity.PartitionOf(end.Topic, end.Partition)] = end.Offset
 		} else if end.Partition >= 0 || !errors.Is(end.Err, kerr.UnknownTopicOrPartition) { // a missing topic has the partition -1
 			isComplete = false
 		}
@@ -109,7 +110,7 @@ func compareWithTopics(ctx context.Context, target copyTarget, copies []groupCop
 	unknown, missing, shorter := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, c := range copies {
 		for _, change := range c.plan.GetChanges() {
-			switch end, exists := ends[topicPartition{change.Topic, change.Partition}]; {
+			switch end, exists := ends[entity.PartitionOf(change.Topic, change.Partition)]; {
 			case !exists && !isComplete:
 				unknown[change.Topic] = true
 			case !exists:

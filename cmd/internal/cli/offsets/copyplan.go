@@ -1,7 +1,6 @@
 package offsets
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,17 +8,9 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/table"
 )
-
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
-func (p topicPartition) compare(o topicPartition) int {
-	return cmp.Or(cmp.Compare(p.topic, o.topic), cmp.Compare(p.partition, o.partition))
-}
 
 // committedOffset is an offset in kcoord or in the broker's own coordinator.
 type committedOffset struct {
@@ -44,9 +35,9 @@ func failedCopy(group, state string, err error) groupCopy {
 
 // planCopy compares the offsets of a group. If an offset is higher at the target, it is usually newer. So it is kept,
 // unless overwrite is set.
-func planCopy(group, state string, source, target map[topicPartition]committedOffset, overwrite bool) groupCopy {
+func planCopy(group, state string, source, target map[entity.TopicPartition]committedOffset, overwrite bool) groupCopy {
 	c := groupCopy{plan: &adminpb.OffsetsPlan{Group: group, State: state}, state: state}
-	for _, p := range slices.SortedFunc(maps.Keys(source), topicPartition.compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(source), entity.TopicPartition.Compare) {
 		from, to := source[p], committedOffset{offset: -1}
 		current, exists := target[p]
 		if exists {
@@ -62,7 +53,7 @@ func planCopy(group, state string, source, target map[topicPartition]committedOf
 			c.ahead++
 			continue
 		}
-		change := &adminpb.OffsetChange{Topic: p.topic, Partition: p.partition, New: &from.offset, Metadata: from.metadata}
+		change := &adminpb.OffsetChange{Topic: p.Topic, Partition: p.Number, New: &from.offset, Metadata: from.metadata}
 		if exists {
 			change.Current = &current.offset
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 	"github.com/kcoord/kcoord/txnlog"
@@ -24,7 +25,7 @@ const clockSkew = 100
 
 // storedGroup is a group in the folders of a stopped cluster.
 type storedGroup struct {
-	offsets map[topicPartition]committedOffset
+	offsets map[entity.TopicPartition]committedOffset
 	latest  time.Time // of its commits
 	problem error     // the latest record of an offset cannot be decoded
 	hasOpen bool      // it has offsets in a transaction that was not decided
@@ -132,8 +133,8 @@ type offsetsReplay struct {
 }
 
 type offsetKey struct {
-	group string
-	topicPartition
+	group     string
+	partition entity.TopicPartition
 }
 
 // openTxn describes the latest batch of a transaction without a marker.
@@ -191,14 +192,14 @@ func (p *offsetsReplay) applyOffset(b *logdir.Batch, r *recordbatch.Record, txn 
 	if rec.Kind != state.KindOffset {
 		var k groupmeta.OffsetCommitKey
 		_ = k.Decode(p.key) // the partition of a damaged key stays unknown
-		p.unreadable[offsetKey{rec.Group, topicPartition{k.Topic, k.Partition}}] = fmt.Errorf(
+		p.unreadable[offsetKey{rec.Group, entity.PartitionOf(k.Topic, k.Partition)}] = fmt.Errorf(
 			"%s: byte %d: an offset of group %q cannot be decoded (%w)", b.File, b.Position, rec.Group, rec.Problem)
 		return
 	}
 	if txn.Kind == storage.Pending {
 		p.open[txn.Producer] = openTxn{txn.Epoch, b.MaxTimestamp}
 	} else {
-		delete(p.unreadable, offsetKey{rec.Group, topicPartition{rec.Topic, rec.Partition}})
+		delete(p.unreadable, offsetKey{rec.Group, entity.PartitionOf(rec.Topic, rec.Partition)})
 	}
 	p.applied++
 	p.state.Apply(p.applied, &rec)
@@ -224,13 +225,13 @@ func (p *offsetsReplay) finish(ctx context.Context) error {
 		}
 	}
 	p.state.All(func(g *state.Group) {
-		stored := storedGroup{offsets: map[topicPartition]committedOffset{}, hasOpen: g.Pending() > 0}
+		stored := storedGroup{offsets: map[entity.TopicPartition]committedOffset{}, hasOpen: g.Pending() > 0}
 		g.EachOffset(func(topic string, partition int32, o state.Offset) {
 			if o.Committed.After(stored.latest) {
 				stored.latest = o.Committed
 			}
 			if o.Offset >= 0 {
-				stored.offsets[topicPartition{topic, partition}] = committedOffset{o.Offset, o.LeaderEpoch, o.Metadata}
+				stored.offsets[entity.PartitionOf(topic, partition)] = committedOffset{o.Offset, o.LeaderEpoch, o.Metadata}
 			}
 		})
 		// A group moves if partitions are added to the topic, and its old records stay behind.
@@ -238,7 +239,7 @@ func (p *offsetsReplay) finish(ctx context.Context) error {
 			p.groups[g.ID()] = stored
 		}
 	})
-	for _, key := range slices.SortedFunc(maps.Keys(p.unreadable), func(a, b offsetKey) int { return a.compare(b.topicPartition) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(p.unreadable), func(a, b offsetKey) int { return a.partition.Compare(b.partition) }) {
 		stored := p.groups[key.group]
 		if err := p.unreadable[key]; p.skipCorrupt {
 			p.Warn("%v: skipped", err)

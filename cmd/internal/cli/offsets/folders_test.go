@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/logdir"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 	"github.com/kcoord/kcoord/txnlog"
@@ -81,7 +82,7 @@ func TestRescueCompletesOnlyDecidedCommits(t *testing.T) {
 		if err := r.read(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if g := r.groups["g"]; g.offsets[topicPartition{"t", 0}].offset != tc.want || g.hasOpen != (tc.want == 10) {
+		if g := r.groups["g"]; g.offsets[entity.PartitionOf("t", 0)].offset != tc.want || g.hasOpen != (tc.want == 10) {
 			t.Errorf("%s: rescued %+v, want the offset %d", name, g, tc.want)
 		}
 	}
@@ -116,7 +117,7 @@ func TestSkippedAbortMarkerCommitsNothing(t *testing.T) {
 	mark(storage.Commit) // of the next transaction
 	root := t.TempDir()
 	s.save(t, root, logdir.OffsetsTopic)
-	if got := rescueAll(t, root).groups["g"].offsets[topicPartition{"t", 0}].offset; got != 10 {
+	if got := rescueAll(t, root).groups["g"].offsets[entity.PartitionOf("t", 0)].offset; got != 10 {
 		t.Fatalf("rescued the offset %d, want 10", got)
 	}
 }
@@ -129,7 +130,7 @@ func TestGroupInTwoPartitionsKeepsItsLatestCommits(t *testing.T) {
 			s.commit(storage.Txn{}, committed, committed)
 			s.save(t, root, logdir.OffsetsTopic)
 		}
-		if got := rescueAll(t, root).groups["g"].offsets[topicPartition{"t", 0}].offset; got != 2000 {
+		if got := rescueAll(t, root).groups["g"].offsets[entity.PartitionOf("t", 0)].offset; got != 2000 {
 			t.Errorf("commits at %v: rescued the offset %d, want 2000", times, got)
 		}
 	}

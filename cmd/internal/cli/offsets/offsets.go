@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli/history"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -83,12 +84,12 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 // withoutOffsets names the wanted topics and partitions that have no offset, because they may be misspelt.
 func withoutOffsets(wanted []*adminpb.TopicPartitions, offsets []*adminpb.PartitionOffset) (names []string) {
-	topics, partitions := map[string]bool{}, map[topicPartition]bool{}
+	topics, partitions := map[string]bool{}, map[entity.TopicPartition]bool{}
 	for _, o := range offsets {
-		topics[o.Topic], partitions[topicPartition{o.Topic, o.Partition}] = true, true
+		topics[o.Topic], partitions[entity.PartitionOf(o.Topic, o.Partition)] = true, true
 	}
 	for _, t := range wanted {
-		missing := slices.DeleteFunc(slices.Clone(t.Partitions), func(n int32) bool { return partitions[topicPartition{t.Topic, n}] })
+		missing := slices.DeleteFunc(slices.Clone(t.Partitions), func(n int32) bool { return partitions[entity.PartitionOf(t.Topic, n)] })
 		if len(missing) > 0 {
 			names = append(names, t.Topic+":"+cli.FormatRanges(missing))
 		} else if !topics[t.Topic] {

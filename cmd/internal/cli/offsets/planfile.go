@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // jsonStart tells JSON from YAML, which can also begin with a brace.
@@ -104,11 +105,11 @@ func (l *changeList) checkRepeats() error {
 	for i := range order {
 		order[i] = i
 	}
-	at := func(i int) topicPartition { return topicPartition{l.all[i].Topic, l.all[i].Partition} }
-	slices.SortFunc(order, func(a, b int) int { return cmp.Or(at(a).compare(at(b)), a-b) })
+	at := func(i int) entity.TopicPartition { return entity.PartitionOf(l.all[i].Topic, l.all[i].Partition) }
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(at(a).Compare(at(b)), a-b) })
 	for i := 1; i < len(order); i++ {
 		if first, p := order[i-1], at(order[i]); at(first) == p {
-			return fmt.Errorf("line %d: %s-%d is already in line %d: remove one of them", l.lines[order[i]], p.topic, p.partition, l.lines[first])
+			return fmt.Errorf("line %d: %s is already in line %d: remove one of them", l.lines[order[i]], p, l.lines[first])
 		}
 	}
 	return nil

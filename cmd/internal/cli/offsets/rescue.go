@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/logdir"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -61,7 +62,7 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 		defer r.Clear()
 		r.Begin("comparing with kcoord", int64(len(r.groups)))
 		for _, id := range slices.Sorted(maps.Keys(r.groups)) {
-			var target map[topicPartition]committedOffset
+			var target map[entity.TopicPartition]committedOffset
 			err := r.groups[id].problem
 			if err == nil && isOwned[id] {
 				target, err = kcoordOffsets(ctx, api, id)
