@@ -3,6 +3,7 @@ package watcher
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/varint"
@@ -176,13 +177,29 @@ func (c *codec) member(p **member) {
 		m = newMember(m.id, m.clientID, m.host)
 		*p = m
 	}
-	c.flags(&m.mayReadOthers)
-	list(c, &m.topics, c.name)
+	c.subscription(m)
 	list(c, &m.assigned, func(a *assignment) {
 		c.name(&a.topic)
 		c.uuid(&a.topicID)
 		list(c, &a.partitions, func(n *int32) { number(c, n) })
 	})
+}
+
+// subscription stores a pattern as the last topic, so that release 0.4.0 can read the record.
+func (c *codec) subscription(m *member) {
+	hasPattern, names := m.pattern != "", m.topics
+	if hasPattern {
+		names = append(slices.Clone(names), m.pattern)
+	}
+	c.flags(&m.mayReadOthers, &hasPattern)
+	list(c, &names, c.name)
+	if !c.isReading {
+		return
+	}
+	m.topics = names
+	if last := len(names) - 1; hasPattern && last >= 0 {
+		m.topics, m.pattern = names[:last], names[last]
+	}
 }
 
 func (c *codec) progress(p *progress) {

@@ -3,6 +3,7 @@ package watcher
 import (
 	"bytes"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/kcoord/kcoord/groupmeta"
@@ -57,6 +58,16 @@ func TestStoredGroup(t *testing.T) {
 		if _, err := readGroup([]byte(storedGroup[:n])); err == nil {
 			t.Errorf("the first %d bytes are a group", n)
 		}
+	}
+}
+
+// Release 0.4.0 ignores the second flag, and takes the pattern for a topic.
+func TestStoredPattern(t *testing.T) {
+	want := fullGroup()
+	want.members[0].pattern = "n.*"
+	stored := strings.Replace(storedGroup, "\x02\x02\x02t\x04", "\x06\x04\x02t\x06n.*\x04", 1)
+	if got, err := readGroup([]byte(stored)); err != nil || !reflect.DeepEqual(got, want) || string(writeGroup(want)) != stored {
+		t.Errorf("read as %+v, %v, and written as %+q", got, err, writeGroup(want))
 	}
 }
 

@@ -124,6 +124,7 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 		}
 	}
 	g.membership, g.pending = survivor.membership, survivor.pending
+	s.noteMembers(g)
 	g.isStale = true
 	for _, pending := range g.pending {
 		p.addPending(pending.producer, g)

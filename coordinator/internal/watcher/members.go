@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // kind is the type of a group. The values are stored, so they never change.
@@ -39,7 +39,8 @@ type membership struct {
 type member struct {
 	id, clientID, host string
 	topics             []string // that it subscribes to
-	// mayReadOthers means that it has a regular expression, or a subscription that cannot be read.
+	pattern            string   // the regular expression that it subscribes to, or ""
+	// mayReadOthers means that it has a pattern, or that its subscription is unknown.
 	mayReadOthers bool
 	assigned      []assignment
 	committer     history.Committer
@@ -76,19 +77,25 @@ func (m *member) actor(generation int32) history.Actor {
 	return history.Actor{ClientID: m.clientID, Host: m.host, MemberID: m.id, Generation: max(generation, 0)}
 }
 
-// newClassicMember decodes the bytes of Kafka's consumers. Members of other protocols have no topics.
-func newClassicMember(id, clientID, host, protocolType string, subscription, assigned []byte) *member {
-	m := newMember(id, clientID, host)
-	var topics kmsg.ConsumerMemberMetadata
-	var partitions kmsg.ConsumerMemberAssignment
-	m.mayReadOthers = protocolType != consumerProtocol || topics.ReadFrom(subscription) != nil
-	m.topics = topics.Topics
-	if protocolType == consumerProtocol && partitions.ReadFrom(assigned) == nil {
-		for _, t := range partitions.Topics {
-			m.assigned = append(m.assigned, assignment{topic: t.Topic, partitions: t.Partitions})
+func (m *member) lacksSubscription() bool { return m.mayReadOthers && m.pattern == "" }
+
+func (m *member) setReads(reads lag.Member) {
+	m.topics, m.pattern, m.assigned = reads.Topics, reads.Pattern, nil
+	m.mayReadOthers = reads.MayReadAny || reads.Pattern != ""
+	for _, t := range reads.Assigned {
+		m.assigned = append(m.assigned, assignment{topic: t.Topic, partitions: t.Partitions})
+	}
+}
+
+// reads is the reverse of setReads. The result stays valid without the lock, because the slices of a member are only replaced.
+func (m *member) reads(topics *kgroup.Catalog) lag.Member {
+	reads := lag.Member{Topics: m.topics, Pattern: m.pattern, MayReadAny: m.lacksSubscription()}
+	for _, a := range m.assigned {
+		if name := a.name(topics); name != "" {
+			reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: name, Partitions: a.partitions})
 		}
 	}
-	return m
+	return reads
 }
 
 func (g *membership) searchMember(id string) (int, bool) {

@@ -207,8 +207,9 @@ var errSeesNoGroups = errors.New("the account may not read __consumer_offsets, a
 func (s *session) checkSeesGroups(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := cluster.PresenceOf(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker), "kcoord-access-test", cluster.Query{})
-	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+	const id = "kcoord-access-test"
+	found, err := cluster.LookUp(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker), entity.Group, []string{id})
+	if err == nil && found[id].IsDenied() {
 		return errSeesNoGroups
 	}
 	return nil
@@ -309,35 +310,23 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 		k = cmp.Or(k, classicKind)
 	}
 	s.setKind(g, k)
-	var members []*member
-	switch d := answer.Description.Group.(type) {
-	case nil:
-		if answer.GroupState != "Empty" { // the description has failed
-			return
-		}
+	described := answer.Description.Membership()
+	switch {
+	case answer.Description.Group != nil:
+		g.protocolType = described.ProtocolType
+	case answer.GroupState == "Empty":
 		g.protocolType = cmp.Or(answer.ProtocolType, g.protocolType)
-	case *kmsg.DescribeGroupsResponseGroup:
-		g.protocolType = d.ProtocolType
-		if d.State != "Stable" && len(d.Members) > 0 && len(g.members) > 0 {
-			return // it shows no assignments
-		}
-		for _, m := range d.Members {
-			members = append(members, newClassicMember(m.MemberID, m.ClientID, m.ClientHost, d.ProtocolType, m.ProtocolMetadata, m.MemberAssignment))
-		}
-	case *kmsg.ConsumerGroupDescribeResponseGroup:
-		for _, from := range d.Members {
-			m := newMember(from.MemberID, from.ClientID, from.ClientHost)
-			m.topics, m.mayReadOthers = from.SubscribedTopics, *cmp.Or(from.SubscribedTopicRegex, new("")) != ""
-			for _, t := range from.Assignment.TopicPartitions {
-				m.assigned = append(m.assigned, assignment{topic: t.Topic, partitions: t.Partitions})
-			}
-			members = append(members, m)
-		}
-	case *kmsg.StreamsGroupDescribeResponseGroup:
-		for _, from := range d.Members {
-			members = append(members, newMember(from.MemberID, from.ClientID, from.ClientHost))
-			members[len(members)-1].mayReadOthers = true
-		}
+	default: // the description has failed
+		return
+	}
+	if k == classicKind && described.State != "Stable" && len(described.Members) > 0 && len(g.members) > 0 {
+		return // a rebalance hides the assignments
+	}
+	var members []*member
+	for _, from := range described.Members {
+		m := newMember(from.ID, from.ClientID, from.Host)
+		m.setReads(from.Reads)
+		members = append(members, m)
 	}
 	g.generation = unknownGeneration // an empty group is not described, so its epoch would come and go
 	s.setMembers(g, members)

@@ -1,12 +1,15 @@
 package watcher
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
@@ -176,6 +179,7 @@ var kindOfRecord = map[groupmeta.Type]kind{
 	groupmeta.TypeConsumerGroupCurrentMemberAssignment: consumerKind,
 	groupmeta.TypeStreamsGroupMetadata:                 streamsKind,
 	groupmeta.TypeStreamsGroupMemberMetadata:           streamsKind,
+	groupmeta.TypeStreamsGroupCurrentMemberAssignment:  streamsKind,
 }
 
 // memberRecord applies a record that is no offset.
@@ -200,6 +204,8 @@ func (s *step) memberRecord(t groupmeta.Type, r *recordbatch.Record) error {
 		id = key.MemberID
 	case *groupmeta.ConsumerGroupCurrentMemberAssignmentKey:
 		id = key.MemberID
+	case *groupmeta.StreamsGroupCurrentMemberAssignmentKey:
+		id = key.MemberID
 	default:
 		if value == nil {
 			k = noKind
@@ -219,7 +225,8 @@ func (s *step) memberValue(id string, value groupmeta.Value) {
 	case *groupmeta.GroupMetadataValue:
 		members := make([]*member, len(v.Members))
 		for i, m := range v.Members {
-			members[i] = newClassicMember(m.MemberID, m.ClientID, m.ClientHost, v.ProtocolType, m.Subscription, m.Assignment)
+			members[i] = newMember(m.MemberID, m.ClientID, m.ClientHost)
+			members[i].setReads(cluster.ClassicReader(v.ProtocolType, m.Subscription, m.Assignment))
 		}
 		g.generation, g.protocolType = v.Generation, v.ProtocolType
 		s.setMembers(g, members)
@@ -229,13 +236,13 @@ func (s *step) memberValue(id string, value groupmeta.Value) {
 		g.generation = v.Epoch
 	case *groupmeta.ConsumerGroupMemberMetadataValue:
 		m, next := s.member(g, id), newMember(id, v.ClientID, v.ClientHost)
-		regex := v.SubscribedTopicRegex.Ptr()
-		next.topics, next.mayReadOthers, next.assigned = v.SubscribedTopicNames, regex != nil && *regex != "", m.assigned
+		next.setReads(lag.Member{Topics: v.SubscribedTopicNames, Pattern: *cmp.Or(v.SubscribedTopicRegex.Ptr(), new(""))})
+		next.assigned = m.assigned
 		*m = *next
-	case *groupmeta.StreamsGroupMemberMetadataValue:
-		m := s.member(g, id)
-		*m = *newMember(id, v.ClientID, v.ClientHost)
-		m.mayReadOthers = true
+	case *groupmeta.StreamsGroupMemberMetadataValue: // its topics and partitions come from a description
+		m, next := s.member(g, id), newMember(id, v.ClientID, v.ClientHost)
+		next.topics, next.assigned = m.topics, m.assigned
+		*m = *next
 	case *groupmeta.ConsumerGroupCurrentMemberAssignmentValue:
 		m := s.member(g, id)
 		m.assigned = nil

@@ -45,13 +45,14 @@ type session struct {
 
 	follower
 	poller
+	describer
 	facts
 
 	fatal error // ends the session
 }
 
 func (w *Watcher) runSession(ctx context.Context) error {
-	s := &session{Watcher: w, groups: make([]map[string]*group, w.o.Shards), out: outbox{budget: sampleBudget}}
+	s := &session{Watcher: w, groups: make([]map[string]*group, w.o.Shards), out: outbox{budget: sampleBudget}, describer: newDescriber()}
 	s.decoder.finish, s.results, s.busy = s.finish, make(chan fetched, maxFetches), map[int32]bool{}
 	if err := s.load(ctx); err != nil {
 		return err
@@ -74,6 +75,8 @@ func (w *Watcher) runSession(ctx context.Context) error {
 			select {
 			case f := <-s.results:
 				err = s.receive(ctx, f)
+			case all := <-s.descriptions:
+				s.applyDescriptions(all)
 			case <-w.wake:
 			case <-ticker.C:
 				s.authors.prune(s.currentAt())
@@ -108,6 +111,7 @@ func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
 		return s.pollIfDue(ctx)
 	}
 	s.dispatch(ctx, fetches)
+	s.describeIfDue(ctx, fetches)
 	return nil
 }
 
@@ -197,6 +201,9 @@ func (s *step) continues(end history.Event) bool {
 // finish is decoder.finish.
 func (s *session) finish(st *step) {
 	g := st.g
+	if st.isChanged {
+		s.noteMembers(g)
+	}
 	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
 		s.partitions[g.partition].gap.isPassed = true
 	}

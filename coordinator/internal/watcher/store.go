@@ -210,6 +210,7 @@ func (s *session) load(ctx context.Context) error {
 	for _, shard := range s.groups {
 		for _, g := range shard {
 			s.attach(g)
+			s.noteMembers(g)
 			if damage != nil {
 				g.forget()
 			}

@@ -120,21 +120,24 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	s, groups, err := w.groupsIn(shard)
 	var copies []lag.Scanned
 	var offsets []lag.Offset
+	var readers [][]lag.Member // of each copy
 	for some := range slices.Chunk(groups, groupsPerLock) {
-		copies, offsets = copies[:0], offsets[:0]
+		copies, offsets, readers = copies[:0], offsets[:0], readers[:0]
 		topics := w.o.Catalog()
 		w.mu.RLock()
 		for _, g := range some {
 			if g.isListed() && (g.partition == polled || s.partitions[g.partition].isCurrent()) {
 				first, c := len(offsets), g.summary()
-				offsets = g.appendOffsets(offsets, topics)
+				offsets = g.appendOffsets(offsets)
 				c.Offsets = offsets[first:len(offsets):len(offsets)]
 				copies = append(copies, c)
+				readers = append(readers, g.readers(topics))
 			}
 		}
 		w.mu.RUnlock()
-		for _, c := range copies {
+		for i, c := range copies {
 			if isOwn, _, _ := w.o.Owner(c.ID); !isOwn {
+				c.Offsets = lag.Counted(c.Offsets, readers[i])
 				visit(c)
 			}
 		}
@@ -160,53 +163,17 @@ func (w *Watcher) groupsIn(shard int) (*session, []*group, error) {
 	return s, slices.Collect(maps.Values(s.groups[shard])), problem
 }
 
-// appendOffsets appends the offsets from which the lag follows. Those of a topic are adjacent.
-func (g *group) appendOffsets(all []lag.Offset, topics *kgroup.Catalog) []lag.Offset {
-	first := len(all)
-	for i := range g.topics {
-		t := &g.topics[i]
-		hasLeft := len(g.members) > 0 && !slices.ContainsFunc(g.members, func(m *member) bool { return m.mayRead(t.name, topics) })
-		for _, o := range t.offsets {
-			if o.offset >= 0 && hasLeft {
-				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: lag.Unsubscribed})
-			} else if o.offset >= 0 {
-				all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset, Committed: int64(o.committed)})
-			}
-		}
+// appendOffsets appends the committed offsets. Those of a topic are adjacent.
+func (g *group) appendOffsets(all []lag.Offset) []lag.Offset {
+	for t, o := range g.all {
+		all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset, Committed: int64(o.committed)})
 	}
-	committed := len(all)
-	for _, m := range g.members {
-		for i := range m.assigned {
-			name := m.assigned[i].name(topics)
-			if _, exists := topics.ByName(name); !exists {
-				continue
-			}
-			for _, partition := range m.assigned[i].partitions {
-				if _, o := g.find(name, partition); o == nil || o.offset < 0 {
-					all = append(all, lag.Offset{Topic: name, Partition: partition, Offset: lag.Uncommitted})
-				}
-			}
-		}
-	}
-	if len(all) == committed {
-		return all
-	}
-	slices.SortFunc(all[first:], func(a, b lag.Offset) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return all[:first+len(slices.Compact(all[first:]))] // two members can have a partition
+	return all
 }
 
-// mayRead errs towards reading, because a topic that the group has left has no lag. A regular expression counts for the
-// assigned topics, once it has matched any.
-func (m *member) mayRead(topic string, topics *kgroup.Catalog) bool {
-	hasMatch := false
-	for i := range m.assigned {
-		name := m.assigned[i].name(topics)
-		if name == topic || name == "" {
-			return true
-		}
-		hasMatch = hasMatch || !slices.Contains(m.topics, name)
+func (g *group) readers(topics *kgroup.Catalog) (all []lag.Member) {
+	for _, m := range g.members {
+		all = append(all, m.reads(topics))
 	}
-	return slices.Contains(m.topics, topic) || m.mayReadOthers && !hasMatch || len(m.topics)+len(m.assigned) == 0
+	return all
 }

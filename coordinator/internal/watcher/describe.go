@@ -1,0 +1,130 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// The watcher asks the coordinator for two kinds of subscriptions. The tasks of a streams group mean nothing without its
+// topology, which the watcher does not store. And the members that release 0.4.0 has stored lack their patterns.
+
+const (
+	// maxDescribed is the number of groups whose descriptions are applied together.
+	maxDescribed = 20
+	// describePause follows a failed description.
+	describePause = 5 * time.Second
+)
+
+// describer runs its requests beside the session, so that a slow coordinator does not delay the log.
+type describer struct {
+	undescribed  map[string]bool // by group
+	descriptions chan []description
+	isDescribing bool
+	describeAt   time.Time
+}
+
+type description struct {
+	group   string
+	members []cluster.Member
+	err     error
+}
+
+func newDescriber() describer {
+	return describer{undescribed: map[string]bool{}, descriptions: make(chan []description, 1)}
+}
+
+// noteMembers queues a group whose members were loaded or have changed, if it needs a description.
+func (d *describer) noteMembers(g *group) {
+	if g.needsDescription() {
+		d.undescribed[g.id] = true
+	}
+}
+
+func (g *group) needsDescription() bool {
+	switch {
+	case g.partition == polled, len(g.members) == 0:
+		return false
+	case g.kind == consumerKind:
+		return slices.ContainsFunc(g.members, (*member).lacksSubscription)
+	}
+	return g.kind == streamsKind
+}
+
+// describeIfDue asks for some of the queued groups. A group that changes meanwhile is queued again.
+func (s *session) describeIfDue(ctx context.Context, requests *sync.WaitGroup) {
+	if s.isDescribing || time.Now().Before(s.describeAt) {
+		return
+	}
+	var all []description
+	for id := range s.undescribed {
+		delete(s.undescribed, id)
+		if g := s.find(id); g != nil && g.needsDescription() {
+			all = append(all, description{group: id})
+		}
+		if len(all) == maxDescribed {
+			break
+		}
+	}
+	if len(all) == 0 {
+		return
+	}
+	s.isDescribing = true
+	requests.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		var each sync.WaitGroup
+		for i := range all {
+			each.Go(func() { all[i].ask(ctx, s.o.Brokers) })
+		}
+		each.Wait()
+		s.descriptions <- all
+	})
+}
+
+func (d *description) ask(ctx context.Context, b cluster.Brokers) {
+	d.err = panics.Try(func() error {
+		found, err := cluster.DescribeGroup(ctx, b, d.group)
+		d.members = found.Membership().Members
+		return err
+	})
+}
+
+// applyDescriptions completes the members that the log has shown. Only the log adds and removes members.
+func (s *session) applyDescriptions(all []description) {
+	s.isDescribing = false
+	for _, d := range all {
+		g := s.find(d.group)
+		switch {
+		case g == nil || !g.needsDescription():
+		case d.err == nil:
+			s.locked(func() { g.completeMembers(d.members) })
+		case errors.Is(d.err, kerr.GroupIDNotFound), errors.Is(d.err, kerr.GroupAuthorizationFailed), errors.Is(d.err, kerr.TopicAuthorizationFailed):
+			// The group's next rebalance tries again. Brokers log each denial.
+		default:
+			s.undescribed[d.group] = true
+			s.describeAt = time.Now().Add(describePause)
+		}
+	}
+}
+
+func (g *group) completeMembers(described []cluster.Member) {
+	for _, from := range described {
+		i, isMember := g.searchMember(from.ID)
+		switch {
+		case !isMember:
+		case g.kind == streamsKind:
+			g.members[i].setReads(from.Reads)
+		case g.members[i].lacksSubscription():
+			g.members[i].pattern = from.Reads.Pattern
+		}
+	}
+	g.isStale, g.isDirty = true, true
+}
