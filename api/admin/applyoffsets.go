@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // ApplyOffsets makes the changes of a plan. It checks all of them again, because the plan may be old or edited.
@@ -111,18 +112,18 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 	if len(plan.GetReason()) > maxReason {
 		return nil, status.Errorf(codes.InvalidArgument, "the reason of the plan has %d bytes: use at most %d", len(plan.GetReason()), maxReason)
 	}
-	seen, changes := map[topicPartition]bool{}, make([]group.OffsetChange, 0, len(plan.GetChanges()))
+	seen, changes := map[entity.TopicPartition]bool{}, make([]group.OffsetChange, 0, len(plan.GetChanges()))
 	for _, c := range plan.GetChanges() {
-		p := topicPartition{c.GetTopic(), c.GetPartition()}
+		p := entity.PartitionOf(c.GetTopic(), c.GetPartition())
 		switch {
-		case p.topic == "" || p.partition < 0 || c.New != nil && c.GetNew() < 0: // Current may be negative: clients can commit any number
-			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: the plan needs a topic, and no negative partitions or offsets", p.topic, p.partition)
+		case p.Topic == "" || p.Number < 0 || c.New != nil && c.GetNew() < 0: // Current may be negative: clients can commit any number
+			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: the plan needs a topic, and no negative partitions or offsets", p.Topic, p.Number)
 		case seen[p]:
-			return nil, status.Errorf(codes.InvalidArgument, "%s-%d appears twice in the plan", p.topic, p.partition)
+			return nil, status.Errorf(codes.InvalidArgument, "%s-%d appears twice in the plan", p.Topic, p.Number)
 		}
 		seen[p] = true
 		changes = append(changes, group.OffsetChange{
-			Topic: p.topic, Partition: p.partition, Expected: orMinusOne(c.Current), New: orMinusOne(c.New),
+			Topic: p.Topic, Partition: p.Number, Expected: orMinusOne(c.Current), New: orMinusOne(c.New),
 			LeaderEpoch: orMinusOne(c.LeaderEpoch), Metadata: c.GetMetadata(),
 		})
 	}
@@ -144,7 +145,7 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.Offset
 		if c.New == nil {
 			continue
 		}
-		if err := checkPartition(topics, topicPartition{c.Topic, c.Partition}); err != nil {
+		if err := checkPartition(topics, entity.PartitionOf(c.Topic, c.Partition)); err != nil {
 			return err
 		}
 		if c.TopicId != nil && c.GetTopicId() != formatTopicID(topics[c.Topic].ID) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // read_committed consumers cannot read past the first open transaction of a partition.
@@ -36,7 +37,7 @@ func (g *groups) addBlocking(ctx context.Context, described []*adminpb.Described
 	}
 	for _, d := range described {
 		for _, o := range lagging(d) {
-			p := topicPartition{o.Topic, o.Partition}
+			p := entity.PartitionOf(o.Topic, o.Partition)
 			producer, ok := first[p]
 			if !ok || nextOffset(o) > stable[p] { // only read_uncommitted consumers get past the stable offset
 				continue
@@ -90,20 +91,20 @@ func (g *groups) nameBrokersTxns(ctx context.Context, described []*adminpb.Descr
 // stableOffsets returns the first offset that read_committed consumers cannot read, for each partition in which a group
 // lags and a transaction is open. The broker was asked for the ends of the partitions first, and then for their stable
 // offsets. So if a stable offset is lower than the end, a transaction is open.
-func (g *groups) stableOffsets(ctx context.Context, described []*adminpb.DescribedGroup) (map[topicPartition]int64, error) {
-	ends, topics := map[topicPartition]int64{}, map[string]bool{}
+func (g *groups) stableOffsets(ctx context.Context, described []*adminpb.DescribedGroup) (map[entity.TopicPartition]int64, error) {
+	ends, topics := map[entity.TopicPartition]int64{}, map[string]bool{}
 	for _, d := range described {
 		for _, o := range lagging(d) {
-			ends[topicPartition{o.Topic, o.Partition}] = o.GetEndOffset()
+			ends[entity.PartitionOf(o.Topic, o.Partition)] = o.GetEndOffset()
 			topics[o.Topic] = true
 		}
 	}
 	listed, err := g.broker.stableOffsets(ctx, slices.Sorted(maps.Keys(topics)))
-	stable := map[topicPartition]int64{}
+	stable := map[entity.TopicPartition]int64{}
 	for p, end := range ends {
-		switch o, ok := listed.Lookup(p.topic, p.partition); {
+		switch o, ok := listed.Lookup(p.Topic, p.Number); {
 		case ok && o.Err != nil:
-			err = cmp.Or(err, fmt.Errorf("%s-%d: %w", p.topic, p.partition, o.Err))
+			err = cmp.Or(err, fmt.Errorf("%s-%d: %w", p.Topic, p.Number, o.Err))
 		case ok && o.Offset < end:
 			stable[p] = o.Offset
 		}
@@ -112,19 +113,19 @@ func (g *groups) stableOffsets(ctx context.Context, described []*adminpb.Describ
 }
 
 // firstOpen returns the producer of the first open transaction in each partition.
-func (g *groups) firstOpen(ctx context.Context, partitions []topicPartition) (map[topicPartition]kadm.DescribedProducer, error) {
+func (g *groups) firstOpen(ctx context.Context, partitions []entity.TopicPartition) (map[entity.TopicPartition]kadm.DescribedProducer, error) {
 	var wanted []*adminpb.TopicPartitions
 	for _, p := range partitions {
-		wanted = append(wanted, &adminpb.TopicPartitions{Topic: p.topic, Partitions: []int32{p.partition}})
+		wanted = append(wanted, &adminpb.TopicPartitions{Topic: p.Topic, Partitions: []int32{p.Number}})
 	}
 	open, failed, err := g.broker.openTxns(ctx, wanted)
 	if len(failed) > 0 {
 		err = errors.New(failed[0])
 	}
-	first := map[topicPartition]kadm.DescribedProducer{}
+	first := map[entity.TopicPartition]kadm.DescribedProducer{}
 	for o, d := range open {
-		if f, ok := first[o.topicPartition]; !ok || d.CurrentTxnStartOffset < f.CurrentTxnStartOffset {
-			first[o.topicPartition] = d
+		if f, ok := first[o.TopicPartition]; !ok || d.CurrentTxnStartOffset < f.CurrentTxnStartOffset {
+			first[o.TopicPartition] = d
 		}
 	}
 	return first, err
@@ -132,7 +133,7 @@ func (g *groups) firstOpen(ctx context.Context, partitions []topicPartition) (ma
 
 // openTransactions returns the open transactions of some producers, by producer id. It leaves out those that kcoord
 // does not coordinate.
-func (g *groups) openTransactions(ctx context.Context, producers map[topicPartition]kadm.DescribedProducer) (map[int64]txn.Explanation, error) {
+func (g *groups) openTransactions(ctx context.Context, producers map[entity.TopicPartition]kadm.DescribedProducer) (map[int64]txn.Explanation, error) {
 	known := map[int64]txn.Explanation{}
 	if len(producers) == 0 {
 		return known, nil
@@ -188,12 +189,12 @@ func blockingEntry(d *adminpb.DescribedGroup, producer int64, x txn.Explanation)
 	return b
 }
 
-func addPartition(b *adminpb.BlockingTransaction, p topicPartition) {
+func addPartition(b *adminpb.BlockingTransaction, p entity.TopicPartition) {
 	for _, t := range b.Partitions {
-		if t.Topic == p.topic {
-			t.Partitions = append(t.Partitions, p.partition)
+		if t.Topic == p.Topic {
+			t.Partitions = append(t.Partitions, p.Number)
 			return
 		}
 	}
-	b.Partitions = append(b.Partitions, &adminpb.TopicPartitions{Topic: p.topic, Partitions: []int32{p.partition}})
+	b.Partitions = append(b.Partitions, &adminpb.TopicPartitions{Topic: p.Topic, Partitions: []int32{p.Number}})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
@@ -117,13 +118,13 @@ func (b *Broker) currentTopics(ctx context.Context, names []string) (kadm.TopicD
 }
 
 // checkPartition returns an error if a partition does not exist, or if the broker could not describe its topic.
-func checkPartition(topics kadm.TopicDetails, p topicPartition) error {
-	topic := topics[p.topic]
-	switch _, ok := topic.Partitions[p.partition]; {
+func checkPartition(topics kadm.TopicDetails, p entity.TopicPartition) error {
+	topic := topics[p.Topic]
+	switch _, ok := topic.Partitions[p.Number]; {
 	case topic.Err != nil && topic.Err != kerr.UnknownTopicOrPartition: //nolint:errorlint // kadm does not wrap it
-		return status.Errorf(codes.Unavailable, "%s: %v", p.topic, topic.Err)
+		return status.Errorf(codes.Unavailable, "%s: %v", p.Topic, topic.Err)
 	case !ok:
-		return status.Errorf(codes.NotFound, "the broker has no partition %s-%d", p.topic, p.partition)
+		return status.Errorf(codes.NotFound, "the broker has no partition %s-%d", p.Topic, p.Number)
 	}
 	return nil
 }
@@ -157,7 +158,7 @@ func (b *Broker) checkTopics(ctx context.Context, wanted []*adminpb.TopicPartiti
 
 // openTxn identifies a transaction that is open in a partition.
 type openTxn struct {
-	topicPartition
+	entity.TopicPartition
 	producer int64
 	start    int64 // first offset of the transaction
 }
@@ -185,7 +186,7 @@ func (b *Broker) openTxns(ctx context.Context, wanted []*adminpb.TopicPartitions
 		}
 		for _, d := range p.ActiveProducers {
 			if d.CurrentTxnStartOffset >= 0 {
-				open[openTxn{topicPartition{p.Topic, p.Partition}, d.ProducerID, d.CurrentTxnStartOffset}] = d
+				open[openTxn{entity.PartitionOf(p.Topic, p.Partition), d.ProducerID, d.CurrentTxnStartOffset}] = d
 			}
 		}
 	}

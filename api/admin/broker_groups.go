@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // describeAtBroker asks the broker for one of its own groups. A failure becomes the error of the description.
@@ -106,7 +107,7 @@ func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]*admi
 	}
 	offsets := brokerOffsets(g)
 	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {
-		return topicPartition{a.Topic, a.Partition}.compare(topicPartition{b.Topic, b.Partition})
+		return entity.PartitionOf(a.Topic, a.Partition).Compare(entity.PartitionOf(b.Topic, b.Partition))
 	})
 	return offsets, nil
 }

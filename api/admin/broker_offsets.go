@@ -117,9 +117,9 @@ func checkAtBroker(g planned, r group.SetOffsets) (set group.OffsetsSet) {
 }
 
 // differing returns the changes whose partition lacks the wanted offset. Their field Expected has the current one.
-func differing(changes []group.OffsetChange, current map[topicPartition]int64, wanted func(group.OffsetChange) int64) (all []group.OffsetChange) {
+func differing(changes []group.OffsetChange, current map[entity.TopicPartition]int64, wanted func(group.OffsetChange) int64) (all []group.OffsetChange) {
 	for _, c := range changes {
-		now, has := current[topicPartition{c.Topic, c.Partition}]
+		now, has := current[entity.PartitionOf(c.Topic, c.Partition)]
 		if !has {
 			now = -1
 		}

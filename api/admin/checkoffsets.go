@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // CheckOffsets runs ApplyOffsets without its changes.
@@ -62,7 +63,7 @@ func (o *offsets) notesOn(ctx context.Context, changes []*adminpb.OffsetChange) 
 	logs, _ := o.broker.logRanges(ctx, topicsToSet(changes)) // each unknown log gets a note
 	notes := map[int32]string{}
 	for i, c := range changes {
-		if note := noteOn(logs, topicPartition{c.GetTopic(), c.GetPartition()}, c.GetNew()); note != "" && c.New != nil {
+		if note := noteOn(logs, entity.PartitionOf(c.GetTopic(), c.GetPartition()), c.GetNew()); note != "" && c.New != nil {
 			notes[int32(i)] = note
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
@@ -50,7 +51,7 @@ func (t *transactions) hanging(ctx context.Context, partitions []*adminpb.TopicP
 	}
 	var suspicious []*adminpb.TopicPartitions
 	for o := range open {
-		suspicious = append(suspicious, &adminpb.TopicPartitions{Topic: o.topic, Partitions: []int32{o.partition}})
+		suspicious = append(suspicious, &adminpb.TopicPartitions{Topic: o.Topic, Partitions: []int32{o.Number}})
 	}
 	stillOpen, failedNow, err := t.broker.openTxns(ctx, suspicious)
 	if err != nil {
@@ -107,7 +108,7 @@ func (t *transactions) removeKnown(ctx context.Context, open map[openTxn]kadm.De
 			continue
 		}
 		for o := range open {
-			if o.producer == int64(x.Producer.ID) && contains(x.Topics, o.topicPartition) {
+			if o.producer == int64(x.Producer.ID) && contains(x.Topics, o.TopicPartition) {
 				delete(open, o)
 			}
 		}
@@ -126,7 +127,7 @@ func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.
 	}
 	for _, d := range described {
 		for o := range open {
-			if o.producer == d.ProducerID && d.Topics.Lookup(o.topic, o.partition) {
+			if o.producer == d.ProducerID && d.Topics.Lookup(o.Topic, o.Number) {
 				delete(open, o)
 			}
 		}
@@ -153,7 +154,7 @@ func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.D
 		return removeUndecided(open, isForeign, fmt.Errorf("kcoord cannot check that: %w", err))
 	}
 	for o := range open {
-		if logged[producerIn{o.topicPartition, o.producer}] {
+		if logged[producerIn{o.TopicPartition, o.producer}] {
 			delete(open, o)
 		}
 	}
@@ -166,7 +167,7 @@ func removeUndecided(open map[openTxn]kadm.DescribedProducer, isUndecided func(o
 	for o := range open {
 		if isUndecided(o) {
 			delete(open, o)
-			partitions = append(partitions, fmt.Sprintf("%s-%d", o.topic, o.partition))
+			partitions = append(partitions, fmt.Sprintf("%s-%d", o.Topic, o.Number))
 		}
 	}
 	slices.Sort(partitions)
@@ -185,8 +186,8 @@ func isOpen(state string) bool {
 	return state == "Ongoing" || state == "PrepareCommit" || state == "PrepareAbort"
 }
 
-func contains(topics txn.Topics, p topicPartition) bool {
-	return topics.Has(txn.NameInTxn(p.topic), p.partition)
+func contains(topics txn.Topics, p entity.TopicPartition) bool {
+	return topics.Has(txn.NameInTxn(p.Topic), p.Number)
 }
 
 func hangingTransaction(d kadm.DescribedProducer, id string) *adminpb.HangingTransaction {
@@ -198,8 +199,8 @@ func hangingTransaction(d kadm.DescribedProducer, id string) *adminpb.HangingTra
 }
 
 // hangingOf returns the hanging transaction of a producer in a partition.
-func (t *transactions) hangingOf(ctx context.Context, p topicPartition, producer int64, epoch int32) (*adminpb.HangingTransaction, error) {
-	found, failed, err := t.hanging(ctx, []*adminpb.TopicPartitions{{Topic: p.topic, Partitions: []int32{p.partition}}})
+func (t *transactions) hangingOf(ctx context.Context, p entity.TopicPartition, producer int64, epoch int32) (*adminpb.HangingTransaction, error) {
+	found, failed, err := t.hanging(ctx, []*adminpb.TopicPartitions{{Topic: p.Topic, Partitions: []int32{p.Number}}})
 	if err != nil {
 		return nil, err
 	}
@@ -211,5 +212,5 @@ func (t *transactions) hangingOf(ctx context.Context, p topicPartition, producer
 	if len(failed) > 0 {
 		return nil, status.Error(codes.Unavailable, failed[0])
 	}
-	return nil, status.Errorf(codes.NotFound, "%s-%d: producer %d/%d has no hanging transaction there", p.topic, p.partition, producer, epoch)
+	return nil, status.Errorf(codes.NotFound, "%s-%d: producer %d/%d has no hanging transaction there", p.Topic, p.Number, producer, epoch)
 }

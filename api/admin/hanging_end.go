@@ -8,12 +8,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/hanging"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 func (t *transactions) planHanging(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {
-	h, err := t.hangingOf(ctx, topicPartition{req.GetTopic(), req.GetPartition()}, req.GetProducerId(), req.GetProducerEpoch())
+	h, err := t.hangingOf(ctx, entity.PartitionOf(req.GetTopic(), req.GetPartition()), req.GetProducerId(), req.GetProducerEpoch())
 	if err != nil {
 		return nil, err
 	}
@@ -79,11 +81,11 @@ func (t *transactions) plannedHanging(ctx context.Context, plan *adminpb.AbortPl
 	if len(plan.GetPartitions()) != 1 || len(plan.GetPartitions()[0].GetPartitions()) != 1 {
 		return nil, status.Error(codes.InvalidArgument, "a plan without a transactional id needs exactly one partition")
 	}
-	p := topicPartition{plan.GetPartitions()[0].GetTopic(), plan.GetPartitions()[0].GetPartitions()[0]}
+	p := entity.PartitionOf(plan.GetPartitions()[0].GetTopic(), plan.GetPartitions()[0].GetPartitions()[0])
 	h, err := t.hangingOf(ctx, p, plan.GetProducerId(), plan.GetProducerEpoch())
 	if err == nil && h.GetStartOffset() != plan.GetStartOffset() {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s-%d: producer %d/%d has another open transaction now, which starts at offset %d",
-			p.topic, p.partition, plan.GetProducerId(), plan.GetProducerEpoch(), h.GetStartOffset())
+			p.Topic, p.Number, plan.GetProducerId(), plan.GetProducerEpoch(), h.GetStartOffset())
 	}
 	return h, err
 }

@@ -44,7 +44,7 @@ type txnLogPartition struct {
 
 // producerIn is a producer in a partition.
 type producerIn struct {
-	topicPartition
+	entity.TopicPartition
 	producer int64
 }
 
@@ -113,7 +113,7 @@ func (p *txnLogPartition) addOpen(open map[producerIn]bool) {
 	for _, v := range p.open {
 		for _, t := range v.TransactionPartitions {
 			for _, partition := range t.PartitionIds {
-				open[producerIn{topicPartition{t.Topic, partition}, v.ProducerID}] = true
+				open[producerIn{entity.PartitionOf(t.Topic, partition), v.ProducerID}] = true
 			}
 		}
 	}

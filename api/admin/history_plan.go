@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/shell"
@@ -34,18 +35,18 @@ type restorePlanner struct {
 	restoreFacts
 	group   string
 	wanted  []*adminpb.TopicPartitions // empty: all
-	current map[restore.Partition]*adminpb.PartitionOffset
+	current map[entity.TopicPartition]*adminpb.PartitionOffset
 	topics  map[string]restoreTopic // known once the targets are chosen
 	resp    *adminpb.PlanRestoreResponse
 }
 
 // planRestore returns the plan for a request, with its warnings. Its errors have a gRPC status.
 func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.PlanRestoreResponse, error) {
-	p := &restorePlanner{restoreFacts: f, group: req.GetGroup(), wanted: req.GetPartitions(), current: map[restore.Partition]*adminpb.PartitionOffset{}}
+	p := &restorePlanner{restoreFacts: f, group: req.GetGroup(), wanted: req.GetPartitions(), current: map[entity.TopicPartition]*adminpb.PartitionOffset{}}
 	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}, Warnings: f.Warnings}
-	offsets := map[restore.Partition]int64{}
+	offsets := map[entity.TopicPartition]int64{}
 	for _, o := range f.Committed {
-		tp := restore.Partition{Topic: o.Topic, Number: o.Partition}
+		tp := entity.PartitionOf(o.Topic, o.Partition)
 		p.current[tp], offsets[tp] = o, o.Offset
 	}
 	err := p.checkWanted()
@@ -105,21 +106,21 @@ func (p *restorePlanner) checkWanted() error {
 			known.add(c.Topic, c.Partition)
 		}
 	}
-	var unknown []restore.Partition
+	var unknown []entity.TopicPartition
 	for _, t := range p.wanted {
 		if known[t.GetTopic()] == nil {
 			return status.Errorf(codes.NotFound, "neither group %q nor its history has an offset for topic %q: check the value of --topic", p.group, t.GetTopic())
 		}
 		for _, n := range t.GetPartitions() {
 			if !known[t.GetTopic()][n] {
-				unknown = append(unknown, restore.Partition{Topic: t.GetTopic(), Number: n})
+				unknown = append(unknown, entity.PartitionOf(t.GetTopic(), n))
 			}
 		}
 	}
 	if len(unknown) == 0 {
 		return nil
 	}
-	slices.SortFunc(unknown, restore.Partition.Compare)
+	slices.SortFunc(unknown, entity.TopicPartition.Compare)
 	topics, err := p.Topics(topicsOf(unknown))
 	if err != nil {
 		return err
@@ -181,7 +182,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 		p.warn("the plan does not reverse the %s of other partitions shortly before: for that, run `%s`", eventKindNames[r.Nearby.Kind],
 			shell.Command("kcoord offsets undo %s --event "+formatEventTime(r.Nearby.At), p.group))
 	}
-	if committed := slices.DeleteFunc(r.Continued, func(tp restore.Partition) bool { return p.current[tp] == nil }); len(committed) > 0 {
+	if committed := slices.DeleteFunc(r.Continued, func(tp entity.TopicPartition) bool { return p.current[tp] == nil }); len(committed) > 0 {
 		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
 	}
 	p.warnOf(r.CaughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
@@ -206,7 +207,7 @@ func (p *restorePlanner) candidatesError(candidates []history.Event, advice stri
 	return withDetail(status.New(codes.FailedPrecondition, message), detail)
 }
 
-func (p *restorePlanner) deleted(offsets map[restore.Partition]int64) (restore.Result, error) {
+func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (restore.Result, error) {
 	r := restore.Deleted(selectPartitions(p.Events, p.wanted), offsets)
 	switch {
 	case r.Reverses.Kind == 0:
@@ -229,10 +230,10 @@ var lostCauses = map[history.Kind]string{
 	history.Restored: "kcoord was restored, and", history.Gap: "the broker has compacted commits before kcoord read them, so kcoord",
 }
 
-func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (restore.Result, error) {
+func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int64) (restore.Result, error) {
 	r := restore.At(p.Events, at, offsets)
-	isUnwanted := func(tp restore.Partition) bool { return !isWanted(p.wanted, tp.Topic, tp.Number) }
-	maps.DeleteFunc(r.Targets, func(tp restore.Partition, _ restore.Target) bool { return isUnwanted(tp) })
+	isUnwanted := func(tp entity.TopicPartition) bool { return !isWanted(p.wanted, tp.Topic, tp.Number) }
+	maps.DeleteFunc(r.Targets, func(tp entity.TopicPartition, _ restore.Target) bool { return isUnwanted(tp) })
 	unknown := slices.DeleteFunc(r.Unknown, isUnwanted)
 	lost := restore.LostTime(p.Events, at)
 	switch now := time.Now(); {
@@ -256,14 +257,14 @@ func (p *restorePlanner) at(at time.Time, offsets map[restore.Partition]int64) (
 	return r, nil
 }
 
-func (p *restorePlanner) warnOf(partitions []restore.Partition, format string) {
+func (p *restorePlanner) warnOf(partitions []entity.TopicPartition, format string) {
 	if partitions != nil {
 		p.warn(format, partitionNames(partitions))
 	}
 }
 
 // topicsOf returns the topics of sorted partitions.
-func topicsOf(partitions []restore.Partition) (topics []string) {
+func topicsOf(partitions []entity.TopicPartition) (topics []string) {
 	for _, p := range partitions {
 		topics = append(topics, p.Topic)
 	}
@@ -271,8 +272,8 @@ func topicsOf(partitions []restore.Partition) (topics []string) {
 }
 
 // partitionNames names the first partitions, and says how many more there are.
-func partitionNames(partitions []restore.Partition) string {
-	return table.List(partitions, len(partitions), 5, func(p restore.Partition) string { return fmt.Sprint(validText(p.Topic), "-", p.Number) })
+func partitionNames(partitions []entity.TopicPartition) string {
+	return table.List(partitions, len(partitions), 5, func(p entity.TopicPartition) string { return fmt.Sprint(validText(p.Topic), "-", p.Number) })
 }
 
 func formatEventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

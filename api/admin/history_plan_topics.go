@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -35,7 +36,7 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 	if isJump {
 		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))
 	}
-	slices.SortFunc(partitions, restore.Partition.Compare)
+	slices.SortFunc(partitions, entity.TopicPartition.Compare)
 	if p.topics, err = p.Topics(topicsOf(partitions)); err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 
 // addOvertaken adds the offsets that are still before their logs. Their consumers have jumped too, but have had no record
 // to commit since. They would jump again at their next start.
-func (p *restorePlanner) addOvertaken(targets map[restore.Partition]restore.Target) {
+func (p *restorePlanner) addOvertaken(targets map[entity.TopicPartition]restore.Target) {
 	for tp, o := range p.current {
 		_, isPlanned := targets[tp]
 		if !isPlanned && 0 <= o.Offset && o.Offset < p.topics[tp.Topic].Logs[tp.Number].Start && isWanted(p.wanted, tp.Topic, tp.Number) {
@@ -66,21 +67,21 @@ func (p *restorePlanner) addOvertaken(targets map[restore.Partition]restore.Targ
 
 // neverCommitted returns the selected partitions that have records, but neither an offset nor a target. The plan gives them no
 // offset, because the group may read only the others on purpose.
-func (p *restorePlanner) neverCommitted(targets map[restore.Partition]restore.Target) (found []restore.Partition) {
+func (p *restorePlanner) neverCommitted(targets map[entity.TopicPartition]restore.Target) (found []entity.TopicPartition) {
 	for name, topic := range p.topics {
 		for n, log := range topic.Logs {
-			tp := restore.Partition{Topic: name, Number: n}
+			tp := entity.PartitionOf(name, n)
 			if _, isPlanned := targets[tp]; !isPlanned && p.current[tp] == nil && log.Start < log.End && isWanted(p.wanted, name, n) {
 				found = append(found, tp)
 			}
 		}
 	}
-	slices.SortFunc(found, restore.Partition.Compare)
+	slices.SortFunc(found, entity.TopicPartition.Compare)
 	return found
 }
 
 // siblingsOf returns the selected partitions that did not change and have no target, in the topics that did change.
-func (p *restorePlanner) siblingsOf(targets map[restore.Partition]restore.Target, changes []history.Change) (siblings []restore.Partition) {
+func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Target, changes []history.Change) (siblings []entity.TopicPartition) {
 	changed := partitionSet{}
 	for _, c := range changes {
 		changed.add(c.Topic, c.Partition)
@@ -90,15 +91,15 @@ func (p *restorePlanner) siblingsOf(targets map[restore.Partition]restore.Target
 			siblings = append(siblings, tp)
 		}
 	}
-	slices.SortFunc(siblings, restore.Partition.Compare)
+	slices.SortFunc(siblings, entity.TopicPartition.Compare)
 	return siblings
 }
 
 // addChanges checks the targets against the broker's topics, and adds them to the plan.
-func (p *restorePlanner) addChanges(targets map[restore.Partition]restore.Target) error {
-	partitions := slices.SortedFunc(maps.Keys(targets), restore.Partition.Compare)
+func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Target) error {
+	partitions := slices.SortedFunc(maps.Keys(targets), entity.TopicPartition.Compare)
 	deletedAt := restore.TopicDeletions(p.Events)
-	var missing, recreated, usable, before, after, deleted, started, unchecked, startless []restore.Partition
+	var missing, recreated, usable, before, after, deleted, started, unchecked, startless []entity.TopicPartition
 	differs := false
 	for _, tp := range partitions {
 		t, now := targets[tp], p.current[tp]

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 )
@@ -76,7 +77,7 @@ func (h *historyService) judge(ctx context.Context, id string, until time.Time, 
 		return nil, nil, err
 	}
 	events, current := events[:len(events)-1], events[len(events)-1]
-	events = restore.Judge(events, current, func(topics []string) map[restore.Partition]history.Position {
+	events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		logs, err := h.broker.logRanges(ctx, topics)

@@ -108,7 +108,7 @@ func (h *historyService) addEvents(ctx context.Context, req *adminpb.PlanRestore
 
 // topics describes those topics that exist. A partition without a leader must not block the others.
 func (h *historyService) topics(ctx context.Context, names []string) (map[string]restoreTopic, error) {
-	if names = slices.DeleteFunc(names, func(name string) bool { return !isTopicName(name) }); len(names) == 0 {
+	if names = slices.DeleteFunc(names, func(name string) bool { return !entity.IsTopicName(name) }); len(names) == 0 {
 		return nil, nil
 	}
 	details, err := h.broker.currentTopics(ctx, names)

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -183,17 +184,17 @@ func isNegative(o lag.Offset) bool { return o.Offset < 0 }
 // that have no committed offset.
 func offsetsToRead(offsets []lag.Offset, members group.Observed) []lag.Offset {
 	offsets = slices.DeleteFunc(offsets, isNegative)
-	d, seen := described(members), make(map[topicPartition]bool, len(offsets))
+	d, seen := described(members), make(map[entity.TopicPartition]bool, len(offsets))
 	subscribed := subscriptionOf(d, members.Members)
 	for i, o := range offsets {
-		seen[topicPartition{o.Topic, o.Partition}] = true
+		seen[entity.PartitionOf(o.Topic, o.Partition)] = true
 		if subscribed.hasLeft(o.Topic) {
 			offsets[i].Offset = lag.Unsubscribed
 		}
 	}
 	missing := assignedExcept(d.Members, seen)
 	for _, p := range missing {
-		offsets = append(offsets, lag.Offset{Topic: p.topic, Partition: p.partition, Offset: lag.Uncommitted})
+		offsets = append(offsets, lag.Offset{Topic: p.Topic, Partition: p.Number, Offset: lag.Uncommitted})
 	}
 	if len(missing) > 0 { // the offsets of a topic must be adjacent
 		slices.SortStableFunc(offsets, func(a, b lag.Offset) int { return cmp.Compare(a.Topic, b.Topic) })

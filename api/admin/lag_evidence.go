@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -105,10 +106,10 @@ func (s lagSource) findBlockers(ctx context.Context, positions map[lag.Position]
 		topics[p.Topic] = true
 	}
 	stable, _ := s.broker.stableOffsets(ctx, slices.Collect(maps.Keys(topics)))
-	blockers, byPartition, all := map[lag.Position]*diagnosis.Blocker{}, map[topicPartition]*diagnosis.Blocker{}, &adminpb.DescribedGroup{}
+	blockers, byPartition, all := map[lag.Position]*diagnosis.Blocker{}, map[entity.TopicPartition]*diagnosis.Blocker{}, &adminpb.DescribedGroup{}
 	for p := range positions {
 		o, isKnown := stable.Lookup(p.Topic, p.Number)
-		end, tp := logs[p.Topic][p.Number].End, topicPartition{p.Topic, p.Number}
+		end, tp := logs[p.Topic][p.Number].End, entity.PartitionOf(p.Topic, p.Number)
 		if !isKnown || o.Err != nil || o.Offset >= end || p.Offset != o.Offset && p.Offset+1 != o.Offset { // see addBlocking
 			continue
 		}
@@ -127,7 +128,7 @@ func (s lagSource) findBlockers(ctx context.Context, positions map[lag.Position]
 		}
 		for _, t := range b.Partitions {
 			for _, n := range t.Partitions {
-				*byPartition[topicPartition{t.Topic, n}] = named
+				*byPartition[entity.PartitionOf(t.Topic, n)] = named
 			}
 		}
 	}

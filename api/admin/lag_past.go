@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -110,10 +111,10 @@ func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, 
 			return nil, err
 		}
 		last := len(events) - 1
-		judged := restore.Judge(events[:last], events[last], func(topics []string) map[restore.Partition]history.Position { return logStarts(logs, topics) })
-		offsets := map[restore.Partition]int64{}
+		judged := restore.Judge(events[:last], events[last], func(topics []string) map[entity.TopicPartition]history.Position { return logStarts(logs, topics) })
+		offsets := map[entity.TopicPartition]int64{}
 		for _, c := range events[last].Changes {
-			offsets[restore.Partition{Topic: c.Topic, Number: c.Partition}] = c.After.Offset
+			offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
 		}
 		mistakes := s.withoutDeletedTopics(ctx, restore.Mistakes(judged, g.At().Add(-diagnosis.ResetWindow), offsets), logs)
 		past.Reset, past.ToolCommit = latestReset(mistakes, offsets), latestToolCommit(judged)
@@ -121,11 +122,11 @@ func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, 
 	return past, nil
 }
 
-func logStarts(logs lag.Ranges, topics []string) map[restore.Partition]history.Position {
-	starts := map[restore.Partition]history.Position{}
+func logStarts(logs lag.Ranges, topics []string) map[entity.TopicPartition]history.Position {
+	starts := map[entity.TopicPartition]history.Position{}
 	for _, topic := range topics {
 		for n, log := range logs[topic] {
-			starts[restore.Partition{Topic: topic, Number: n}] = history.Position{Offset: log.Start, TopicID: log.TopicID}
+			starts[entity.PartitionOf(topic, n)] = history.Position{Offset: log.Start, TopicID: log.TopicID}
 		}
 	}
 	return starts
@@ -255,7 +256,7 @@ func (s lagSource) withoutDeletedTopics(ctx context.Context, mistakes []restore.
 }
 
 // latestReset describes the latest mistake that an undo can reverse, or else the latest one.
-func latestReset(mistakes []restore.Mistake, current map[restore.Partition]int64) diagnosis.Reset {
+func latestReset(mistakes []restore.Mistake, current map[entity.TopicPartition]int64) diagnosis.Reset {
 	for i := range mistakes {
 		if reset := resetOf(mistakes[i:], current); reset.CanUndo {
 			return reset
@@ -268,14 +269,14 @@ func latestReset(mistakes []restore.Mistake, current map[restore.Partition]int64
 }
 
 // resetOf describes the first of some mistakes. The others are the earlier ones.
-func resetOf(mistakes []restore.Mistake, current map[restore.Partition]int64) diagnosis.Reset {
+func resetOf(mistakes []restore.Mistake, current map[entity.TopicPartition]int64) diagnosis.Reset {
 	m := &mistakes[0]
 	reset := diagnosis.Reset{
 		At: m.Reverses.At, By: authorOf(m.Reverses.By), IsGroupDeletion: m.Reverses.Kind == history.GroupDeleted, Earlier: len(mistakes) - 1,
 	}
 	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
 	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool {
-		p := restore.Partition{Topic: c.Topic, Number: c.Partition}
+		p := entity.PartitionOf(c.Topic, c.Partition)
 		_, isTarget := m.Targets[p]
 		offset, hasOffset := current[p]
 		return !isTarget || hasOffset && offset == c.Before.Offset

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 type offsets struct {
@@ -27,15 +27,6 @@ type offsets struct {
 	log         zerolog.Logger
 	watchesOnly bool
 	renewals    sync.Map // by group: a time.Time, see noteRenewal
-}
-
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
-func (p topicPartition) compare(o topicPartition) int {
-	return cmp.Or(cmp.Compare(p.topic, o.topic), cmp.Compare(p.partition, o.partition))
 }
 
 // partitionSet contains partitions by topic.
@@ -59,7 +50,7 @@ func (o *offsets) ListOffsets(ctx context.Context, req *adminpb.ListOffsetsReque
 // listPartitions returns the wanted partitions that the brokers have. The result depends on no group's owner or state.
 func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPartitions) *adminpb.ListOffsetsResponse {
 	resp := &adminpb.ListOffsetsResponse{}
-	found := map[topicPartition]*adminpb.PartitionOffset{}
+	found := map[entity.TopicPartition]*adminpb.PartitionOffset{}
 	var topics []string
 	for _, t := range wanted {
 		topics = append(topics, t.GetTopic())
@@ -71,11 +62,11 @@ func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPar
 	for i, topic := range topics {
 		for n, log := range logs[topic] {
 			if isWanted(wanted[i:i+1], topic, n) {
-				found[topicPartition{topic, n}] = &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End}
+				found[entity.PartitionOf(topic, n)] = &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End}
 			}
 		}
 	}
-	for _, tp := range slices.SortedFunc(maps.Keys(found), topicPartition.compare) {
+	for _, tp := range slices.SortedFunc(maps.Keys(found), entity.TopicPartition.Compare) {
 		resp.Offsets = append(resp.Offsets, found[tp])
 	}
 	return resp
@@ -135,30 +126,30 @@ func committedOffsets(ctx context.Context, c Coordinator, id string, wanted []*a
 
 // uncommitted returns the partitions that are assigned to members but have no committed offset.
 func uncommitted(members []*adminpb.Member, committed []*adminpb.PartitionOffset) []*adminpb.PartitionOffset {
-	seen := map[topicPartition]bool{}
+	seen := map[entity.TopicPartition]bool{}
 	for _, o := range committed {
-		seen[topicPartition{o.Topic, o.Partition}] = true
+		seen[entity.PartitionOf(o.Topic, o.Partition)] = true
 	}
 	var missing []*adminpb.PartitionOffset
 	for _, p := range assignedExcept(members, seen) {
-		missing = append(missing, &adminpb.PartitionOffset{Topic: p.topic, Partition: p.partition, Offset: -1, LeaderEpoch: -1})
+		missing = append(missing, &adminpb.PartitionOffset{Topic: p.Topic, Partition: p.Number, Offset: -1, LeaderEpoch: -1})
 	}
 	return missing
 }
 
 // assignedExcept returns the sorted partitions that are assigned to members and not in seen. It adds them to seen,
 // because a partition can be assigned to two members. It leaves out partitions that cannot exist.
-func assignedExcept(members []*adminpb.Member, seen map[topicPartition]bool) (found []topicPartition) {
+func assignedExcept(members []*adminpb.Member, seen map[entity.TopicPartition]bool) (found []entity.TopicPartition) {
 	for _, m := range members {
 		for _, t := range m.Assignment {
 			for _, p := range t.Partitions {
-				if tp := (topicPartition{t.Topic, p}); p >= 0 && !seen[tp] && isTopicName(t.Topic) {
+				if tp := (entity.PartitionOf(t.Topic, p)); p >= 0 && !seen[tp] && entity.IsTopicName(t.Topic) {
 					seen[tp], found = true, append(found, tp)
 				}
 			}
 		}
 	}
-	slices.SortFunc(found, topicPartition.compare)
+	slices.SortFunc(found, entity.TopicPartition.Compare)
 	return found
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
@@ -68,7 +69,7 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 	if isFirst := len(events) == 1 && isSince(events[0]); isFirst || committed.Before(knownSince.Truncate(time.Millisecond)) {
 		found = outsiderOrTool
 	}
-	for _, e := range restore.Judge(events, current, func([]string) map[restore.Partition]history.Position { return nil }) {
+	for _, e := range restore.Judge(events, current, func([]string) map[entity.TopicPartition]history.Position { return nil }) {
 		// A consumer's first commit looks like a reset. The broker's log has no client ids, so only the history's doubt counts there.
 		isGuess := e.IsCommit && !e.Sender().HasToolID() && (e.Source == history.Coordinated || e.Doubt != history.Certain)
 		switch {

@@ -301,12 +301,12 @@ func (o owners) checkImport(ctx context.Context, id string, changes []group.Offs
 	if err != nil {
 		return coordinatorStatus(err)
 	}
-	isSet := map[topicPartition]bool{}
+	isSet := map[entity.TopicPartition]bool{}
 	for _, c := range changes {
-		isSet[topicPartition{c.Topic, c.Partition}] = c.New >= 0
+		isSet[entity.PartitionOf(c.Topic, c.Partition)] = c.New >= 0
 	}
 	offsets := brokerOffsets(g)
-	missing := slices.IndexFunc(offsets, func(p *adminpb.PartitionOffset) bool { return !isSet[topicPartition{p.Topic, p.Partition}] })
+	missing := slices.IndexFunc(offsets, func(p *adminpb.PartitionOffset) bool { return !isSet[entity.PartitionOf(p.Topic, p.Partition)] })
 	switch take := (audit.Move{}).Command(id); {
 	case g.GroupType == "streams", g.GroupType == "share":
 		return status.Errorf(codes.FailedPrecondition, "group %q is a %s group, which stays with the broker: use Kafka's tools on it", id, g.GroupType)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
@@ -28,12 +29,12 @@ const offlineNote = "the log is unknown: the partition is offline, or its broker
 // offsetsPlanner has the facts that a plan needs.
 type offsetsPlanner struct {
 	req       *adminpb.PlanOffsetsRequest
-	committed map[topicPartition]int64
+	committed map[entity.TopicPartition]int64
 	logs      lag.Ranges
-	atTime    kadm.ListedOffsets      // the offsets at the requested time, if the target is a timestamp
-	logsErr   error                   // why the logs of some partitions are unknown
-	offline   map[topicPartition]bool // existing partitions with an unknown log, if the request allows them
-	set       map[topicPartition]*adminpb.OffsetToSet
+	atTime    kadm.ListedOffsets             // the offsets at the requested time, if the target is a timestamp
+	logsErr   error                          // why the logs of some partitions are unknown
+	offline   map[entity.TopicPartition]bool // existing partitions with an unknown log, if the request allows them
+	set       map[entity.TopicPartition]*adminpb.OffsetToSet
 }
 
 // PlanOffsets returns the changes that a request would make. It fails if the group has members that prevent them,
@@ -103,10 +104,10 @@ func isDeletion(req *adminpb.PlanOffsetsRequest) bool {
 	return ok
 }
 
-func offsetsByPartition(offsets []*adminpb.PartitionOffset) map[topicPartition]int64 {
-	byPartition := make(map[topicPartition]int64, len(offsets))
+func offsetsByPartition(offsets []*adminpb.PartitionOffset) map[entity.TopicPartition]int64 {
+	byPartition := make(map[entity.TopicPartition]int64, len(offsets))
 	for _, o := range offsets {
-		byPartition[topicPartition{o.Topic, o.Partition}] = o.Offset
+		byPartition[entity.PartitionOf(o.Topic, o.Partition)] = o.Offset
 	}
 	return byPartition
 }
@@ -160,7 +161,7 @@ func (p *offsetsPlanner) findOffline(ctx context.Context, b *Broker, names []str
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	_, needsTime := p.req.GetTarget().(*adminpb.PlanOffsetsRequest_Timestamp)
-	p.offline = map[topicPartition]bool{}
+	p.offline = map[entity.TopicPartition]bool{}
 	for _, name := range names {
 		if err := topics[name].Err; err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return status.Errorf(codes.Unavailable, "%s: %v", name, err)
@@ -168,7 +169,7 @@ func (p *offsetsPlanner) findOffline(ctx context.Context, b *Broker, names []str
 		for n := range topics[name].Partitions {
 			_, hasLog := p.logs[name][n]
 			if found, ok := p.atTime.Lookup(name, n); !hasLog || needsTime && (!ok || found.Err != nil) {
-				p.offline[topicPartition{name, n}] = true
+				p.offline[entity.PartitionOf(name, n)] = true
 			}
 		}
 	}
@@ -176,16 +177,16 @@ func (p *offsetsPlanner) findOffline(ctx context.Context, b *Broker, names []str
 }
 
 // leaveOut adds a partition to those that a plan leaves out. The calls are sorted.
-func (p *offsetsPlanner) leaveOut(plan *adminpb.OffsetsPlan, tp topicPartition) {
+func (p *offsetsPlanner) leaveOut(plan *adminpb.OffsetsPlan, tp entity.TopicPartition) {
 	if plan.LeftOut == nil {
 		plan.LeftOut = &adminpb.OfflinePartitions{Cause: errorText(p.logsErr)}
 	}
 	topics := plan.LeftOut.Partitions
-	if len(topics) == 0 || topics[len(topics)-1].Topic != tp.topic {
-		topics = append(topics, &adminpb.TopicPartitions{Topic: tp.topic})
+	if len(topics) == 0 || topics[len(topics)-1].Topic != tp.Topic {
+		topics = append(topics, &adminpb.TopicPartitions{Topic: tp.Topic})
 	}
 	last := topics[len(topics)-1]
-	last.Partitions, plan.LeftOut.Partitions = append(last.Partitions, tp.partition), topics
+	last.Partitions, plan.LeftOut.Partitions = append(last.Partitions, tp.Number), topics
 }
 
 // topics returns the topics whose partitions the request may change.
@@ -202,7 +203,7 @@ func (p *offsetsPlanner) topics() []string {
 	}
 	if len(topics) == 0 {
 		for tp := range p.committed {
-			topics[tp.topic] = true
+			topics[tp.Topic] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(topics))
@@ -220,17 +221,17 @@ func namesPartitions(req *adminpb.PlanOffsetsRequest) bool {
 }
 
 // partitions returns the partitions to change, sorted.
-func (p *offsetsPlanner) partitions() ([]topicPartition, error) {
-	chosen := map[topicPartition]bool{}
+func (p *offsetsPlanner) partitions() ([]entity.TopicPartition, error) {
+	chosen := map[entity.TopicPartition]bool{}
 	switch target := p.req.GetTarget().(type) {
 	case nil:
 		return nil, status.Error(codes.InvalidArgument, "the plan has no target, such as earliest or latest")
 	case *adminpb.PlanOffsetsRequest_Set:
-		p.set = map[topicPartition]*adminpb.OffsetToSet{}
+		p.set = map[entity.TopicPartition]*adminpb.OffsetToSet{}
 		for _, s := range target.Set.GetOffsets() {
-			tp := topicPartition{s.GetTopic(), s.GetPartition()}
+			tp := entity.PartitionOf(s.GetTopic(), s.GetPartition())
 			if chosen[tp] || s.GetOffset() < 0 {
-				return nil, status.Errorf(codes.InvalidArgument, "%s-%d: give one offset, which is not negative", tp.topic, tp.partition)
+				return nil, status.Errorf(codes.InvalidArgument, "%s-%d: give one offset, which is not negative", tp.Topic, tp.Number)
 			}
 			chosen[tp], p.set[tp] = true, s
 		}
@@ -239,16 +240,16 @@ func (p *offsetsPlanner) partitions() ([]topicPartition, error) {
 		for _, t := range p.req.GetPartitions() {
 			isWhole[t.GetTopic()] = isWhole[t.GetTopic()] || len(t.GetPartitions()) == 0
 			for _, n := range t.GetPartitions() {
-				if _, ok := p.committed[topicPartition{t.GetTopic(), n}]; !ok {
+				if _, ok := p.committed[entity.PartitionOf(t.GetTopic(), n)]; !ok {
 					return nil, status.Errorf(codes.NotFound, "group %q has no offset for %s-%d", p.req.GetGroup(), t.GetTopic(), n)
 				}
-				chosen[topicPartition{t.GetTopic(), n}] = true
+				chosen[entity.PartitionOf(t.GetTopic(), n)] = true
 			}
 		}
 		hasOffsets := map[string]bool{}
 		for tp := range p.committed {
-			if isWhole[tp.topic] || len(isWhole) == 0 {
-				chosen[tp], hasOffsets[tp.topic] = true, true
+			if isWhole[tp.Topic] || len(isWhole) == 0 {
+				chosen[tp], hasOffsets[tp.Topic] = true, true
 			}
 		}
 		for _, t := range p.req.GetPartitions() {
@@ -262,15 +263,15 @@ func (p *offsetsPlanner) partitions() ([]topicPartition, error) {
 	if len(chosen) == 0 {
 		return nil, status.Errorf(codes.NotFound, "group %q has no such offsets", p.req.GetGroup())
 	}
-	return slices.SortedFunc(maps.Keys(chosen), topicPartition.compare), nil
+	return slices.SortedFunc(maps.Keys(chosen), entity.TopicPartition.Compare), nil
 }
 
 // choose adds the partitions of the request to the map chosen. A topic without partitions stands for all its
 // partitions. If the request names no topic, choose adds the existing partitions for which the group has offsets.
-func (p *offsetsPlanner) choose(chosen map[topicPartition]bool) {
+func (p *offsetsPlanner) choose(chosen map[entity.TopicPartition]bool) {
 	offline := map[string][]int32{}
 	for tp := range p.offline {
-		offline[tp.topic] = append(offline[tp.topic], tp.partition)
+		offline[tp.Topic] = append(offline[tp.Topic], tp.Number)
 	}
 	for _, t := range p.req.GetPartitions() {
 		partitions := t.GetPartitions()
@@ -281,22 +282,22 @@ func (p *offsetsPlanner) choose(chosen map[topicPartition]bool) {
 			partitions = []int32{0} // p.change returns an error for it: the topic does not exist
 		}
 		for _, n := range partitions {
-			chosen[topicPartition{t.GetTopic(), n}] = true
+			chosen[entity.PartitionOf(t.GetTopic(), n)] = true
 		}
 	}
 	if len(p.req.GetPartitions()) > 0 {
 		return
 	}
 	for tp := range p.committed {
-		if _, exists := p.logs[tp.topic][tp.partition]; exists || p.offline[tp] {
+		if _, exists := p.logs[tp.Topic][tp.Number]; exists || p.offline[tp] {
 			chosen[tp] = true
 		}
 	}
 }
 
 // change plans the new offset of one partition.
-func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error) {
-	c := &adminpb.OffsetChange{Topic: tp.topic, Partition: tp.partition}
+func (p *offsetsPlanner) change(tp entity.TopicPartition) (*adminpb.OffsetChange, error) {
+	c := &adminpb.OffsetChange{Topic: tp.Topic, Partition: tp.Number}
 	current, isCommitted := p.committed[tp]
 	if isCommitted {
 		c.Current = &current
@@ -304,15 +305,15 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 	if isDeletion(p.req) {
 		return c, nil
 	}
-	log, exists := p.logs[tp.topic][tp.partition]
+	log, exists := p.logs[tp.Topic][tp.Number]
 	switch {
 	case exists, p.offline[tp]:
 	case p.logsErr != nil && p.offline == nil:
-		return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.topic, tp.partition, p.logsErr)
-	case p.logs[tp.topic] == nil:
-		return nil, status.Errorf(codes.NotFound, "the broker has no topic %q", tp.topic)
+		return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.Topic, tp.Number, p.logsErr)
+	case p.logs[tp.Topic] == nil:
+		return nil, status.Errorf(codes.NotFound, "the broker has no topic %q", tp.Topic)
 	default:
-		return nil, status.Errorf(codes.NotFound, "the broker has no partition %s-%d", tp.topic, tp.partition)
+		return nil, status.Errorf(codes.NotFound, "the broker has no partition %s-%d", tp.Topic, tp.Number)
 	}
 	switch target := p.req.GetTarget().(type) {
 	case *adminpb.PlanOffsetsRequest_Earliest:
@@ -322,9 +323,9 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 	case *adminpb.PlanOffsetsRequest_Offset:
 		c.New, c.Note = nearest(log, target.Offset)
 	case *adminpb.PlanOffsetsRequest_Timestamp:
-		found, ok := p.atTime.Lookup(tp.topic, tp.partition)
+		found, ok := p.atTime.Lookup(tp.Topic, tp.Number)
 		if !ok || found.Err != nil {
-			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.topic, tp.partition, cmp.Or(found.Err, p.logsErr))
+			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.Topic, tp.Number, cmp.Or(found.Err, p.logsErr))
 		}
 		// The log was read before the search, so its end skips no record that has arrived since.
 		c.New, _ = nearest(log, found.Offset)
@@ -333,7 +334,7 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 		}
 	case *adminpb.PlanOffsetsRequest_ShiftBy:
 		if !isCommitted || current < 0 { // tools commit -1 for "no offset"
-			return nil, status.Errorf(codes.FailedPrecondition, "group %q has no offset for %s-%d that could be shifted", p.req.GetGroup(), tp.topic, tp.partition)
+			return nil, status.Errorf(codes.FailedPrecondition, "group %q has no offset for %s-%d that could be shifted", p.req.GetGroup(), tp.Topic, tp.Number)
 		}
 		c.New, c.Note = nearest(log, shift(current, target.ShiftBy))
 	case *adminpb.PlanOffsetsRequest_Set:
@@ -346,8 +347,8 @@ func (p *offsetsPlanner) change(tp topicPartition) (*adminpb.OffsetChange, error
 }
 
 // noteOn returns the note for an exact offset in an existing partition.
-func noteOn(logs lag.Ranges, tp topicPartition, offset int64) string {
-	log, isKnown := logs[tp.topic][tp.partition]
+func noteOn(logs lag.Ranges, tp entity.TopicPartition, offset int64) string {
+	log, isKnown := logs[tp.Topic][tp.Number]
 	if !isKnown {
 		return offlineNote
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -163,17 +163,12 @@ func (b *Broker) lines(ctx context.Context, logs lag.Ranges, offsets []*adminpb.
 	return lines
 }
 
-var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
-
-// isTopicName reports whether Kafka allows a topic with this name.
-func isTopicName(name string) bool { return topicName.MatchString(name) && name != "." && name != ".." }
-
 // existing returns the ids of those topics that the brokers describe, and an error if they refuse some. Members may be
 // assigned any topics, and kadm fails for all topics if one is illegal or forbidden.
 func (b *Broker) existing(ctx context.Context, topics []string) (found map[string][16]byte, failed error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
-		if isTopicName(name) {
+		if entity.IsTopicName(name) {
 			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		}
 	}

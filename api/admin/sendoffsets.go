@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // SendOffsetsToTransaction works like version 5 of TxnOffsetCommit: it also adds the group to the transaction
@@ -85,25 +86,25 @@ func (t *transactions) commitRequest(ctx context.Context, req *adminpb.SendOffse
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	index, seen := map[string]int{}, map[topicPartition]bool{}
+	index, seen := map[string]int{}, map[entity.TopicPartition]bool{}
 	for _, o := range req.GetOffsets() {
-		p := topicPartition{o.GetTopic(), o.GetPartition()}
+		p := entity.PartitionOf(o.GetTopic(), o.GetPartition())
 		if o.GetOffset() < 0 || seen[p] {
-			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: give one offset, which is not negative", p.topic, p.partition)
+			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: give one offset, which is not negative", p.Topic, p.Number)
 		}
 		if err := checkPartition(topics, p); err != nil {
 			return nil, err
 		}
 		seen[p] = true
-		i, ok := index[p.topic]
+		i, ok := index[p.Topic]
 		if !ok {
 			i = len(out.Topics)
-			index[p.topic] = i
-			out.Topics = append(out.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: p.topic, TopicID: topics[p.topic].ID})
+			index[p.Topic] = i
+			out.Topics = append(out.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: p.Topic, TopicID: topics[p.Topic].ID})
 		}
 		metadata := o.GetMetadata()
 		out.Topics[i].Partitions = append(out.Topics[i].Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{
-			Partition: p.partition, Offset: o.GetOffset(), LeaderEpoch: orMinusOne(o.LeaderEpoch), Metadata: &metadata,
+			Partition: p.Number, Offset: o.GetOffset(), LeaderEpoch: orMinusOne(o.LeaderEpoch), Metadata: &metadata,
 		})
 	}
 	return out, nil

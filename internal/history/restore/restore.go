@@ -1,26 +1,18 @@
 package restore
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 )
 
 // Partition is a partition of a topic.
-type Partition struct {
-	Topic  string
-	Number int32
-}
+type Partition = entity.TopicPartition
 
-// Compare orders partitions by topic and number.
-func (p Partition) Compare(o Partition) int {
-	return cmp.Or(cmp.Compare(p.Topic, o.Topic), cmp.Compare(p.Number, o.Number))
-}
-
-func partitionOf(c history.Change) Partition { return Partition{c.Topic, c.Partition} }
+func partitionOf(c history.Change) Partition { return entity.PartitionOf(c.Topic, c.Partition) }
 
 // Target is the position to which a partition goes back. The offset history.None deletes its offset.
 type Target struct {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -30,10 +31,7 @@ const (
 )
 
 // Partition names a partition.
-type Partition struct {
-	Topic  string
-	Number int32
-}
+type Partition = entity.TopicPartition
 
 // Log has the first offset of a partition, and the offset after its last record.
 type Log struct {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 const second, day = 1000, 86_400_000
@@ -216,7 +218,7 @@ func TestSlowSearchesContinue(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			now, queries := time.Now().UnixMilli(), []Query(nil)
 			for p := range int32(partitions) {
-				queries = append(queries, Query{Partition: Partition{"t", p}, Log: Log{End: 1}, Ages: []Moment{{now, 1, []int64{0}}}})
+				queries = append(queries, Query{Partition: entity.PartitionOf("t", p), Log: Log{End: 1}, Ages: []Moment{{now, 1, []int64{0}}}})
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			known = 0
@@ -245,7 +247,7 @@ func TestSizeOfRounds(t *testing.T) {
 	} {
 		f, times := &Finder{partitions: tc.before}, map[Partition]int64{}
 		for p := range int32(tc.searched) {
-			times[Partition{"t", p}] = 0
+			times[entity.PartitionOf("t", p)] = 0
 		}
 		f.learn(&round{searches: slices.Repeat([]*search{{}}, tc.before), times: []map[Partition]int64{times}, took: tc.took})
 		if f.partitions != tc.want {
