@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -34,22 +35,22 @@ func isEpoch(n int32) bool { return n >= 0 && n == int32(int16(n)) }
 
 func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {
 	id := req.GetTransactionalId()
-	d, _, err := t.describe(ctx, id)
+	d, x, err := t.describe(ctx, id)
 	switch {
 	case err != nil:
 		return nil, err
-	case d.GetQuarantined():
+	case x.Quarantined:
 		return nil, txnStatus(kerr.CoordinatorLoadInProgress.Code, id)
-	case !d.GetExists():
+	case !x.Exists:
 		return nil, unknownIDError(id)
-	case req.ProducerId != nil && (req.GetProducerId() != d.GetProducerId() || req.GetProducerEpoch() != d.GetProducerEpoch()):
+	case req.ProducerId != nil && (req.GetProducerId() != int64(x.Producer.ID) || req.GetProducerEpoch() != int32(x.Producer.Epoch)):
 		return nil, otherProducerError(id, req.GetProducerId(), req.GetProducerEpoch())
 	}
 	p := &adminpb.AbortPlan{
-		TransactionalId: id, ProducerId: d.GetProducerId(), ProducerEpoch: d.GetProducerEpoch(), State: d.GetState(), StartedMs: d.StartedMs,
+		TransactionalId: id, ProducerId: d.GetProducerId(), ProducerEpoch: d.GetProducerEpoch(), State: x.Status, StartedMs: d.StartedMs,
 		Partitions: d.GetPartitions(), Groups: d.GetGroups(),
 	}
-	switch d.GetState() {
+	switch x.Status {
 	case "Ongoing":
 		p.Note = "the producer is fenced, and its records and offsets are discarded"
 	case "PrepareAbort":
@@ -57,7 +58,7 @@ func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanAbortReque
 	case "PrepareCommit":
 		return nil, status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q is being committed and cannot be aborted", id)
 	default:
-		return nil, notOpenError(id, d.GetState())
+		return nil, notOpenError(id, x.Status)
 	}
 	return p, nil
 }
@@ -80,8 +81,8 @@ func (t *transactions) ApplyAbort(ctx context.Context, plan *adminpb.AbortPlan) 
 	if err == nil {
 		line := audit.Line(t.log, "transactions")
 		if plan.GetTransactionalId() == "" {
-			hanging := plan.GetPartitions()[0]
-			line.Str("topic", hanging.GetTopic()).Int32("partition", hanging.GetPartitions()[0])
+			where := plan.GetPartitions()[0]
+			line.Str("topic", where.GetTopic()).Int32("partition", where.GetPartitions()[0])
 		}
 		line.Str("transactionalId", plan.GetTransactionalId()).
 			Int64("producerId", plan.GetProducerId()).Int32("producerEpoch", plan.GetProducerEpoch()).EmbedObject(auditCaller(ctx)).
@@ -100,7 +101,7 @@ func (t *transactions) abort(ctx context.Context, plan *adminpb.AbortPlan) error
 	if plan.StartedMs != nil {
 		req.Started = time.UnixMilli(plan.GetStartedMs())
 	}
-	r, err := askTxn[txn.Result](context.WithoutCancel(ctx), t.coordinator, req)
+	r, err := inspect.AskTxn[txn.Result](context.WithoutCancel(ctx), t.coordinator, req)
 	if err != nil {
 		return err
 	}
@@ -118,10 +119,10 @@ func (t *transactions) abort(ctx context.Context, plan *adminpb.AbortPlan) error
 // checkAborting handles a transaction that was already decided when ApplyAbort was called. If the decision was to
 // abort, nothing is left to do. Otherwise checkAborting returns an error.
 func (t *transactions) checkAborting(ctx context.Context, id string, started time.Time) error {
-	d, _, err := t.describe(ctx, id)
-	isOther := !started.IsZero() && d.GetStartedMs() != started.UnixMilli()
-	if err == nil && (isOther || d.GetState() != "PrepareAbort" && d.GetState() != "CompleteAbort") {
-		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q has ended in the meantime: %s", id, d.GetState())
+	_, x, err := t.describe(ctx, id)
+	isOther := !started.IsZero() && x.Started.UnixMilli() != started.UnixMilli()
+	if err == nil && (isOther || x.Status != "PrepareAbort" && x.Status != "CompleteAbort") {
+		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q has ended in the meantime: %s", id, x.Status)
 	}
 	return err
 }

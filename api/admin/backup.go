@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -47,7 +48,7 @@ func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Back
 	// Every reply of a shard proves that this node still leads, and so has all acknowledged records. Inspect does not
 	// depend on the group's owner, so a backup needs no broker.
 	probe := ownership.Inspect{Name: entity.Name{Kind: entity.Group, ID: "kcoord-backup"}}
-	if _, err := askGroup[group.Response](ctx, b.coordinator, probe); err != nil {
+	if _, err := inspect.AskGroup[group.Response](ctx, b.coordinator, probe); err != nil {
 		return err
 	}
 	select {
@@ -74,7 +75,7 @@ func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Back
 		}
 	}
 	if _, ok := status.FromError(failure); !ok {
-		return coordinatorStatus(failure)
+		return inspect.Status(failure)
 	}
 	return failure
 }

@@ -3,62 +3,35 @@ package admin
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 )
-
-// errHiddenTxns has Kafka's name for the error, by which kcoord txns take tells it from a failed request.
-var errHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional ids (%s): give it the right Describe on all transactional ids",
-	kerr.TransactionalIDAuthorizationFailed.Message)
-
-// checkNoHiddenTxns returns errHiddenTxns unless the account may describe an id that has no ACLs of its own. The broker
-// leaves hidden ids out of its lists without an error.
-func checkNoHiddenTxns(ctx context.Context, b cluster.Brokers) error {
-	// Any broker checks the right. A search for the coordinator would create __transaction_state.
-	id := rand.Text() + "-kcoord-check"
-	found, err := cluster.LookUp(ctx, cluster.Broker(b, cluster.AnyBroker), entity.Txn, []string{id})
-	if found[id].IsDenied() {
-		return errHiddenTxns
-	}
-	return brokerError(err)
-}
 
 // addOpenAtBroker adds the oldest open transactions of the ids that the broker owns.
 func (t *transactions) addOpenAtBroker(ctx context.Context, resp *adminpb.ListOpenTransactionsResponse, limit int) {
-	listed, listErr := t.owners.brokerTxns(ctx, &adminpb.ListTransactionsRequest{States: []string{"Ongoing", "PrepareCommit", "PrepareAbort"}}, nil, nil)
+	listed, listErr := t.inspector.TxnsAtBroker(ctx, txn.List{LongerThan: -1, States: []string{"Ongoing", "PrepareCommit", "PrepareAbort"}}, nil)
 	if errors.Is(listErr, cluster.ErrUnsupported) {
 		listErr = errors.New("the broker cannot list its transactions: that needs Kafka 3.0 or later")
 	}
-	open, err := t.broker.describeOpen(ctx, listed)
+	open, err := describeOpen(ctx, t.broker, inspect.OpenIDs(listed))
 	resp.BrokerTransactions, resp.BrokerTotal, resp.BrokerUnknown = open[:min(len(open), limit)], int32(len(open)), errorText(cmp.Or(listErr, err))
 }
 
 // describeOpen describes those of the broker's transactions that are still open, the oldest first. After an error, some are missing.
-func (b *Broker) describeOpen(ctx context.Context, listed []*adminpb.ListedTransaction) (open []*adminpb.DescribedTransaction, err error) {
-	var ids []string
-	for _, l := range listed {
-		if isOpen(l.State) {
-			ids = append(ids, l.TransactionalId)
-		}
-	}
-	if len(ids) == 0 { // kadm would describe all ids
+func describeOpen(ctx context.Context, b *topicinfo.Client, ids []string) (open []*adminpb.DescribedTransaction, err error) {
+	if len(ids) == 0 { // DescribeTxns would describe all ids
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
-	defer cancel()
-	described, err := b.client.DescribeTransactions(ctx, ids...)
+	described, err := b.DescribeTxns(ctx, ids...)
 	for _, x := range described {
-		err = cmp.Or(err, x.Err)
-		if x.Err != nil || !isOpen(x.State) {
+		err = cmp.Or(err, topicinfo.Explain(x.Err))
+		if x.Err != nil || !inspect.IsOpen(x.State) {
 			continue
 		}
 		d := &adminpb.DescribedTransaction{
@@ -83,5 +56,5 @@ func (b *Broker) describeOpen(ctx context.Context, listed []*adminpb.ListedTrans
 	slices.SortFunc(open, func(a, b *adminpb.DescribedTransaction) int {
 		return cmp.Or(cmp.Compare(a.GetStartedMs(), b.GetStartedMs()), cmp.Compare(a.TransactionalId, b.TransactionalId))
 	})
-	return open, brokerError(err)
+	return open, err
 }

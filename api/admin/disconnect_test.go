@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
@@ -28,7 +29,7 @@ func (slowDisk) Group(_ group.Request, reply func(group.Response, error)) {
 func TestLogsChangeAfterDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		g := &groups{coordinator: slowDisk{}, log: zerolog.New(&log)}
+		g := &groups{inspector: &inspect.Inspector{}, coordinator: slowDisk{}, log: zerolog.New(&log)}
 		ctx, disconnect := context.WithCancel(t.Context())
 		disconnect()
 		if _, err := g.DeleteGroup(ctx, &adminpb.DeleteGroupRequest{Group: "g"}); err != nil {

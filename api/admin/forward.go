@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 )
 
@@ -47,7 +48,7 @@ var (
 	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 	errOldLeader  = status.Error(codes.Unimplemented, "the quorum's leader runs an older release of kcoord, which lacks this call: upgrade it, or choose another leader with kcoord quorum transfer")
 	// errShardFailed is the first sign that a leader has lost its term: its shards fail before its route ends.
-	errShardFailed = coordinatorStatus(coordinator.ErrNotCoordinator)
+	errShardFailed = inspect.Status(coordinator.ErrNotCoordinator)
 )
 
 // IsOldLeader reports whether the node that was called knows a call, but its leader does not.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/internal/panics"
 )
@@ -65,8 +66,8 @@ func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.
 		if errors.Is(err, panics.ErrRecovered) {
 			err = status.Error(codes.Internal, err.Error())
 		}
-		if e, is := errors.AsType[atBrokerError](err); is && g.watchesOnly {
-			e.cannotMove = true
+		if e, is := errors.AsType[inspect.AtBrokerError](err); is && g.watchesOnly {
+			e.CannotMove = true
 			err = e
 		}
 		switch s := status.Convert(err); s.Code() {

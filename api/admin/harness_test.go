@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -94,7 +95,7 @@ func openNode(t *testing.T) *coordinator.Node {
 
 func ask[T any](t *testing.T, n *coordinator.Node, req group.Request) T {
 	t.Helper()
-	r, err := askGroup[T](t.Context(), n, req)
+	r, err := inspect.AskGroup[T](t.Context(), n, req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,15 +168,13 @@ func (w *harness) leave(id, member string) {
 // offsets returns the committed offsets of a group as text, such as "orders-0=5 ".
 func (w *harness) offsets(id string) string {
 	w.t.Helper()
-	resp, err := fetchOffsets(w.t.Context(), w.node, id)
+	offsets, err := inspect.OwnOffsets(w.t.Context(), w.node, id)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	var out string
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			out += fmt.Sprintf("%s-%d=%d ", topic.Topic, p.Partition, p.Offset)
-		}
+	for _, o := range offsets {
+		out += fmt.Sprintf("%s-%d=%d ", o.Topic, o.Partition, o.Offset)
 	}
 	return out
 }

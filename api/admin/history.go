@@ -10,18 +10,18 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/admin/internal/plans"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
 type historyService struct {
 	adminpb.UnimplementedHistoryServer
-	coordinator Coordinator
-	owners      owners
-	node        func() *coordinator.Node // may return nil
-	broker      *Broker
+	inspector *inspect.Inspector
+	planner   *plans.Planner
+	broker    *topicinfo.Client
 }
 
 // maxListed limits the events or the groups in one response.
@@ -52,21 +52,16 @@ func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListG
 		q.Until = time.UnixMilli(req.GetUntilMs())
 	}
 	var late []string
-	if n := h.node(); n != nil && !n.HasGroup(req.GetGroup()) {
-		late = groupWarnings(ctx, n, req.GetGroup())
+	if n := h.inspector.Node(); n != nil && !n.HasGroup(req.GetGroup()) {
+		late = inspect.GroupWarnings(ctx, n, req.GetGroup())
 	}
-	events, warnings, err := h.readEvents(ctx, req.GetGroup(), q)
+	events, warnings, err := h.inspector.Events(ctx, h.broker, req.GetGroup(), q)
 	if err != nil {
 		return nil, err
 	}
-	resp := listEvents(selectPartitions(events, req.GetPartitions()), limit)
-	resp.HistoryOff, resp.Warnings = h.isOff(), append(late, warnings...)
+	resp := listEvents(inspect.SelectPartitions(events, selectionOf(req.GetPartitions())), limit)
+	resp.HistoryOff, resp.Warnings = h.inspector.IsHistoryOff(), validTexts(append(late, warnings...))
 	return resp, nil
-}
-
-func (h *historyService) isOff() bool {
-	n := h.node()
-	return n == nil || !n.HasHistory()
 }
 
 // ListDeletedGroups lists the deleted and expired groups.
@@ -78,8 +73,8 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 	}
 	latest := latestDeleted{Limit: limit}
 	var warnings []string
-	if n := h.node(); n != nil {
-		warnings = watchWarnings(ctx, n, n.Watcher().SyncAll)
+	if n := h.inspector.Node(); n != nil {
+		warnings = inspect.WatchWarnings(ctx, n, n.Watcher().SyncAll)
 		add := func(id string, e history.Event) {
 			if pattern == nil || pattern.MatchString(id) {
 				latest.Add(id, e)
@@ -92,24 +87,8 @@ func (h *historyService) ListDeletedGroups(ctx context.Context, req *adminpb.Lis
 		err = cmp.Or(err, panicked)
 	}
 	resp := latest.Response()
-	resp.HistoryOff, resp.Warnings = h.isOff(), warnings
-	return resp, historyStatus(ctx, err)
-}
-
-// pastRebalance returns the rebalance that led to a group's generation, if only the history still has it. Otherwise it
-// returns nil, also if the history cannot be read.
-func pastRebalance(ctx context.Context, n *coordinator.Node, o group.Observed) *adminpb.Rebalance {
-	if !o.Rebalance.Began.IsZero() || o.Generation <= 0 {
-		return nil
-	}
-	events, _ := readHistory(ctx, n, o.Group, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: 1})
-	if len(events) == 0 {
-		return nil
-	}
-	if r := groupEvent(events[0]).GetRebalance(); r.GetGeneration() == o.Generation && !r.GetInterrupted() {
-		return r.GetRebalance()
-	}
-	return nil
+	resp.HistoryOff, resp.Warnings = h.inspector.IsHistoryOff(), validTexts(warnings)
+	return resp, inspect.HistoryStatus(ctx, err)
 }
 
 // actorOf returns the client of a gRPC call, as the history stores it.

@@ -9,47 +9,24 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/history"
 )
-
-var eventKindNames = []string{
-	history.Progress: "progress", history.Reset: "reset", history.Rewind: "rewind",
-	history.OffsetsDeleted: "offsets-deleted", history.OffsetsExpired: "offsets-expired",
-	history.GroupDeleted: "group-deleted", history.GroupExpired: "group-expired",
-	history.Taken: "taken", history.GivenBack: "given-back", history.Rebalanced: "rebalanced", history.CommitRefused: "commit-refused",
-	history.Restored: "restored", history.Jump: "jump", history.SingleCommit: "single-commit", history.Gap: "gap",
-}
 
 var sourceNames = map[history.Source]string{history.BrokerLog: "log", history.BrokerPoll: "poll"}
 
 // eventKinds parses the names of kinds. No names stand for all kinds.
 func eventKinds(names, optional []string) (kinds []history.Kind, err error) {
-	known := slices.DeleteFunc(slices.Clone(eventKindNames), func(name string) bool { return name == "" })
+	known := slices.DeleteFunc(slices.Clone(inspect.EventKindNames), func(name string) bool { return name == "" })
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
 		return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", names[i], known)
 	}
-	for kind, name := range eventKindNames {
+	for kind, name := range inspect.EventKindNames {
 		if name != "" && (len(names) == 0 || slices.Contains(names, name) || slices.Contains(optional, name)) {
 			kinds = append(kinds, history.Kind(kind))
 		}
 	}
 	return kinds, nil
-}
-
-// selectPartitions removes the changes of unwanted partitions, and the events that had only such changes. The deletion of a group
-// stays, because it concerns all partitions.
-func selectPartitions(events []history.Event, wanted []*adminpb.TopicPartitions) (kept []history.Event) {
-	if len(wanted) == 0 {
-		return events
-	}
-	for _, e := range events {
-		had := len(e.Changes)
-		e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return !isWanted(wanted, c.Topic, c.Partition) })
-		if len(e.Changes) > 0 || had == 0 || e.Kind == history.GroupDeleted || e.Kind == history.GroupExpired {
-			kept = append(kept, e)
-		}
-	}
-	return kept
 }
 
 // defaultHistoryLimit is the length of a list whose request has no limit.
@@ -99,11 +76,11 @@ func thinSamples(events []history.Event, samples, keep int) (kept []history.Even
 // groupEvent converts an event to its protobuf message.
 func groupEvent(e history.Event) *adminpb.GroupEvent {
 	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: "unknown", By: eventActor(e.By), Detail: validText(e.Detail), Count: int32(max(e.Count, 1))}
-	if int(e.Kind) < len(eventKindNames) {
-		out.Kind = eventKindNames[e.Kind]
+	if int(e.Kind) < len(inspect.EventKindNames) {
+		out.Kind = inspect.EventKindNames[e.Kind]
 	}
 	if e.EndsLostTime() && !e.Since.IsZero() {
-		out.Detail = "the history lacks the time since " + formatEventTime(e.Since)
+		out.Detail = "the history lacks the time since " + inspect.FormatEventTime(e.Since)
 	}
 	if source, isWatched := sourceNames[e.Source]; isWatched {
 		out.Source = &source
@@ -150,13 +127,6 @@ func eventOffset(n int64) *int64 {
 		return nil
 	}
 	return &n
-}
-
-func validTexts(all []string) (out []string) {
-	for _, s := range all {
-		out = append(out, validText(s))
-	}
-	return out
 }
 
 // latestDeleted collects the groups that were deleted last. Its memory does not depend on the number of groups.

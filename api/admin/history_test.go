@@ -72,7 +72,7 @@ func TestUndoBesideAnOfflinePartition(t *testing.T) {
 		}}}
 		return resp, nil, true
 	})
-	w.apiBroker.timeout = time.Second
+	w.apiBroker.info.Timeout = time.Second
 
 	events, err := past.ListGroupEvents(t.Context(), &adminpb.ListGroupEventsRequest{Group: "g"})
 	if err != nil || len(events.GetWarnings()) != 1 {

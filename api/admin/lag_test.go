@@ -18,6 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 func withoutFindings(response string) string {
@@ -45,7 +47,7 @@ func TestListGroupsWithLag(t *testing.T) {
 
 	// Without a broker, the groups are listed nevertheless.
 	w.cluster.Close()
-	w.apiBroker.timeout = 200 * time.Millisecond
+	w.apiBroker.info.Timeout = 200 * time.Millisecond
 	got = withoutFindings(w.call("Groups/ListGroups", `{"lag":true,"pattern":"late"}`))
 	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic","unknown_partitions":2}],"ends_unknown":"the `; !strings.HasPrefix(got, want) {
 		t.Errorf("%s does not begin with %s", got, want)
@@ -112,16 +114,16 @@ func TestRangesWhileOneBrokerHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	if ranges, err := b.logRanges(t.Context(), []string{"orders"}); err != nil || len(ranges["orders"]) != 2 {
+	if ranges, err := b.info.Ranges(t.Context(), []string{"orders"}); err != nil || len(ranges["orders"]) != 2 {
 		t.Fatalf("%v, %v", ranges, err)
 	}
 	cluster.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		return nil, nil, cluster.CurrentNode() == 1 // handled, but without a response
 	})
-	b.timeout = time.Second
+	b.info.Timeout = time.Second
 	for range 3 {
-		ranges, err := b.logRanges(t.Context(), []string{"orders"})
+		ranges, err := b.info.Ranges(t.Context(), []string{"orders"})
 		if _, has := ranges["orders"][0]; !has || len(ranges["orders"]) != 1 || err == nil {
 			t.Errorf("%v, %v", ranges, err)
 		}
@@ -202,8 +204,8 @@ func TestRangesWhileOneBrokerHangsUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer b.Close()
-		b.timeout = time.Minute
-		if ranges, err := b.logRanges(t.Context(), []string{"orders"}); err != nil || len(ranges["orders"]) != 1 {
+		b.info.Timeout = time.Minute
+		if ranges, err := b.info.Ranges(t.Context(), []string{"orders"}); err != nil || len(ranges["orders"]) != 1 {
 			t.Errorf("%v, %v", ranges, err)
 		}
 	}
@@ -224,13 +226,13 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	var offsets []*adminpb.PartitionOffset
+	var partitions []lags.Partition
 	for p := range int32(2) {
 		record := &kgo.Record{Topic: "orders", Partition: p, Timestamp: recordsFrom}
 		if err := b.raw.ProduceSync(t.Context(), record).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		offsets = append(offsets, &adminpb.PartitionOffset{Topic: "orders", Partition: p})
+		partitions = append(partitions, lags.Partition{TopicPartition: entity.PartitionOf("orders", p)})
 	}
 	(&harness{cluster: cluster}).refuseReads()
 	var hasRecovered atomic.Bool
@@ -240,12 +242,14 @@ func TestAgesWhileOneBrokerFails(t *testing.T) {
 		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Partition: 1, ErrorCode: kerr.UnknownServerError.Code}}}}
 		return resp, nil, cluster.CurrentNode() == 1 && req.Topics[0].Partitions[0].Timestamp > 0 && !hasRecovered.Load()
 	})
-	addLogRanges(t.Context(), b, offsets)
+	b.logs.Measure(t.Context(), partitions)
+	offsets := partitionOffsets(partitions)
 	if offsets[0].GetLagSeconds() == 0 || offsets[1].LagSeconds != nil || offsets[1].GetLag() != 1 {
 		t.Errorf("during the failure: %v", offsets)
 	}
 	hasRecovered.Store(true)
-	addLogRanges(t.Context(), b, offsets)
+	b.logs.Measure(t.Context(), partitions)
+	offsets = partitionOffsets(partitions)
 	if offsets[1].GetLagSeconds() != offsets[0].GetLagSeconds() {
 		t.Errorf("after the failure: %v", offsets)
 	}

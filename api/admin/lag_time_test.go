@@ -11,31 +11,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // tickingLogs replaces the broker. Partition 0 of each topic gets a record at each second.
 type tickingLogs struct {
-	lagSource
+	lags.Brokers
 	began time.Time
 }
 
 func (l tickingLogs) end() int64 { return int64(time.Since(l.began) / time.Second) }
 
-func (l tickingLogs) Ranges(topics []string) (lag.Ranges, error) {
+func (l tickingLogs) Ranges(_ context.Context, topics []string) (lag.Ranges, error) {
 	ranges := lag.Ranges{}
 	for _, topic := range topics {
 		ranges[topic] = map[int32]lag.Range{0: {End: l.end()}}
 	}
 	return ranges, nil
-}
-
-func (l tickingLogs) Lines(queries []timeline.Query) []*timeline.Line {
-	return (&timeline.Finder{Brokers: l}).Find(context.Background(), queries)
 }
 
 func (l tickingLogs) Search(_ context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
@@ -53,47 +51,28 @@ func (tickingLogs) Read(context.Context, map[timeline.Partition]timeline.Span) m
 	return nil
 }
 
-// Investigate reads only the history.
-func (l tickingLogs) Investigate(s *lag.Snapshot, logs lag.Ranges, previous lag.Evidence) (e lag.Evidence) {
-	e.Pasts, e.Failure = l.readPasts(context.Background(), s, logs, l.findSuspects(s).late, previous.Pasts)
-	return e
+func (tickingLogs) StableOffsets(context.Context, map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error) {
+	return nil, nil
 }
 
-type tickingBackend struct {
-	lagsBackend
-	logs tickingLogs
-}
+func (tickingLogs) RecordRetention(context.Context, []string) map[string]lag.Setting { return nil }
 
-func (b tickingBackend) Lag(ctx context.Context, _ *coordinator.Node) *lag.Snapshot {
-	return b.cache.Best(ctx, b.logs)
-}
-
-func (b tickingBackend) Ranges(_ context.Context, topics []string) (lag.Ranges, error) {
-	return b.logs.Ranges(topics)
-}
-
-func (b tickingBackend) Lines(_ context.Context, queries []timeline.Query) []*timeline.Line {
-	return b.logs.Lines(queries)
-}
-
-func (tickingBackend) HasAges() bool { return true }
-
-func (tickingBackend) BrokerGroups(context.Context) *lags.BrokerList {
-	return &lags.BrokerList{ListGroupsResponse: &adminpb.ListGroupsResponse{}}
+// newLagService returns a service that has computed nothing yet.
+func (l tickingLogs) newLagService(n *coordinator.Node) *lagService {
+	logs := &lags.Logs{Brokers: l, HasAges: func() bool { return true }, AllAges: &timeline.Finder{Brokers: l}, PastAges: &timeline.Finder{Brokers: l}}
+	return &lagService{lags: &lags.Service{Inspector: inspect.Of(n), Logs: logs, Cache: &lag.Cache{}}}
 }
 
 // withFakeTime runs a test with a real node and its service Lags.
-func withFakeTime(t *testing.T, test func(*harness, *lags.Server)) {
+func withFakeTime(t *testing.T, test func(*harness, *lagService)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &harness{reflectionClient: &reflectionClient{t: t}, node: openNode(t)}
-		s := newLags(Options{Coordinator: w.node}, &lag.Cache{})
-		s.Backend = tickingBackend{s.Backend.(lagsBackend), tickingLogs{lagSource{node: w.node}, time.Now()}}
-		test(w, s)
+		test(w, tickingLogs{began: time.Now()}.newLagService(w.node))
 	})
 }
 
 func TestSurveyFindsProblems(t *testing.T) {
-	withFakeTime(t, func(w *harness, s *lags.Server) {
+	withFakeTime(t, func(w *harness, s *lagService) {
 		w.commit("abandoned", 0, 0)
 		members := map[string]string{"new": w.joinWith("new", kmsg.ConsumerMemberAssignmentTopic{Topic: "clicks", Partitions: []int32{0}})}
 		for _, id := range []string{"current", "slow", "stuck", "split"} {
@@ -112,7 +91,7 @@ func TestSurveyFindsProblems(t *testing.T) {
 				}})
 			}
 			if second == 110 { // the first member does not join again
-				go askGroup[any](w.t.Context(), w.node, group.Join{JoinGroupRequest: joinRequest("split")})
+				go inspect.AskGroup[any](w.t.Context(), w.node, group.Join{JoinGroupRequest: joinRequest("split")})
 			}
 			var err error
 			if resp, err = s.SurveyGroups(w.t.Context(), &adminpb.SurveyGroupsRequest{Topics: []string{"orders", "clicks", "other"}}); err != nil {
@@ -137,10 +116,8 @@ func TestSurveyFindsProblems(t *testing.T) {
 }
 
 // findingsOf returns the findings of all groups, as a server without an earlier computation gives them.
-func findingsOf(w *harness, s *lags.Server) string {
-	backend := s.Backend.(tickingBackend)
-	backend.cache = &lag.Cache{}
-	resp, err := (&lags.Server{Backend: backend}).SurveyGroups(w.t.Context(), &adminpb.SurveyGroupsRequest{})
+func findingsOf(w *harness, s *lagService) string {
+	resp, err := s.lags.Logs.Brokers.(tickingLogs).newLagService(w.node).SurveyGroups(w.t.Context(), &adminpb.SurveyGroupsRequest{})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -164,7 +141,7 @@ func (w *harness) commitAsMember(id, member string, offset int64) {
 
 // TestFindingsAtFirstSight has no reader before the end, so all times come from commits, records and the history.
 func TestFindingsAtFirstSight(t *testing.T) {
-	withFakeTime(t, func(w *harness, s *lags.Server) {
+	withFakeTime(t, func(w *harness, s *lagService) {
 		members := map[string]string{}
 		for _, id := range []string{"healthy", "slow", "stuck", "left", "wrong one"} {
 			members[id] = w.join(id)
@@ -211,7 +188,7 @@ func TestFindingsAtFirstSight(t *testing.T) {
 
 // TestLagOverTime follows a group that stays 5 records behind, stops for ten minutes, and is reset.
 func TestLagOverTime(t *testing.T) {
-	withFakeTime(t, func(w *harness, s *lags.Server) {
+	withFakeTime(t, func(w *harness, s *lagService) {
 		began := time.Now()
 		for second := int64(5); second < 600; second += 10 {
 			<-time.After(time.Until(began.Add(time.Duration(second) * time.Second)))

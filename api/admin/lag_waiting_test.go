@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // batch is some records of the same age. With an end, they are a transaction.
@@ -167,20 +167,12 @@ func TestUnknownLagOfGroups(t *testing.T) {
 			t.Fatal(resp, err)
 		}
 	}
-
-	// The same rules apply to the broker's groups.
-	w.apiBroker.SkipAges = true
-	resp := &adminpb.ListGroupsResponse{BrokerGroups: []*adminpb.ListedGroup{{Group: "g"}}}
-	(&groups{broker: w.apiBroker}).addBrokerLag(t.Context(), resp, map[string][]*adminpb.PartitionOffset{"g": {{Topic: "orders", Offset: 11}}})
-	if l := resp.BrokerGroups[0]; l.LagSeconds != nil || l.GetUnknownPartitions() != 1 || l.UncommittedPartitions != 1 {
-		t.Error(l)
-	}
 }
 
 func TestRangeIdentifiesTheLog(t *testing.T) {
 	w := newHarness(t)
 	w.cluster.ShufflePartitionLeaders()
-	if logs, err := w.apiBroker.logRanges(t.Context(), []string{"orders"}); err != nil || logs["orders"][0].LeaderEpoch != 1 || logs["orders"][0].TopicID == [16]byte{} {
+	if logs, err := w.apiBroker.info.Ranges(t.Context(), []string{"orders"}); err != nil || logs["orders"][0].LeaderEpoch != 1 || logs["orders"][0].TopicID == [16]byte{} {
 		t.Error(logs, err)
 	}
 }
@@ -231,36 +223,6 @@ func (w *harness) endOfChart(group string) (now *adminpb.LagPoint, note string) 
 	return chart.Points[len(chart.Points)-1], chart.GetEndsUnknown()
 }
 
-func TestSubscription(t *testing.T) {
-	assigned := []*adminpb.TopicPartitions{{Topic: "new"}}
-	consumer := func(assignment []*adminpb.TopicPartitions, regex string, topics ...string) *adminpb.Member {
-		return &adminpb.Member{Assignment: assignment, Consumer: &adminpb.ConsumerMember{SubscribedRegex: regex, SubscribedTopics: topics}}
-	}
-	encode := func(topics ...string) []byte { return (&kmsg.ConsumerMemberMetadata{Topics: topics}).AppendTo(nil) }
-	for name, tc := range map[string]struct {
-		state    string
-		members  []*adminpb.Member
-		metadata []byte // of a classic member
-		hasLeft  bool
-	}{
-		"names":                   {members: []*adminpb.Member{consumer(nil, "", "new")}, hasLeft: true},
-		"another member":          {members: []*adminpb.Member{consumer(assigned, "", "new"), consumer(nil, "", "old")}},
-		"expression":              {members: []*adminpb.Member{consumer(assigned, "n.*"), consumer(nil, "n.*")}, hasLeft: true},
-		"unresolved expression":   {members: []*adminpb.Member{consumer(assigned, "", "new"), consumer(nil, "o.*")}},
-		"classic":                 {"Stable", []*adminpb.Member{{Assignment: assigned}}, encode("new"), true},
-		"classic, but unassigned": {"Stable", []*adminpb.Member{{Assignment: assigned}}, encode("new", "old"), false},
-		"classic, unreadable":     {"Stable", []*adminpb.Member{{Assignment: assigned}}, []byte{0}, false},
-		"classic, rebalancing":    {"PreparingRebalance", []*adminpb.Member{{Assignment: assigned}}, nil, true},
-		"classic, joining":        {"PreparingRebalance", []*adminpb.Member{{}}, nil, false},
-	} {
-		d := &adminpb.DescribedGroup{ProtocolType: "consumer", State: tc.state, Members: tc.members}
-		s := subscriptionOf(d, []kmsg.DescribeGroupsResponseGroupMember{{ProtocolMetadata: tc.metadata}})
-		if s.hasLeft("old") != tc.hasLeft || s.hasLeft("new") {
-			t.Errorf("%s: has left the old topic: %t, and the new one: %t", name, s.hasLeft("old"), s.hasLeft("new"))
-		}
-	}
-}
-
 // refuseReads answers each Fetch like a broker at which the account lacks the right Read.
 func (w *harness) refuseReads() {
 	w.cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -302,10 +264,7 @@ func TestMarkerWithoutRead(t *testing.T) {
 	w.commitTo("h", "tx", 0, 0)
 	for id, want := range map[string]int{"g": 1, "h": 0} {
 		w.expectLag(id, fmt.Sprint(2-want, " records, 0 lost, 60 min"))
-		source := lagSource{w.node, w.apiBroker}
-		s := new(lag.Cache).Fresh(t.Context(), source)
-		g, _ := source.find(s, id)
-		if f := s.Facts(&g); f.Unreadable != want || g.IsLate() != (want == 0) || (f.Age > 0) != (want == 0) {
+		if f := w.factsOf(id); f.Unreadable != want || (f.Age >= diagnosis.Late) != (want == 0) || (f.Age > 0) != (want == 0) {
 			t.Errorf("%s: %+v", id, f)
 		}
 	}
@@ -316,23 +275,4 @@ func TestLagWithoutSeconds(t *testing.T) {
 	w.apiBroker.SkipAges = true
 	w.commit("g", 0, 4)
 	w.expectLag("g", "6 records, 0 lost, unknown")
-}
-
-func TestOffsetsOfBrokersGroup(t *testing.T) {
-	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "orders", Partitions: []int32{0, 1}}}}
-	g := &cluster.Group{
-		Description: cluster.Description{Type: "classic", Group: &kmsg.DescribeGroupsResponseGroup{
-			State: "Stable", ProtocolType: "consumer", Members: []kmsg.DescribeGroupsResponseGroupMember{{
-				ProtocolMetadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"orders"}}).AppendTo(nil), MemberAssignment: assignment.AppendTo(nil),
-			}},
-		}},
-		Offsets: []cluster.Offset{{Topic: "old"}, {Topic: "orders", Offset: 10}},
-	}
-	w, l := newHarness(t), &adminpb.ListedGroup{Group: "g"}
-	w.newTopic("old", batch{5, time.Hour, ""})
-	resp := &adminpb.ListGroupsResponse{BrokerGroups: []*adminpb.ListedGroup{l}}
-	(&groups{broker: w.apiBroker}).addBrokerLag(t.Context(), resp, map[string][]*adminpb.PartitionOffset{"g": brokerOffsetsToRead(g)})
-	if l.Lag == nil || l.GetLag() != 0 || l.LagSeconds != nil || l.UncommittedPartitions != 1 {
-		t.Error(l)
-	}
 }

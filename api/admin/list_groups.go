@@ -3,15 +3,16 @@ package admin
 import (
 	"cmp"
 	"context"
-	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -34,80 +35,101 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := g.listPage(ctx, req, group.Overview{List: list}, pattern)
+	own, nextPage, err := g.listPage(ctx, req, group.Overview{List: list}, pattern)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(resp.Groups, compareGroups)
-	g.owners.addOwners(resp)
-	judge := lags.Judge{Node: g.node()}
+	slices.SortFunc(own, func(a, b group.Listed) int { return strings.Compare(a.ID, b.ID) })
+	resp := &adminpb.ListGroupsResponse{NextPage: nextPage, MirrorOff: g.inspector.HasOwners && !g.inspector.HasMirror()}
+	judge := lags.Judge{Node: g.inspector.Node()}
 	if req.GetLag() {
+		resp.Judged = unlessZero(judge.Node != nil)
 		if judge.Snapshot, err = g.awaitLag(ctx, req, resp, began); err != nil {
 			return nil, err
 		}
 	}
-	if resp.NextPage == nil {
-		g.addBrokerLag(ctx, resp, g.owners.addBrokerGroups(ctx, req, pattern, resp))
+	if nextPage == nil && req.GetBroker() {
+		atBroker := g.lags.ListAtBroker(ctx, inspect.GroupFilter{States: list.States, Types: list.Types, Pattern: pattern}, req.GetLag())
+		own = slices.DeleteFunc(own, func(l group.Listed) bool { return atBroker.Has(l.ID) }) // it was given back meanwhile
+		judge.Unwatched = atBroker.Unwatched
+		resp.BrokerGroups = g.listedGroups(req, judge, atBroker.Groups, true)
+		resp.DeletedGroups, resp.BrokerUnknown = validTexts(atBroker.Deleted), errorText(atBroker.Err)
+		resp.EndsUnknown = cmp.Or(resp.EndsUnknown, errorText(atBroker.EndsUnknown()))
 	}
-	if req.GetLag() && judge.Node != nil {
-		resp.Judged = new(true)
-		for _, l := range slices.Concat(resp.Groups, resp.BrokerGroups) {
-			judge.Complete(l)
-		}
-	}
+	resp.Groups = g.listedGroups(req, judge, own, false)
 	if judge.Snapshot != nil && slices.ContainsFunc(resp.BrokerGroups, func(l *adminpb.ListedGroup) bool { return l.GetUnknownPartitions() > 0 }) {
 		resp.EndsUnknown = cmp.Or(resp.EndsUnknown, errorText(judge.Snapshot.BrokerEndsUnknown))
 	}
 	return resp, nil
 }
 
-// listPage lists kcoord's groups without their owners and lag.
-func (g *groups) listPage(ctx context.Context, req *adminpb.ListGroupsRequest, list group.Overview, pattern *regexp.Regexp) (*adminpb.ListGroupsResponse, error) {
-	resp := &adminpb.ListGroupsResponse{}
+// listedGroups converts the groups of one owner.
+func (g *groups) listedGroups(req *adminpb.ListGroupsRequest, judge lags.Judge, groups []group.Listed, isAtBroker bool) []*adminpb.ListedGroup {
+	annotate, all := g.inspector.Annotator(), make([]*adminpb.ListedGroup, len(groups))
+	var l inspect.Listed // one allocation for all groups
+	for i := range groups {
+		l = inspect.Listed{Listed: groups[i], IsAtBroker: isAtBroker}
+		annotate(&l)
+		all[i] = listedGroup(g.inspector, &l)
+		switch {
+		case !req.GetLag():
+			all[i].Members = 0 // the API counts them only with the lag
+		case judge.Node != nil:
+			addVerdict(all[i], judge.Verdict(&l))
+		}
+	}
+	return all
+}
+
+func listedGroup(in *inspect.Inspector, l *inspect.Listed) *adminpb.ListedGroup {
+	return &adminpb.ListedGroup{
+		Group: validText(l.ID), State: l.State, Type: l.Type, ProtocolType: validText(l.ProtocolType), Members: int32(l.Members),
+		Owner: ownerName(in, l.IsAtBroker), MovingTo: l.MovingTo, Bypass: l.Bypass, MirrorProblem: validText(l.MirrorProblem),
+	}
+}
+
+// listPage lists kcoord's groups. The result nextPage is nil on the last page.
+func (g *groups) listPage(ctx context.Context, req *adminpb.ListGroupsRequest, list group.Overview, pattern *regexp.Regexp) (page []group.Listed, nextPage *int32, err error) {
 	add := func(shards []group.Response, err error) error {
 		for _, s := range shards {
 			for _, l := range s.([]group.Listed) {
-				if pattern != nil && !pattern.MatchString(l.ID) {
-					continue
+				if pattern == nil || pattern.MatchString(l.ID) {
+					page = append(page, l)
 				}
-				listed := &adminpb.ListedGroup{Group: l.ID, State: l.State, Type: l.Type, ProtocolType: l.ProtocolType}
-				if req.GetLag() {
-					listed.Members = int32(l.Members)
-				}
-				resp.Groups = append(resp.Groups, listed)
 			}
 		}
 		return err
 	}
-	node := g.node()
+	node := g.inspector.Node()
 	if node == nil || !req.GetPaged() {
-		return resp, add(g.each(ctx, list))
+		err = add(g.each(ctx, list))
+		return page, nil, err
 	}
 	from, shards := int(req.GetPage()), int(node.Partitions())
 	if from < 0 || from >= shards {
-		return nil, status.Errorf(codes.InvalidArgument, "there is no page %d: use the next_page of the previous response", from)
+		return nil, nil, status.Errorf(codes.InvalidArgument, "there is no page %d: use the next_page of the previous response", from)
 	}
-	for from < shards && len(resp.Groups) < pageSize {
+	for from < shards && len(page) < pageSize {
 		to := min(from+shards/pageSteps+1, shards)
-		if err := add(await(ctx, func(reply func([]group.Response, error)) { node.SomeGroups(from, to, list, reply) })); err != nil {
-			return nil, err
+		if err := add(inspect.Await(ctx, func(reply func([]group.Response, error)) { node.SomeGroups(from, to, list, reply) })); err != nil {
+			return nil, nil, err
 		}
 		from = to
 	}
 	if from < shards {
-		resp.NextPage = new(int32(from))
+		nextPage = new(int32(from))
 	}
-	return resp, nil
+	return page, nextPage, nil
 }
 
 // awaitLag returns the lag of all groups, or nil. It sets the fields of the response that say what the lag lacks.
 func (g *groups) awaitLag(ctx context.Context, req *adminpb.ListGroupsRequest, resp *adminpb.ListGroupsResponse, began time.Time) (*lag.Snapshot, error) {
-	node := g.node()
+	node := g.inspector.Node()
 	if node == nil {
 		resp.OffsetsUnknown = "this server cannot scan its groups"
 		return nil, nil
 	}
-	snapshot := g.lag(ctx, req, LagSource(node, g.broker))
+	snapshot := g.lag(ctx, req, lags.Source(node, g.lags.Logs))
 	if err := ctx.Err(); err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
@@ -130,11 +152,11 @@ const recentLagTimeout = 15 * time.Second
 
 // lag returns the lag that a request asks for. It returns nil if that takes too long.
 func (g *groups) lag(ctx context.Context, req *adminpb.ListGroupsRequest, source lag.Source) *lag.Snapshot {
-	get, timeout := g.lags.Fresh, recentLagTimeout
+	get, timeout := g.lags.Cache.Fresh, recentLagTimeout
 	if req.GetPaged() && req.GetPage() > 0 {
-		get, timeout = g.lags.Latest, 0 // the first page has waited already
+		get, timeout = g.lags.Cache.Latest, 0 // the first page has waited already
 	} else if req.GetRecentLag() {
-		get = g.lags.Recent
+		get = g.lags.Cache.Recent
 	}
 	if req.GetRecentLag() {
 		var cancel context.CancelFunc
@@ -142,20 +164,4 @@ func (g *groups) lag(ctx context.Context, req *adminpb.ListGroupsRequest, source
 		defer cancel()
 	}
 	return get(ctx, source)
-}
-
-// addBrokerLag sets the lag of those groups of the broker whose offsets were fetched.
-func (g *groups) addBrokerLag(ctx context.Context, resp *adminpb.ListGroupsResponse, offsets map[string][]*adminpb.PartitionOffset) *lags.BrokerList {
-	list, all := &lags.BrokerList{ListGroupsResponse: resp}, slices.Concat(slices.Collect(maps.Values(offsets))...)
-	if len(all) == 0 {
-		return list
-	}
-	logs, unknown := addLags(ctx, g.broker, all)
-	resp.EndsUnknown = cmp.Or(resp.EndsUnknown, unknown)
-	for _, l := range resp.BrokerGroups {
-		if own := offsets[l.Group]; len(own) > 0 {
-			list.SetLag(l, slices.Concat(own, otherPartitions(logs, own)), unknown != "", !g.broker.SkipAges)
-		}
-	}
-	return list
 }

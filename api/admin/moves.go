@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/history"
@@ -22,7 +23,7 @@ import (
 
 type moves struct {
 	adminpb.UnimplementedMovesServer
-	node        owners // nil: the calls are not implemented
+	node        func() *coordinator.Node // nil: the calls are not implemented
 	log         zerolog.Logger
 	draining    <-chan struct{}
 	watchesOnly bool
@@ -155,7 +156,7 @@ func moveStatus(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return status.FromContextError(err).Err()
 	}
-	return coordinatorStatus(err)
+	return inspect.Status(err)
 }
 
 // ResumeMirror ends a bypass of a group.

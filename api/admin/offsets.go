@@ -2,175 +2,84 @@ package admin
 
 import (
 	"context"
-	"maps"
 	"slices"
-	"sync"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/plans"
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
 type offsets struct {
 	adminpb.UnimplementedOffsetsServer
-	coordinator Coordinator
-	owners      owners
-	node        func() *coordinator.Node
-	broker      *Broker
-	log         zerolog.Logger
-	watchesOnly bool
-	renewals    sync.Map // by group: a time.Time, see noteRenewal
-}
-
-// partitionSet contains partitions by topic.
-type partitionSet map[string]map[int32]bool
-
-func (s partitionSet) add(topic string, partition int32) {
-	if s[topic] == nil {
-		s[topic] = map[int32]bool{}
-	}
-	s[topic][partition] = true
+	inspector *inspect.Inspector
+	planner   *plans.Planner
+	logs      *lags.Logs
+	log       zerolog.Logger
 }
 
 // ListOffsets returns the committed offsets of a group, or the partitions of topics.
 func (o *offsets) ListOffsets(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	if req.GetWithoutGroup() {
-		return o.listPartitions(ctx, req.GetPartitions()), nil
+		return o.listPartitions(ctx, selectionOf(req.GetPartitions())), nil
 	}
 	return o.listCommitted(ctx, req)
 }
 
-// listPartitions returns the wanted partitions that the brokers have. The result depends on no group's owner or state.
-func (o *offsets) listPartitions(ctx context.Context, wanted []*adminpb.TopicPartitions) *adminpb.ListOffsetsResponse {
-	resp := &adminpb.ListOffsetsResponse{}
-	found := map[entity.TopicPartition]*adminpb.PartitionOffset{}
-	var topics []string
-	for _, t := range wanted {
-		topics = append(topics, t.GetTopic())
-	}
-	logs, err := o.broker.logRanges(ctx, topics)
-	if err != nil {
-		resp.EndsUnknown = err.Error()
-	}
-	for i, topic := range topics {
-		for n, log := range logs[topic] {
-			if isWanted(wanted[i:i+1], topic, n) {
-				found[entity.PartitionOf(topic, n)] = &adminpb.PartitionOffset{Topic: topic, Partition: n, Offset: -1, LeaderEpoch: -1, StartOffset: &log.Start, EndOffset: &log.End}
+// listPartitions returns the wanted partitions that the brokers have. It reads no group.
+func (o *offsets) listPartitions(ctx context.Context, wanted inspect.Selection) *adminpb.ListOffsetsResponse {
+	logs, err := o.logs.Ranges(ctx, wanted.Topics())
+	var found []lags.Partition
+	for i, t := range wanted {
+		for n, log := range logs[t.Topic] {
+			if wanted[i:i+1].Has(t.Topic, n) {
+				found = append(found, lags.Uncommitted(entity.PartitionOf(t.Topic, n), &log))
 			}
 		}
 	}
-	for _, tp := range slices.SortedFunc(maps.Keys(found), entity.TopicPartition.Compare) {
-		resp.Offsets = append(resp.Offsets, found[tp])
-	}
-	return resp
+	slices.SortFunc(found, func(a, b lags.Partition) int { return a.Compare(b.TopicPartition) })
+	found = slices.CompactFunc(found, func(a, b lags.Partition) bool { return a.TopicPartition == b.TopicPartition })
+	return &adminpb.ListOffsetsResponse{Offsets: partitionOffsets(found), EndsUnknown: errorText(err)}
 }
 
 func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
-	d, err := askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: req.GetGroup()})
-	if b := o.owners.brokers(); isAtBroker(err) && b != nil && req.GetBroker() {
-		return o.listAtBroker(ctx, b, req)
-	} else if err != nil {
-		return nil, err
-	}
-	committed, err := committedOffsets(ctx, o.coordinator, req.GetGroup(), req.GetPartitions())
-	if err != nil {
-		return nil, err
-	}
-	if len(committed) == 0 && d.ErrorCode != 0 { // groups of unsupported protocols have offsets, but no description
-		return nil, groupStatus(d.ErrorCode, req.GetGroup())
-	}
-	subscriptionOf(described(d), d.Members).mark(committed)
-	return &adminpb.ListOffsetsResponse{Offsets: committed, EndsUnknown: addLogRanges(ctx, o.broker, committed)}, nil
-}
-
-func (o *offsets) listAtBroker(ctx context.Context, b cluster.Brokers, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
-	id := req.GetGroup()
-	d := o.owners.explainHiddenOffsets(ctx, describeAtBroker(ctx, b, id, true))
+	g, err := o.inspector.GroupWithOffsets(ctx, req.GetGroup(), req.GetBroker())
 	switch {
-	case !d.AtBroker:
-		return nil, groupStatus(int16(d.ErrorCode), id)
-	case d.ErrorCode != 0:
-		return nil, status.Errorf(codes.Unavailable, "the broker owns group %q, and %s", id, d.Error)
-	case d.Type == "share":
-		return nil, status.Errorf(codes.NotFound, "group %q is a share group, which commits no offsets: use kafka-share-groups to see its progress", id)
-	}
-	committed := slices.DeleteFunc(d.Offsets, func(p *adminpb.PartitionOffset) bool { return !isWanted(req.GetPartitions(), p.Topic, p.Partition) })
-	return &adminpb.ListOffsetsResponse{Offsets: committed, EndsUnknown: addLogRanges(ctx, o.broker, committed)}, nil
-}
-
-// committedOffsets returns the offsets of a group for the wanted partitions, without log ranges and lags.
-func committedOffsets(ctx context.Context, c Coordinator, id string, wanted []*adminpb.TopicPartitions) ([]*adminpb.PartitionOffset, error) {
-	fetched, err := fetchOffsets(ctx, c, id)
-	if err != nil {
+	case err != nil:
 		return nil, err
+	case g.BrokerFailure() != nil:
+		return nil, g.BrokerFailure()
+	case g.Code != 0 && len(g.Offsets) == 0: // groups of unsupported protocols have offsets, but no description
+		return nil, inspect.GroupStatus(g.Code, g.ID)
+	case g.IsShareGroup():
+		return nil, status.Errorf(codes.NotFound, "group %q is a share group, which commits no offsets: use kafka-share-groups to see its progress", g.ID)
 	}
-	var offsets []*adminpb.PartitionOffset
-	for _, t := range fetched.Topics {
-		for _, p := range t.Partitions {
-			if isWanted(wanted, t.Topic, p.Partition) {
-				offsets = append(offsets, &adminpb.PartitionOffset{
-					Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata,
-				})
-			}
-		}
-	}
-	return offsets, nil
+	wanted := selectionOf(req.GetPartitions())
+	committed := slices.DeleteFunc(lags.PartitionsOf(g), func(p lags.Partition) bool { return !p.IsCommitted || !wanted.Has(p.Topic, p.Number) })
+	_, err = o.logs.Measure(ctx, committed)
+	return &adminpb.ListOffsetsResponse{Offsets: partitionOffsets(committed), EndsUnknown: errorText(err)}, nil
 }
 
-// uncommitted returns the partitions that are assigned to members but have no committed offset.
-func uncommitted(members []*adminpb.Member, committed []*adminpb.PartitionOffset) []*adminpb.PartitionOffset {
-	seen := map[entity.TopicPartition]bool{}
-	for _, o := range committed {
-		seen[entity.PartitionOf(o.Topic, o.Partition)] = true
+func partitionOffsets(partitions []lags.Partition) (all []*adminpb.PartitionOffset) {
+	for i := range partitions {
+		all = append(all, partitionOffset(&partitions[i]))
 	}
-	var missing []*adminpb.PartitionOffset
-	for _, p := range assignedExcept(members, seen) {
-		missing = append(missing, &adminpb.PartitionOffset{Topic: p.Topic, Partition: p.Number, Offset: -1, LeaderEpoch: -1})
-	}
-	return missing
+	return all
 }
 
-// assignedExcept returns the sorted partitions that are assigned to members and not in seen. It adds them to seen,
-// because a partition can be assigned to two members. It leaves out partitions that cannot exist.
-func assignedExcept(members []*adminpb.Member, seen map[entity.TopicPartition]bool) (found []entity.TopicPartition) {
-	for _, m := range members {
-		for _, t := range m.Assignment {
-			for _, p := range t.Partitions {
-				if tp := (entity.PartitionOf(t.Topic, p)); p >= 0 && !seen[tp] && entity.IsTopicName(t.Topic) {
-					seen[tp], found = true, append(found, tp)
-				}
-			}
-		}
+func partitionOffset(p *lags.Partition) *adminpb.PartitionOffset {
+	m := &adminpb.PartitionOffset{
+		Topic: p.Topic, Partition: p.Number, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: validText(p.Metadata),
+		Lag: p.Records(), LagSeconds: p.Lag.Seconds(), LostRecords: unlessZero(p.Lost),
+		Unsubscribed: unlessZero(p.IsUnsubscribed), ReadDenied: unlessZero(p.IsReadDenied),
 	}
-	slices.SortFunc(found, entity.TopicPartition.Compare)
-	return found
-}
-
-// fetchOffsets returns all offsets of a group, sorted by topic and partition.
-func fetchOffsets(ctx context.Context, c Coordinator, id string) (*kmsg.OffsetFetchResponseGroup, error) {
-	req := kmsg.NewOffsetFetchRequestGroup()
-	req.Group = id
-	resp, err := askGroup[*kmsg.OffsetFetchResponseGroup](ctx, c, group.Fetch{OffsetFetchRequestGroup: &req})
-	if err != nil {
-		return nil, err
+	if p.Log != nil {
+		m.StartOffset, m.EndOffset = &p.Log.Start, &p.Log.End
 	}
-	return resp, groupStatus(resp.ErrorCode, id)
-}
-
-// isWanted reports whether a request selects a partition. An empty request selects all partitions, and a topic without
-// partitions selects all of its partitions.
-func isWanted(wanted []*adminpb.TopicPartitions, topic string, partition int32) bool {
-	for _, t := range wanted {
-		if t.GetTopic() == topic && (len(t.GetPartitions()) == 0 || slices.Contains(t.GetPartitions(), partition)) {
-			return true
-		}
-	}
-	return len(wanted) == 0
+	return m
 }

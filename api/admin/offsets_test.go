@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/history"
 )
 
 // brokerIsDown matches a timeout and a refused connection. Either can come first.
@@ -32,7 +31,7 @@ func TestListPartitionsWithoutGroup(t *testing.T) {
 		t.Errorf("the group with the empty id does not exist, but got %v", st)
 	}
 	w.cluster.Close()
-	w.apiBroker.timeout = 200 * time.Millisecond
+	w.apiBroker.info.Timeout = 200 * time.Millisecond
 	if got := w.call("Offsets/ListOffsets", request); !brokerIsDown.MatchString(got) {
 		t.Errorf("without a broker: %s", got)
 	}
@@ -57,7 +56,7 @@ func TestListOffsets(t *testing.T) {
 		t.Errorf("no such group: %v", st)
 	}
 	w.cluster.Close()
-	w.apiBroker.timeout = 200 * time.Millisecond
+	w.apiBroker.info.Timeout = 200 * time.Millisecond
 	if got := w.call("Groups/DescribeGroups", `{"groups":["g"],"offsets":true}`); !brokerIsDown.MatchString(got) || !strings.Contains(got, `"offset":"12"`) {
 		t.Errorf("without a broker: %s", got)
 	}
@@ -85,7 +84,7 @@ func TestOnePartitionWithoutLeader(t *testing.T) {
 	w := newHarness(t)
 	w.commit("g", 0, 4)
 	w.commit("g", 1, 5)
-	w.apiBroker.timeout = 2 * time.Second
+	w.apiBroker.info.Timeout = 2 * time.Second
 	w.cluster.ControlKey(3, func(r kmsg.Request) (kmsg.Response, error, bool) {
 		w.cluster.KeepControl()
 		return leaderless(r.(*kmsg.MetadataRequest), w.cluster.ListenAddrs()[0]), nil, true
@@ -112,6 +111,7 @@ func TestOnePartitionWithoutLeader(t *testing.T) {
 		}
 	}
 	plan := w.call("Offsets/PlanOffsets", `{"group":"g","allow_offline":true,"set":{"offsets":[{"topic":"orders","partition":1,"offset":7}]}}`)
+	const offlineNote = "the log is unknown: the partition is offline, or its broker does not answer"
 	if checked := w.call("Offsets/CheckOffsets", `{"notes":true,"plan":`+plan+`}`); !strings.Contains(plan, offlineNote) || !strings.Contains(checked, offlineNote) {
 		t.Errorf("an exact offset: %s %s", plan, checked)
 	}
@@ -250,7 +250,7 @@ func TestApplyWithoutBroker(t *testing.T) {
 	w.commit("g", 0, 4)
 	w.commitTo("g", "gone", 0, 5)
 	w.cluster.Close()
-	w.apiBroker.timeout = 200 * time.Millisecond
+	w.apiBroker.info.Timeout = 200 * time.Millisecond
 	if st, _ := w.mustFail("Offsets/ApplyOffsets", `{"group":"g","changes":[{"topic":"orders","current":4,"new":1}]}`); st.Code() != codes.Unavailable {
 		t.Errorf("without a broker: %v", st)
 	}
@@ -413,37 +413,6 @@ func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 		w.commit("g", 0, offset)
 		if !strings.Contains(warnings(plan(offset, 2)), "a consumer outside") {
 			t.Errorf("no warning after the consumer has replaced the reset with %d", offset)
-		}
-	}
-}
-
-func TestAuthorOfLatestCommit(t *testing.T) {
-	start := time.UnixMilli(1e12)
-	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
-	event := func(second int, from, to int64, by history.Actor) history.Event {
-		e := history.Event{At: at(second), Kind: history.Reset, By: by, IsCommit: by.User == "", Changes: []history.Change{{Topic: "orders"}}}
-		e.Changes[0].Before, e.Changes[0].After = history.Position{Offset: from}, history.Position{Offset: to, Committed: e.At}
-		return e
-	}
-	operator, tool, job := history.Actor{User: "root"}, history.Actor{ClientID: "adminclient-1"}, history.Actor{ClientID: "job"}
-	set := event(1, history.None, 100, operator)
-	for name, c := range map[string]struct {
-		events     []history.Event
-		offset     int64
-		knownSince time.Time
-		want       author
-	}{
-		"an operator's first offsets":    {[]history.Event{event(9, history.None, 100, operator)}, 100, start, toolOrMember},
-		"a tool's reset":                 {[]history.Event{set, event(9, 100, 5, tool)}, 5, start, toolOrMember},
-		"a client that came only once":   {[]history.Event{set, event(9, 100, 5000, job)}, 5000, start, outsiderOrTool},
-		"a commit without an event":      {[]history.Event{set}, 100, start, outsider},
-		"the same, before this term":     {[]history.Event{set}, 100, at(10), outsiderOrTool},
-		"a tool's reset before the term": {[]history.Event{set, event(9, 100, 5, tool)}, 5, at(10), toolOrMember},
-	} {
-		current := event(9, c.offset, c.offset, operator)
-		current.Kind, current.At = history.Progress, at(11)
-		if got := judgeLatestCommit(at(9), c.events, current, c.knownSince); got != c.want {
-			t.Errorf("%s: got the author %d, want %d", name, got, c.want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -73,7 +74,7 @@ func (r *records) ListRecords(req *adminpb.ListRecordsRequest, stream adminpb.Re
 		return status.Errorf(codes.NotFound, "the broker owns %s %q and stores its records: read the broker's files with kcoord log dump", name.Kind, name.ID)
 	}
 	if _, ok := status.FromError(failure); !ok {
-		return coordinatorStatus(failure)
+		return inspect.Status(failure)
 	}
 	return failure
 }
@@ -124,7 +125,7 @@ func noRecordsError(ctx context.Context, node *coordinator.Node, name entity.Nam
 	answer, err := node.Owner(ctx, ownership.Question{Name: name})
 	switch {
 	case errors.Is(err, ownership.ErrHidden):
-		return hiddenError{name.ID}
+		return inspect.HiddenError{ID: name.ID}
 	case err != nil:
 		return status.Errorf(codes.Unavailable, "kcoord stores no records of %s %q, and cannot tell whether the broker has it: %v", name.Kind, name.ID, err)
 	case answer.Owner == ownership.Broker:

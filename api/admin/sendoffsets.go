@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -27,7 +29,7 @@ func (t *transactions) SendOffsetsToTransaction(ctx context.Context, req *adminp
 	if err != nil {
 		return nil, err
 	}
-	resp, err := await(ctx, func(reply func(group.TxnCommitted, error)) {
+	resp, err := inspect.Await(ctx, func(reply func(group.TxnCommitted, error)) {
 		t.coordinator.CommitInTxn(coordinator.TxnCommit{
 			Client: caller(ctx), TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: commit, HasMember: true}, Implicit: true,
 		}, reply)
@@ -82,7 +84,7 @@ func (t *transactions) commitRequest(ctx context.Context, req *adminpb.SendOffse
 	for _, o := range req.GetOffsets() {
 		names = append(names, o.GetTopic())
 	}
-	topics, err := t.broker.topics(ctx, names)
+	topics, err := t.broker.Topics(ctx, names)
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -92,7 +94,7 @@ func (t *transactions) commitRequest(ctx context.Context, req *adminpb.SendOffse
 		if o.GetOffset() < 0 || seen[p] {
 			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: give one offset, which is not negative", p.Topic, p.Number)
 		}
-		if err := checkPartition(topics, p); err != nil {
+		if err := inspect.CheckPartition(topics, p); err != nil {
 			return nil, err
 		}
 		seen[p] = true
@@ -104,7 +106,7 @@ func (t *transactions) commitRequest(ctx context.Context, req *adminpb.SendOffse
 		}
 		metadata := o.GetMetadata()
 		out.Topics[i].Partitions = append(out.Topics[i].Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{
-			Partition: p.Number, Offset: o.GetOffset(), LeaderEpoch: orMinusOne(o.LeaderEpoch), Metadata: &metadata,
+			Partition: p.Number, Offset: o.GetOffset(), LeaderEpoch: *cmp.Or(o.LeaderEpoch, new(int32(-1))), Metadata: &metadata,
 		})
 	}
 	return out, nil

@@ -3,27 +3,26 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/reflection"
-	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/hanging"
 	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/plans"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/lag"
-	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.
@@ -91,8 +90,17 @@ func New(o Options) *Server {
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
 		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
 	}
-	lags := cmp.Or(o.Lag, &lag.Cache{SkipAges: o.Broker != nil && o.Broker.SkipAges})
-	lagService := newLags(o, lags)
+	broker := cmp.Or(o.Broker, &Broker{})
+	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
+	groupLags := &lags.Service{Inspector: inspector, Logs: broker.logs, Cache: cmp.Or(o.Lag, &lag.Cache{SkipAges: broker.SkipAges})}
+	planner := &plans.Planner{Inspector: inspector, Broker: broker.info}
+	if o.Node.GetWatchesOnly() {
+		planner.ImportRefusal = errWatchesOnly
+	}
+	txns := &transactions{
+		coordinator: o.Coordinator, inspector: inspector, broker: broker.info, log: o.Log,
+		hanging: &hanging.Finder{Inspector: inspector, Broker: broker.info},
+	}
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
 	recordService := &records{node: o.node, watchesOnly: o.Node.GetWatchesOnly(), draining: s.draining, listing: make(chan struct{}, maxListing)}
@@ -103,14 +111,13 @@ func New(o Options) *Server {
 	} {
 		g.router, g.log, g.refusals, g.watchesOnly = o.Router, o.Log, refusals, o.Node.GetWatchesOnly()
 		adminpb.RegisterGroupsServer(g, &groups{
-			coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, lags: lags, broker: o.Broker, log: o.Log, draining: s.draining, watching: watching,
+			coordinator: o.Coordinator, inspector: inspector, lags: groupLags, log: o.Log, draining: s.draining, watching: watching,
 		})
-		adminpb.RegisterOffsetsServer(g, &offsets{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
-		txns := &transactions{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker, log: o.Log}
+		adminpb.RegisterOffsetsServer(g, &offsets{inspector: inspector, planner: planner, logs: broker.logs, log: o.Log})
 		adminpb.RegisterTransactionsServer(g, txns)
 		adminpb.RegisterProducersServer(g, txns)
-		adminpb.RegisterHistoryServer(g, &historyService{coordinator: o.Coordinator, owners: o.CurrentNode, node: o.node, broker: o.Broker})
-		adminpb.RegisterLagsServer(g, lagService)
+		adminpb.RegisterHistoryServer(g, &historyService{inspector: inspector, planner: planner, broker: broker.info})
+		adminpb.RegisterLagsServer(g, &lagService{lags: groupLags})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
@@ -150,43 +157,6 @@ func (s *Server) Drain(ctx context.Context) {
 	case <-ctx.Done():
 		go s.followers.Stop()
 		go s.Stop()
-	}
-}
-
-// await sends a request to the coordinator and waits for the response.
-func await[T any](ctx context.Context, send func(reply func(T, error))) (T, error) {
-	response, err := wait.Reply(ctx, send)
-	if err != nil && errors.Is(err, ctx.Err()) {
-		return response, status.FromContextError(err).Err()
-	}
-	return response, coordinatorStatus(err)
-}
-
-// askGroup sends a request to the shard of its group.
-func askGroup[T any](ctx context.Context, c Coordinator, req group.Request) (T, error) {
-	r, err := await(ctx, func(reply func(group.Response, error)) {
-		c.Group(req, func(r group.Response, err error) {
-			reply(r, panics.Try(func() error { return nameOwnerError(err, req, false) }))
-		})
-	})
-	if err != nil {
-		var none T
-		return none, err
-	}
-	return r.(T), nil
-}
-
-// coordinatorStatus converts an error of the coordinator to a gRPC status.
-func coordinatorStatus(err error) error {
-	switch {
-	case err == nil, isAtBroker(err), isHidden(err):
-		return err
-	case errors.Is(err, coordinator.ErrAtBroker):
-		return status.Errorf(codes.FailedPrecondition, "%v: send the request through Kafka's protocol, or move the name with kcoord groups take or kcoord txns take", err)
-	case errors.Is(err, coordinator.ErrLoading), errors.Is(err, coordinator.ErrNotCoordinator):
-		return status.Error(codes.Unavailable, err.Error())
-	default:
-		return status.Error(codes.Internal, err.Error())
 	}
 }
 

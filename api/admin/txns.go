@@ -11,18 +11,20 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/api/admin/internal/hanging"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/table"
@@ -32,26 +34,11 @@ import (
 type transactions struct {
 	adminpb.UnimplementedTransactionsServer
 	adminpb.UnimplementedProducersServer
-	node        func() *coordinator.Node
 	coordinator Coordinator
-	owners      owners
-	broker      *Broker
-	brokerLog   brokerTxnLog
+	inspector   *inspect.Inspector
+	broker      *topicinfo.Client
+	hanging     *hanging.Finder
 	log         zerolog.Logger
-}
-
-// askTxn sends a request to the shard of its transactional id.
-func askTxn[T any](ctx context.Context, c Coordinator, req txn.Request) (T, error) {
-	r, err := await(ctx, func(reply func(txn.Response, error)) {
-		c.Txn(req, func(r txn.Response, err error) {
-			reply(r, panics.Try(func() error { return nameOwnerError(err, req, true) }))
-		})
-	})
-	if err != nil {
-		var none T
-		return none, err
-	}
-	return r.(T), nil
 }
 
 // compilePattern compiles a regular expression that must match whole ids. For an empty pattern it returns nil, which
@@ -74,28 +61,42 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 	if l.Pattern, err = compilePattern(req.GetPattern()); err != nil {
 		return nil, err
 	}
-	listed, err := listTxns(ctx, t.coordinator, l)
+	listed, err := inspect.ListTxns(ctx, t.coordinator, l)
 	if err != nil {
 		return nil, err
 	}
-	t.owners.addTxnOwners(listed)
-	resp := &adminpb.ListTransactionsResponse{Transactions: listed}
+	resp := &adminpb.ListTransactionsResponse{Transactions: t.listedTxns(listed, false)}
 	if req.GetBroker() {
-		resp.BrokerTransactions, err = t.owners.brokerTxns(ctx, req, l.Pattern, listed)
+		atBroker, err := t.inspector.TxnsAtBroker(ctx, l, listed)
+		resp.BrokerTransactions = t.listedTxns(atBroker, true)
 		resp.BrokerUnknown = errorText(err)
 	}
 	if req.GetBypasses() {
-		resp.BypassUnknown = errorText(t.owners.markBypassed(ctx, listed))
+		found, err := t.inspector.BypassedAmong(ctx, listed)
+		for _, x := range resp.Transactions {
+			x.Bypass = found[x.TransactionalId]
+		}
+		resp.BypassUnknown = errorText(err)
 	}
-	if t.owners.brokers() == nil {
+	if t.inspector.Brokers() == nil {
 		return resp, nil
 	}
-	notes, err := t.owners().TxnMoveNotes()
+	notes, err := t.inspector.Node().TxnMoveNotes()
 	if err != nil {
-		return nil, coordinatorStatus(err)
+		return nil, inspect.Status(err)
 	}
 	addMoveNotes(req, l.Pattern, notes, resp)
 	return resp, nil
+}
+
+func (t *transactions) listedTxns(listed []inspect.ListedTxn, isAtBroker bool) (all []*adminpb.ListedTransaction) {
+	moving, owner := t.inspector.Moving(entity.Txn), ownerName(t.inspector, isAtBroker)
+	for _, l := range listed {
+		all = append(all, &adminpb.ListedTransaction{
+			TransactionalId: validText(l.TransactionalID), State: l.TransactionState, ProducerId: l.ProducerID, Owner: owner, MovingTo: moving[l.TransactionalID],
+		})
+	}
+	return all
 }
 
 // addMoveNotes marks the ids that wait to move, and those whose producer still needs kcoord. A listing of kcoord's ids also
@@ -141,33 +142,9 @@ func transactionStates(names []string) []string {
 	return names
 }
 
-// listTxns returns transactional ids, sorted. It refuses unknown states, because an empty list would look like a
-// cluster without transactions.
-func listTxns(ctx context.Context, c Coordinator, l txn.List) ([]*adminpb.ListedTransaction, error) {
-	shards, err := await(ctx, func(reply func([]txn.Response, error)) { c.EachTxn(l, reply) })
-	if err != nil {
-		return nil, err
-	}
-	var all []*adminpb.ListedTransaction
-	for _, s := range shards {
-		resp := s.(*kmsg.ListTransactionsResponse)
-		if len(resp.UnknownStateFilters) > 0 {
-			return nil, status.Errorf(codes.InvalidArgument, "%q is not a state of transactions: use Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort",
-				resp.UnknownStateFilters[0])
-		}
-		for _, listed := range resp.TransactionStates {
-			all = append(all, &adminpb.ListedTransaction{
-				TransactionalId: listed.TransactionalID, State: listed.TransactionState, ProducerId: listed.ProducerID,
-			})
-		}
-	}
-	slices.SortFunc(all, func(a, b *adminpb.ListedTransaction) int { return cmp.Compare(a.TransactionalId, b.TransactionalId) })
-	return all, nil
-}
-
 // ListQuarantinedTransactions lists the unreadable records of all shards.
 func (t *transactions) ListQuarantinedTransactions(ctx context.Context, _ *adminpb.ListQuarantinedTransactionsRequest) (*adminpb.ListQuarantinedTransactionsResponse, error) {
-	shards, err := await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.Quarantined{}, reply) })
+	shards, err := inspect.Await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.Quarantined{}, reply) })
 	if err != nil {
 		return nil, err
 	}
@@ -192,25 +169,25 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 	resp := &adminpb.DescribeTransactionsResponse{}
 	for _, id := range req.GetTransactionalIds() {
 		d, _, err := t.describe(ctx, id)
-		if err != nil && !isAtBroker(err) {
+		if err != nil && !inspect.IsAtBroker(err) {
 			return nil, err
 		}
 		resp.Transactions = append(resp.Transactions, d)
 	}
-	t.owners.describeBypasses(ctx, resp.Transactions)
+	t.describeBypasses(ctx, resp.Transactions)
 	return resp, nil
 }
 
 // describe describes an id and its waiting move. For an id of the broker, it returns both a description and an
-// atBrokerError.
+// inspect.AtBrokerError.
 func (t *transactions) describe(ctx context.Context, id string) (d *adminpb.DescribedTransaction, x txn.Explanation, err error) {
-	x, err = askTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: id})
-	if isAtBroker(err) {
+	x, err = inspect.AskTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: id})
+	if inspect.IsAtBroker(err) {
 		d = &adminpb.DescribedTransaction{TransactionalId: id, AtBroker: true}
 		if err := t.addWaitingMove(d, OwnerBroker); err != nil {
 			return nil, x, err
 		}
-		return d, x, atBrokerError{id: id, isTxn: true, isWaiting: d.WaitingFor != ""}
+		return d, x, inspect.AtBrokerError{ID: id, IsTxn: true, IsWaiting: d.WaitingFor != ""}
 	}
 	if err != nil {
 		return nil, x, err
@@ -223,12 +200,12 @@ func (t *transactions) describe(ctx context.Context, id string) (d *adminpb.Desc
 }
 
 func (t *transactions) addWaitingMove(d *adminpb.DescribedTransaction, owner string) error {
-	if t.owners.brokers() == nil {
+	if t.inspector.Brokers() == nil {
 		return nil
 	}
-	notes, err := t.owners().TxnMoveNotes(d.TransactionalId)
+	notes, err := t.inspector.Node().TxnMoveNotes(d.TransactionalId)
 	if err != nil {
-		return coordinatorStatus(err)
+		return inspect.Status(err)
 	}
 	d.WaitingFor, d.MoveProblem = waitingMove(notes[d.TransactionalId], owner)
 	return nil
@@ -272,7 +249,7 @@ func (t *transactions) groups(ctx context.Context, x txn.Explanation) ([]string,
 	if !slices.ContainsFunc(x.Topics, func(t txn.Topic) bool { return t.Name == txn.OffsetsTopic }) {
 		return nil, nil
 	}
-	shards, err := await(ctx, func(reply func([]group.Response, error)) {
+	shards, err := inspect.Await(ctx, func(reply func([]group.Response, error)) {
 		t.coordinator.EachGroup(group.PendingOf{Producer: int64(x.Producer.ID)}, reply)
 	})
 	if err != nil {
@@ -300,25 +277,17 @@ func waitsFor(x txn.Explanation) string {
 	return ""
 }
 
-func millis(at time.Time) *int64 {
-	if at.IsZero() {
-		return nil
-	}
-	n := at.UnixMilli()
-	return &n
-}
-
 // ExplainTransaction describes a transactional id and the latest events of its producers.
 func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.ExplainTransactionRequest) (*adminpb.ExplainTransactionResponse, error) {
 	id := req.GetTransactionalId()
 	d, x, describeErr := t.describe(ctx, id)
-	if describeErr != nil && !isAtBroker(describeErr) { // an id of the broker may have a history from before its move
+	if describeErr != nil && !inspect.IsAtBroker(describeErr) { // an id of the broker may have a history from before its move
 		return nil, describeErr
 	}
-	reader := txnHistory{Node: t.node()}
+	reader := txnHistory{Node: t.inspector.Node()}
 	events, err := reader.Of(ctx, id, x.Events)
 	if err != nil {
-		return nil, coordinatorStatus(err)
+		return nil, inspect.Status(err)
 	}
 	if !d.GetExists() && len(events) == 0 {
 		return nil, cmp.Or(describeErr, unknownIDError(id))
@@ -340,7 +309,7 @@ func (t *transactions) ListFences(ctx context.Context, req *adminpb.ListFencesRe
 	if err != nil {
 		return nil, err
 	}
-	shards, err := await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListFences{Limit: limit}, reply) })
+	shards, err := inspect.Await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListFences{Limit: limit}, reply) })
 	if err != nil {
 		return nil, err
 	}
@@ -348,10 +317,10 @@ func (t *transactions) ListFences(ctx context.Context, req *adminpb.ListFencesRe
 	for _, s := range shards {
 		inMemory = append(inMemory, s.([]txn.Event)...)
 	}
-	reader := txnHistory{Node: t.node()}
+	reader := txnHistory{Node: t.inspector.Node()}
 	events, err := reader.Fences(ctx, limit, inMemory)
 	if err != nil {
-		return nil, coordinatorStatus(err)
+		return nil, inspect.Status(err)
 	}
 	return &adminpb.ListFencesResponse{Events: events, HistoryOff: reader.IsOff()}, nil
 }
@@ -362,7 +331,7 @@ func (t *transactions) ListOpenTransactions(ctx context.Context, req *adminpb.Li
 	if err != nil {
 		return nil, err
 	}
-	shards, err := await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListOpen{Limit: limit}, reply) })
+	shards, err := inspect.Await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListOpen{Limit: limit}, reply) })
 	if err != nil {
 		return nil, err
 	}
@@ -419,4 +388,19 @@ func caller(ctx context.Context) txn.Client {
 		c.Host = clienthost.Of(p.Addr)
 	}
 	return c
+}
+
+// describeBypasses sets the fields Bypass and BypassUnknown of kcoord's ids.
+func (t *transactions) describeBypasses(ctx context.Context, described []*adminpb.DescribedTransaction) {
+	if t.inspector.Brokers() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	for _, d := range described {
+		if d.Exists {
+			found, err := t.inspector.FindBypasses(ctx, []string{d.TransactionalId})
+			d.Bypass, d.BypassUnknown = found[d.TransactionalId], errorText(err)
+		}
+	}
 }

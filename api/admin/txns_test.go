@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -27,7 +28,7 @@ func (f *producerIDs) Fresh(context.Context, int) ([]txn.ProducerID, error) {
 
 func (w *harness) txn(req txn.Request) txn.Response {
 	w.t.Helper()
-	r, err := askTxn[txn.Response](w.t.Context(), w.node, req)
+	r, err := inspect.AskTxn[txn.Response](w.t.Context(), w.node, req)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -10,8 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 )
 
 // maxWatching limits how many WatchGroup streams may be open at the same time.
@@ -35,20 +34,21 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 	defer stop()
 	var last *adminpb.DescribedGroup
 	for {
-		o, err := askGroup[group.Observed](stream.Context(), g.coordinator, group.Observe{Group: req.GetGroup()})
-		if b := g.owners.brokers(); isAtBroker(err) && b != nil && req.GetBroker() {
-			if last, err = g.watchAtBroker(stream, b, req.GetGroup(), last); err != nil {
+		o, err := g.inspector.Group(stream.Context(), req.GetGroup(), req.GetBroker())
+		if err != nil {
+			return err
+		}
+		if o.IsAtBroker {
+			if last, err = g.watchAtBroker(stream, o, last); err != nil {
 				return err
 			}
 			continue
-		} else if err != nil {
-			return err
 		}
 		now := described(o)
 		switch {
 		case now.Rebalance != nil:
 		case last == nil:
-			now.Rebalance = pastRebalance(stream.Context(), g.node(), o)
+			now.Rebalance = pastRebalance(stream.Context(), g.inspector.Node(), o)
 		case last.Generation == now.Generation:
 			now.Rebalance = last.Rebalance
 		}
@@ -71,12 +71,12 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 
 // watchAtBroker sends a group of the broker if it has changed, and then waits for the next question. A failure ends only a stream
 // that has sent nothing yet, because a coordinator may be moving.
-func (g *groups) watchAtBroker(stream grpc.ServerStreamingServer[adminpb.DescribedGroup], b cluster.Brokers, id string, last *adminpb.DescribedGroup) (*adminpb.DescribedGroup, error) {
+func (g *groups) watchAtBroker(stream grpc.ServerStreamingServer[adminpb.DescribedGroup], found *inspect.Group, last *adminpb.DescribedGroup) (*adminpb.DescribedGroup, error) {
 	ctx := stream.Context()
-	now := describeAtBroker(ctx, b, id, false)
-	isKnown := now.ErrorCode == 0 || !now.AtBroker
+	now := described(found)
+	isKnown := found.BrokerFailure() == nil
 	if last == nil || isKnown && !proto.Equal(now, last) {
-		_ = syncWatcher(ctx, g.node(), id, listPatience) // the reader looks up the rebalance next
+		_ = inspect.SyncWatcher(ctx, g.inspector.Node(), found.ID, inspect.ListPatience) // the reader looks up the rebalance next
 		if err := stream.Send(now); err != nil {
 			return nil, err
 		}

@@ -50,13 +50,19 @@ func (d Description) Membership() Membership {
 func classicMembership(from *kmsg.DescribeGroupsResponseGroup) Membership {
 	g := Membership{State: from.State, ProtocolType: from.ProtocolType, Protocol: from.Protocol, Generation: -1}
 	for _, m := range from.Members {
-		reads := ClassicReader(from.ProtocolType, m.ProtocolMetadata, m.MemberAssignment)
+		member := ClassicMember(m)
+		member.Reads = ClassicReader(from.ProtocolType, m.ProtocolMetadata, m.MemberAssignment)
 		if from.ProtocolType == consumerProtocol && from.State != "Stable" {
-			reads.MayReadAny = false // a rebalance hides the subscriptions, so the last assignment stands in for them
+			member.Reads.MayReadAny = false // a rebalance hides the subscriptions, so the last assignment stands in for them
 		}
-		g.Members = append(g.Members, Member{m.MemberID, textOf(m.InstanceID), m.ClientID, m.ClientHost, reads, m.MemberAssignment})
+		g.Members = append(g.Members, member)
 	}
 	return g
+}
+
+// ClassicMember converts a member of a classic group, without the field Reads.
+func ClassicMember(m kmsg.DescribeGroupsResponseGroupMember) Member {
+	return Member{ID: m.MemberID, InstanceID: textOf(m.InstanceID), ClientID: m.ClientID, Host: m.ClientHost, RawAssignment: m.MemberAssignment}
 }
 
 const consumerProtocol = "consumer"

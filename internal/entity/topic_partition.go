@@ -29,6 +29,21 @@ type TopicPartitions struct {
 	Partitions []int32
 }
 
+// ByTopic collects partitions by their topics, and keeps their order.
+func ByTopic(partitions []TopicPartition) (topics []TopicPartitions) {
+	indexes := map[string]int{}
+	for _, p := range partitions {
+		i, isKnown := indexes[p.Topic]
+		if !isKnown {
+			i = len(topics)
+			indexes[p.Topic] = i
+			topics = append(topics, TopicPartitions{Topic: p.Topic})
+		}
+		topics[i].Partitions = append(topics[i].Partitions, p.Number)
+	}
+	return topics
+}
+
 var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
 
 // IsTopicName reports whether Kafka allows a topic with this name.

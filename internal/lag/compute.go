@@ -109,6 +109,9 @@ func (c *computation) log(topic, partition int64) *log {
 	return nil
 }
 
+// Compute returns the lag of a source that has only one reader. The result has no trends.
+func Compute(source Source, hasAges bool) *Snapshot { return compute(source, nil, 1, false, hasAges) }
+
 // compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
 // result has no groups, and says why.
 func compute(source Source, previous *Snapshot, workers int, keepPartitions, hasAges bool) *Snapshot {
@@ -368,8 +371,8 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 				topics = append(topics, partitions...)
 			}
 		}
-		if g.age == 0 && g.unknown() > 0 {
-			g.age = unknownAge
+		if g.unknown() > 0 {
+			g.addUnknown()
 		}
 		hasUnknown, hasLost = hasUnknown || g.unknown() > 0, hasLost || g.lost+g.maybeLost > 0
 		g.follow(&previous)

@@ -32,7 +32,6 @@ type Evidence struct {
 type Setting struct {
 	Time    time.Duration // 0: no limit, or unknown
 	Unknown string        // why the time is unknown
-	ReadAt  time.Time
 }
 
 // Position is an offset in a partition.

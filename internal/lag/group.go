@@ -288,6 +288,9 @@ func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
 
 func (g *Group) allTopics(yield func(Topic) bool) {
 	r := g.topics
+	if len(r) == 0 { // the zero Group
+		return
+	}
 	for i := r.next(); i != end; i = r.next() {
 		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next(), unknown: r.next()}
 		size := r.next()

@@ -57,6 +57,9 @@ func (t *Total) Add(other Total) {
 	t.recordAge = max(t.recordAge, other.recordAge)
 }
 
+// addUnknown notes a partition with an unknown lag. The age then cannot be 0.
+func (t *Total) addUnknown() { t.Add(Total{age: unknownAge}) }
+
 // appendTo appends the numbers that readTotal reads.
 func (t Total) appendTo(v *varints) {
 	v.add(t.partitions, t.records, t.age, t.lost, t.maybeLost, t.age-t.recordAge)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // partition is a row of the table of offsets.
@@ -17,35 +18,14 @@ type partition struct {
 // lagSum is the lag of several partitions.
 type lagSum struct {
 	Partitions int
-	Lag        *int64 // nil if no partition has a known lag
-	IsPartial  bool   // the lag of some partitions is unknown
-
-	seconds      *float64
-	isAgeUnknown bool
+	lag.Sum
 }
 
 // add adds a partition. The flag says whether the ends of some partitions are unknown.
 func (s *lagSum) add(o *adminpb.PartitionOffset, areEndsUnknown bool) {
 	s.Partitions++
 	isUnknown := o.GetLag() < 0 || o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() || o.EndOffset == nil && areEndsUnknown
-	s.IsPartial = s.IsPartial || isUnknown && !o.GetUnsubscribed()
-	s.isAgeUnknown = s.isAgeUnknown || o.Lag != nil && o.LagSeconds == nil
-	if o.Lag != nil {
-		s.Lag = new(s.records() + max(o.GetLag(), 0))
-	}
-	if o.LagSeconds != nil && (s.seconds == nil || *o.LagSeconds > *s.seconds) {
-		s.seconds = o.LagSeconds
-	}
-}
-
-func (s *lagSum) records() int64 { return *cmp.Or(s.Lag, new(int64)) }
-
-// Seconds returns the highest known age. It returns nil instead of 0 if some ages are unknown.
-func (s *lagSum) Seconds() *float64 {
-	if s.seconds != nil && *s.seconds == 0 && (s.isAgeUnknown || s.IsPartial) {
-		return nil
-	}
-	return s.seconds
+	s.Add(lag.Reported(o.Lag, o.LagSeconds), isUnknown && !o.GetUnsubscribed())
 }
 
 // topic has the totals of all partitions of a topic, and the rows of those on the current page.
@@ -103,7 +83,7 @@ func (g *groupView) offsetTables() *offsetTables {
 		}
 	}
 	slices.SortFunc(topics, func(a, b *topic) int {
-		return cmp.Or(cmp.Compare(b.records(), a.records()), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(b.Records(), a.Records()), cmp.Compare(a.Name, b.Name))
 	})
 	tables.Topics, tables.Pager = pageOf(g.view, "topics", topics, topicsPerPage), page.pager
 	return &tables

@@ -1,4 +1,6 @@
-package admin
+// Package hanging finds and ends transactions that are open in a partition, although no coordinator will end them. Its errors
+// have a gRPC status.
+package hanging
 
 import (
 	"cmp"
@@ -11,104 +13,135 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// FindHanging finds transactions that are open in a partition, but neither at kcoord nor at the broker's coordinator.
+// Finder is safe for concurrent use.
+type Finder struct {
+	Inspector *inspect.Inspector
+	Broker    *topicinfo.Client
+
+	brokerLog brokerTxnLog
+}
+
+// Txn is a hanging transaction in one partition.
+type Txn struct {
+	kadm.DescribedProducer
+	TransactionalID string // empty if kcoord does not know the producer
+}
+
+// Find returns the hanging transactions, and the partitions that could not be searched.
 //
 // It asks the partitions, then the coordinators, then the partitions again, because transactions may start and end
 // meanwhile. A coordinator stores a partition before the producer writes to it, and removes it after the marker. So a
 // transaction hangs if its partition reports it as open both times, and no coordinator knows it in between.
-func (t *transactions) FindHanging(ctx context.Context, req *adminpb.FindHangingRequest) (*adminpb.FindHangingResponse, error) {
-	found, failed, err := t.hanging(ctx, req.GetPartitions())
-	return &adminpb.FindHangingResponse{Hanging: found, NotAsked: failed}, err
-}
-
-// hanging returns the hanging transactions, and the partitions that could not be searched.
-func (t *transactions) hanging(ctx context.Context, partitions []*adminpb.TopicPartitions) ([]*adminpb.HangingTransaction, []string, error) {
-	if err := t.broker.checkTopics(ctx, partitions); err != nil {
+func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn, []string, error) {
+	if err := f.checkTopics(ctx, partitions); err != nil {
 		return nil, nil, err
 	}
-	open, failed, err := t.broker.openTxns(ctx, partitions)
+	open, failed, err := f.Broker.OpenTxns(ctx, partitions)
 	if err != nil {
 		return nil, nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if len(open) == 0 {
 		return nil, failed, nil
 	}
-	ids, err := t.removeKnown(ctx, open)
+	ids, err := f.removeKnown(ctx, open)
 	if err == nil && len(open) > 0 {
-		err = t.removeBrokers(ctx, open)
+		err = f.removeBrokers(ctx, open)
 	}
 	if err == nil && len(open) > 0 {
-		failed = append(failed, t.removeHidden(ctx, open, ids)...)
+		failed = append(failed, f.removeHidden(ctx, open, ids)...)
 	}
 	if err != nil || len(open) == 0 {
 		return nil, failed, err
 	}
-	var suspicious []*adminpb.TopicPartitions
+	var suspicious inspect.Selection
 	for o := range open {
-		suspicious = append(suspicious, &adminpb.TopicPartitions{Topic: o.Topic, Partitions: []int32{o.Number}})
+		suspicious = append(suspicious, entity.TopicPartitions{Topic: o.Topic, Partitions: []int32{o.Number}})
 	}
-	stillOpen, failedNow, err := t.broker.openTxns(ctx, suspicious)
+	stillOpen, failedNow, err := f.Broker.OpenTxns(ctx, suspicious)
 	if err != nil {
 		return nil, nil, status.Error(codes.Unavailable, err.Error())
 	}
-	for _, f := range failedNow {
-		if !slices.Contains(failed, f) {
-			failed = append(failed, f)
+	for _, problem := range failedNow {
+		if !slices.Contains(failed, problem) {
+			failed = append(failed, problem)
 		}
 	}
-	var found []*adminpb.HangingTransaction
+	var found []Txn
 	for o := range open {
 		if d, ok := stillOpen[o]; ok {
-			found = append(found, hangingTransaction(d, ids[o.producer]))
+			found = append(found, Txn{d, ids[o.Producer]})
 		}
 	}
-	slices.SortFunc(found, func(a, b *adminpb.HangingTransaction) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.StartOffset, b.StartOffset))
+	slices.SortFunc(found, func(a, b Txn) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.CurrentTxnStartOffset, b.CurrentTxnStartOffset))
 	})
 	return found, failed, nil
 }
 
+// checkTopics returns an error if some of the topics or partitions do not exist.
+func (f *Finder) checkTopics(ctx context.Context, wanted inspect.Selection) error {
+	if len(wanted) == 0 {
+		return nil
+	}
+	topics, err := f.Broker.Topics(ctx, wanted.Topics())
+	if err != nil {
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	for _, t := range wanted {
+		partitions := topics[t.Topic].Partitions
+		if len(partitions) == 0 {
+			return status.Errorf(codes.NotFound, "the broker has no topic %q", t.Topic)
+		}
+		for _, p := range t.Partitions {
+			if _, ok := partitions[p]; !ok {
+				return status.Errorf(codes.NotFound, "the broker has no partition %s-%d", t.Topic, p)
+			}
+		}
+	}
+	return nil
+}
+
 // removeKnown deletes from the map open all transactions that kcoord knows. It also returns the transactional ids of
 // the producers, by producer id.
-func (t *transactions) removeKnown(ctx context.Context, open map[openTxn]kadm.DescribedProducer) (map[int64]string, error) {
+func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) (map[int64]string, error) {
 	var producers []int64
 	for o := range open {
-		producers = append(producers, o.producer)
+		producers = append(producers, o.Producer)
 	}
 	slices.Sort(producers)
 	// Request all transactional ids, not only those of these producers. If a transactional id has just got a new
 	// producer id, it may already be listed with the new one.
-	listed, err := listTxns(ctx, t.coordinator, txn.List{LongerThan: -1})
+	listed, err := inspect.ListTxns(ctx, f.Inspector.Coordinator, txn.List{LongerThan: -1})
 	if err != nil {
 		return nil, err
 	}
 	ids := map[int64]string{}
 	for _, l := range listed {
-		_, wanted := slices.BinarySearch(producers, l.GetProducerId())
-		if !wanted && !isOpen(l.GetState()) && l.GetState() != "Unknown" {
+		_, wanted := slices.BinarySearch(producers, l.ProducerID)
+		if !wanted && !inspect.IsOpen(l.TransactionState) && l.TransactionState != "Unknown" {
 			continue
 		}
-		if l.GetState() == "Unknown" {
+		if l.TransactionState == "Unknown" {
 			return nil, status.Errorf(codes.FailedPrecondition,
 				"transactional id %q has a record that cannot be read (kcoord txns quarantined), and every open transaction may belong to it",
-				l.GetTransactionalId())
+				l.TransactionalID)
 		}
-		x, err := askTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: l.GetTransactionalId()})
+		x, err := inspect.AskTxn[txn.Explanation](ctx, f.Inspector.Coordinator, txn.Explain{TransactionalID: l.TransactionalID})
 		if err != nil {
 			return nil, err
 		}
 		ids[int64(x.Producer.ID)] = x.TransactionalID
-		if !isOpen(x.Status) {
+		if !inspect.IsOpen(x.Status) {
 			continue
 		}
 		for o := range open {
-			if o.producer == int64(x.Producer.ID) && contains(x.Topics, o.TopicPartition) {
+			if o.Producer == int64(x.Producer.ID) && inspect.HasPartition(x.Topics, o.TopicPartition) {
 				delete(open, o)
 			}
 		}
@@ -118,16 +151,14 @@ func (t *transactions) removeKnown(ctx context.Context, open map[openTxn]kadm.De
 
 // removeBrokers deletes from the map open the transactions that the broker's coordinator will end. The owner of their id
 // does not matter: a producer that bypasses kcoord can commit, too.
-func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.DescribedProducer) error {
-	ctx, cancel := context.WithTimeout(ctx, t.broker.timeout)
-	defer cancel()
-	described, err := t.broker.client.DescribeTransactions(ctx)
+func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) error {
+	described, err := f.Broker.DescribeTxns(ctx)
 	if err != nil {
-		return status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", brokerError(err))
+		return status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", err)
 	}
 	for _, d := range described {
 		for o := range open {
-			if o.producer == d.ProducerID && d.Topics.Lookup(o.Topic, o.Number) {
+			if o.Producer == d.ProducerID && d.Topics.Lookup(o.Topic, o.Number) {
 				delete(open, o)
 			}
 		}
@@ -138,23 +169,23 @@ func (t *transactions) removeBrokers(ctx context.Context, open map[openTxn]kadm.
 // removeHidden deletes from the map open the transactions that the broker's coordinator has, but does not list. If it
 // cannot tell, it deletes all transactions of unknown producers, and says why.
 // The argument ids has the producers of kcoord's own ids.
-func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string) {
-	isForeign := func(o openTxn) bool { return ids[o.producer] == "" }
-	if t.owners == nil || t.owners().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {
+func (f *Finder) removeHidden(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string) {
+	isForeign := func(o topicinfo.OpenTxn) bool { return ids[o.Producer] == "" }
+	if !f.Inspector.HasOwners || f.Inspector.Node().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {
 		return nil
 	}
-	b := t.owners().Cluster()
-	checking, cancel := context.WithTimeout(ctx, t.broker.timeout)
+	b := f.Inspector.Node().Cluster()
+	checking, cancel := context.WithTimeout(ctx, f.Broker.Timeout)
 	defer cancel()
-	if err := checkNoHiddenTxns(checking, b); err != nil {
+	if err := inspect.CheckNoHiddenTxns(checking, b); err != nil {
 		return removeUndecided(open, isForeign, err)
 	}
-	logged, err := t.brokerLog.read(ctx, b)
+	logged, err := f.brokerLog.read(ctx, b)
 	if err != nil {
 		return removeUndecided(open, isForeign, fmt.Errorf("kcoord cannot check that: %w", err))
 	}
 	for o := range open {
-		if logged[producerIn{o.TopicPartition, o.producer}] {
+		if logged[producerIn{o.TopicPartition, o.Producer}] {
 			delete(open, o)
 		}
 	}
@@ -162,7 +193,7 @@ func (t *transactions) removeHidden(ctx context.Context, open map[openTxn]kadm.D
 }
 
 // removeUndecided deletes some transactions from the map open, and returns a note with their partitions and the cause.
-func removeUndecided(open map[openTxn]kadm.DescribedProducer, isUndecided func(openTxn) bool, cause error) []string {
+func removeUndecided(open map[topicinfo.OpenTxn]kadm.DescribedProducer, isUndecided func(topicinfo.OpenTxn) bool, cause error) []string {
 	var partitions []string
 	for o := range open {
 		if isUndecided(o) {
@@ -181,36 +212,19 @@ func removeUndecided(open map[openTxn]kadm.DescribedProducer, isUndecided func(o
 	return []string{fmt.Sprintf("%s: the broker may still end the open transactions there, but %v", where, cause)}
 }
 
-// isOpen reports whether a transaction in this state can still be open in a partition.
-func isOpen(state string) bool {
-	return state == "Ongoing" || state == "PrepareCommit" || state == "PrepareAbort"
-}
-
-func contains(topics txn.Topics, p entity.TopicPartition) bool {
-	return topics.Has(txn.NameInTxn(p.Topic), p.Number)
-}
-
-func hangingTransaction(d kadm.DescribedProducer, id string) *adminpb.HangingTransaction {
-	return &adminpb.HangingTransaction{
-		Topic: d.Topic, Partition: d.Partition, ProducerId: d.ProducerID, ProducerEpoch: int32(d.ProducerEpoch), StartOffset: d.CurrentTxnStartOffset,
-		LastMs: d.LastTimestamp, CoordinatorEpoch: d.CoordinatorEpoch, TransactionalId: id,
-		Abort: shell.Command("kcoord txns abort --topic %s --partition %s --producer-id %s --producer-epoch %s --yes", d.Topic, d.Partition, d.ProducerID, d.ProducerEpoch),
-	}
-}
-
-// hangingOf returns the hanging transaction of a producer in a partition.
-func (t *transactions) hangingOf(ctx context.Context, p entity.TopicPartition, producer int64, epoch int32) (*adminpb.HangingTransaction, error) {
-	found, failed, err := t.hanging(ctx, []*adminpb.TopicPartitions{{Topic: p.Topic, Partitions: []int32{p.Number}}})
+// Of returns the hanging transaction of a producer in a partition.
+func (f *Finder) Of(ctx context.Context, p entity.TopicPartition, producer txn.Producer) (Txn, error) {
+	found, failed, err := f.Find(ctx, inspect.Selection{{Topic: p.Topic, Partitions: []int32{p.Number}}})
 	if err != nil {
-		return nil, err
+		return Txn{}, err
 	}
 	for _, h := range found {
-		if h.GetProducerId() == producer && h.GetProducerEpoch() == epoch {
+		if h.ProducerID == int64(producer.ID) && h.ProducerEpoch == int16(producer.Epoch) {
 			return h, nil
 		}
 	}
 	if len(failed) > 0 {
-		return nil, status.Error(codes.Unavailable, failed[0])
+		return Txn{}, status.Error(codes.Unavailable, failed[0])
 	}
-	return nil, status.Errorf(codes.NotFound, "%s-%d: producer %d/%d has no hanging transaction there", p.Topic, p.Number, producer, epoch)
+	return Txn{}, status.Errorf(codes.NotFound, "%s: producer %d/%d has no hanging transaction there", p, producer.ID, producer.Epoch)
 }

@@ -1,125 +1,181 @@
-package admin
+package inspect
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// describeAtBroker asks the broker for one of its own groups. A failure becomes the error of the description.
-func describeAtBroker(ctx context.Context, b cluster.Brokers, id string, withOffsets bool) *adminpb.DescribedGroup {
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
-	defer cancel()
-	found, err := cluster.DescribeGroup(ctx, b, id)
-	d := brokerDescription(found)
-	if err == nil && withOffsets && found.Type != "share" { // share groups do not commit offsets
-		d.Offsets, err = offsetsAtBroker(ctx, b, id)
-		d.Uncommitted = uncommitted(d.Members, d.Offsets)
-		subscriptionAtBroker(d, found).mark(d.Offsets)
-	}
-	if err == nil {
-		d.Group, d.AtBroker = id, true
-		return d
-	}
-	if errors.Is(err, kerr.GroupIDNotFound) {
-		return undescribed(id, kerr.GroupIDNotFound)
-	}
-	d = undescribed(id, kerr.CoordinatorNotAvailable)
-	if e, is := errors.AsType[*kerr.Error](err); is {
-		d.ErrorCode = int32(e.Code)
-	}
-	d.AtBroker, d.State, d.Error = true, "Unknown", errorText(brokerError(err))
-	return d
+// Group is a group of either owner.
+type Group struct {
+	ID, Type string
+	cluster.Membership
+	// IsAtBroker means that the broker owns the name. The group may still be missing.
+	IsAtBroker bool
+	// Code is Kafka's error code if the group is missing or cannot be read. Problem then says why.
+	Code    int16
+	Problem string
+
+	Offsets  []cluster.Offset        // sorted; set by AddOffsets
+	Consumer *group.ConsumerObserved // nil unless Type is "consumer"
+
+	// The broker reports neither of these.
+	LastCommit time.Time
+	Rebalance  group.Rebalance
 }
 
-func undescribed(id string, e *kerr.Error) *adminpb.DescribedGroup {
-	return &adminpb.DescribedGroup{Group: id, ErrorCode: int32(e.Code), Error: e.Message, State: "Dead", Generation: -1}
-}
+// IsMissing reports whether the group's owner does not have it.
+func (g *Group) IsMissing() bool { return g.Code == kerr.GroupIDNotFound.Code }
 
-// brokerDescription converts the state and the members of a group.
-func brokerDescription(from cluster.Description) *adminpb.DescribedGroup {
-	d := &adminpb.DescribedGroup{Type: from.Type, ProtocolType: from.Type}
-	switch g := from.Group.(type) {
-	case *kmsg.DescribeGroupsResponseGroup: // Kafka does not report the generation
-		d.State, d.ProtocolType, d.Protocol, d.Generation = g.State, g.ProtocolType, g.Protocol, -1
-		for _, m := range g.Members {
-			d.Members = append(d.Members, member(m, g.ProtocolType == "consumer"))
-		}
-	case *kmsg.ConsumerGroupDescribeResponseGroup:
-		d.State, d.Protocol, d.Generation, d.AssignmentEpoch = g.State, g.AssignorName, g.Epoch, &g.AssignmentEpoch
-		d.Members = consumerMembers(&group.ConsumerObserved{ConsumerGroupDescribeResponseGroup: g})
-	case *kmsg.StreamsGroupDescribeResponseGroup:
-		d.State, d.Generation = g.State, g.Epoch
-		for _, m := range g.Members {
-			d.Members = append(d.Members, &adminpb.Member{
-				MemberId: m.MemberID, InstanceId: orEmpty(m.InstanceID), ClientId: m.ClientID, ClientHost: m.ClientHost,
-				Assignment: sourcePartitions(g.Topology, m.Assignment.ActiveTasks),
-			})
-		}
-	case *kmsg.ShareGroupDescribeResponseGroup:
-		d.State, d.Protocol, d.Generation = g.GroupState, g.Assignor, g.GroupEpoch
-		for _, m := range g.Members {
-			out := &adminpb.Member{MemberId: m.MemberID, ClientId: m.ClientID, ClientHost: m.ClientHost}
-			for _, t := range m.Assignment.TopicPartitions {
-				out.Assignment = append(out.Assignment, &adminpb.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
-			}
-			d.Members = append(d.Members, out)
-		}
-	}
-	slices.SortFunc(d.Members, func(a, b *adminpb.Member) int { return cmp.Compare(a.MemberId, b.MemberId) })
-	return d
-}
+// IsShareGroup reports whether the group is a share group. Those commit no offsets.
+func (g *Group) IsShareGroup() bool { return g.Type == cluster.ShareGroup }
 
-// sourcePartitions returns the partitions that the tasks of a streams group read.
-func sourcePartitions(topology *kmsg.StreamsGroupDescribeResponseGroupTopology, tasks []kmsg.TaskIDs) (topics []*adminpb.TopicPartitions) {
-	if topology == nil {
+// BrokerFailure returns an error if the broker could not be asked for the group.
+func (g *Group) BrokerFailure() error {
+	if !g.IsAtBroker || g.Code == 0 || g.IsMissing() {
 		return nil
 	}
-	for _, s := range topology.Subtopologies {
-		i := slices.IndexFunc(tasks, func(t kmsg.TaskIDs) bool { return t.SubtopologyID == s.SubtopologyID })
-		if i < 0 {
-			continue
-		}
-		for _, topic := range s.SourceTopics {
-			topics = append(topics, &adminpb.TopicPartitions{Topic: topic, Partitions: tasks[i].Partitions})
-		}
-		for _, t := range s.RepartitionSourceTopics {
-			topics = append(topics, &adminpb.TopicPartitions{Topic: t.Topic, Partitions: tasks[i].Partitions})
-		}
-	}
-	return topics
+	return status.Errorf(codes.Unavailable, "the broker owns group %q, and %s", g.ID, g.Problem)
 }
 
-// offsetsAtBroker returns the sorted offsets of a group of the broker, without log ranges and lags.
-func offsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]*adminpb.PartitionOffset, error) {
-	g := &cluster.Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
-	if err := cluster.AddOffsets(ctx, b, []*cluster.Group{g}); err != nil {
+// Subscription tells which topics the group reads.
+func (g *Group) Subscription() lag.Subscription { return lag.SubscriptionOf(g.Readers()) }
+
+// Group returns a group without its offsets. If mayAskBroker is false, a group of the broker is an AtBrokerError.
+func (in *Inspector) Group(ctx context.Context, id string, mayAskBroker bool) (*Group, error) {
+	o, err := AskGroup[group.Observed](ctx, in.Coordinator, group.Observe{Group: id})
+	if err == nil {
+		return OwnGroup(o), nil
+	}
+	if b := in.Brokers(); IsAtBroker(err) && b != nil && mayAskBroker {
+		return GroupAtBroker(ctx, b, id), nil
+	}
+	return nil, err
+}
+
+// GroupWithOffsets calls Group and AddOffsets.
+func (in *Inspector) GroupWithOffsets(ctx context.Context, id string, mayAskBroker bool) (*Group, error) {
+	g, err := in.Group(ctx, id, mayAskBroker)
+	if err != nil {
 		return nil, err
 	}
-	offsets := brokerOffsets(g)
-	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {
-		return entity.PartitionOf(a.Topic, a.Partition).Compare(entity.PartitionOf(b.Topic, b.Partition))
-	})
-	return offsets, nil
+	g.ID = id // a shard does not repeat an invalid id
+	return g, in.AddOffsets(ctx, g)
 }
 
-// brokerOffsets converts the committed offsets of a group of the broker.
-func brokerOffsets(g *cluster.Group) (offsets []*adminpb.PartitionOffset) {
-	for _, o := range g.Offsets {
-		if o.Offset >= 0 {
-			offsets = append(offsets, &adminpb.PartitionOffset{
-				Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: validText(o.Metadata),
-			})
+// OwnGroup converts a group of kcoord.
+func OwnGroup(o group.Observed) *Group {
+	d := cluster.Description{Group: o.DescribeGroupsResponseGroup}
+	if o.Consumer != nil {
+		d.Group = o.Consumer.ConsumerGroupDescribeResponseGroup
+	}
+	g := &Group{ID: o.Group, Type: o.Type, Membership: d.Membership(), Consumer: o.Consumer, LastCommit: o.LastCommit, Rebalance: o.Rebalance}
+	g.Generation = o.Generation
+	if e := kerr.TypedErrorForCode(o.ErrorCode); e != nil {
+		g.Code, g.Problem = o.ErrorCode, e.Message
+	}
+	return g
+}
+
+// GroupAtBroker asks the broker for a group without its offsets. A failure becomes the group's Code and Problem.
+func GroupAtBroker(ctx context.Context, b cluster.Brokers, id string) *Group {
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	d, err := cluster.DescribeGroup(ctx, b, id)
+	g := brokersGroup(id, d)
+	if err != nil {
+		g.fail(err)
+	}
+	return g
+}
+
+func brokersGroup(id string, d cluster.Description) *Group {
+	g := &Group{ID: id, Type: d.Type, Membership: d.Membership(), IsAtBroker: true}
+	slices.SortFunc(g.Members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
+	if c, isConsumer := d.Group.(*kmsg.ConsumerGroupDescribeResponseGroup); isConsumer {
+		g.Consumer = &group.ConsumerObserved{ConsumerGroupDescribeResponseGroup: c}
+	}
+	return g
+}
+
+// fail replaces a group of the broker with an error, so that nobody takes a partial answer for the whole.
+func (g *Group) fail(err error) {
+	*g = Group{ID: g.ID, IsAtBroker: true, Code: kerr.CoordinatorNotAvailable.Code, Problem: topicinfo.Explain(err).Error()}
+	g.State, g.Generation = "Unknown", -1
+	if e, is := errors.AsType[*kerr.Error](err); is {
+		g.Code = e.Code
+	}
+	if g.IsMissing() {
+		g.State, g.Problem = "Dead", kerr.GroupIDNotFound.Message
+	}
+}
+
+// AddOffsets reads the committed offsets of a group. A failure of the broker becomes the group's Code and Problem.
+func (in *Inspector) AddOffsets(ctx context.Context, g *Group) (err error) {
+	if !g.IsAtBroker {
+		g.Offsets, err = OwnOffsets(ctx, in.Coordinator, g.ID)
+		return err
+	}
+	b := in.Brokers()
+	if b == nil {
+		return AtBrokerError{ID: g.ID}
+	}
+	g.addBrokerOffsets(ctx, b)
+	in.checkNoHiddenOffsets(ctx, b, g)
+	return nil
+}
+
+func (g *Group) addBrokerOffsets(ctx context.Context, b cluster.Brokers) {
+	if g.Code != 0 || g.IsShareGroup() {
+		return
+	}
+	var err error
+	if g.Offsets, err = OffsetsAtBroker(ctx, b, g.ID); err != nil {
+		g.fail(err)
+	}
+}
+
+// OffsetsAtBroker returns the sorted offsets that the broker has for a group.
+func OffsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]cluster.Offset, error) {
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	g := &cluster.Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id}}
+	err := cluster.AddOffsets(ctx, b, []*cluster.Group{g})
+	return withoutNegative(g.Offsets), err
+}
+
+// withoutNegative drops the offsets that tools commit for "no offset".
+func withoutNegative(offsets []cluster.Offset) []cluster.Offset {
+	return slices.DeleteFunc(offsets, func(o cluster.Offset) bool { return o.Offset < 0 })
+}
+
+// OwnOffsets returns the sorted offsets of a group of kcoord.
+func OwnOffsets(ctx context.Context, c Coordinator, id string) (offsets []cluster.Offset, _ error) {
+	req := kmsg.NewOffsetFetchRequestGroup()
+	req.Group = id
+	resp, err := AskGroup[*kmsg.OffsetFetchResponseGroup](ctx, c, group.Fetch{OffsetFetchRequestGroup: &req})
+	if err != nil {
+		return nil, err
+	}
+	if resp.ErrorCode != 0 {
+		return nil, GroupStatus(resp.ErrorCode, id)
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			offsets = append(offsets, cluster.Offset{Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: *p.Metadata})
 		}
 	}
-	return offsets
+	return offsets, nil
 }

@@ -1,32 +1,34 @@
-package admin
+package inspect
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// The broker leaves groups and offsets out of its answers if the account may not describe them. The watcher has them from the log.
+// The broker leaves names and offsets out of its answers if the account may not describe them, and reports no error.
 
 // checkNoHiddenGroups fails if the broker's list lacks watched groups because of a missing right. The pattern may be nil.
-func (o owners) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group, pattern *regexp.Regexp) error {
-	if !isWatching(o()) {
+func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group, pattern *regexp.Regexp) error {
+	if !IsWatching(in.Node()) {
 		return nil
 	}
-	if s := o().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // the polls check an empty list
+	if s := in.Node().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // the polls check an empty list
 		return s.Problem
 	}
 	isListed := make(map[string]bool, len(listed))
 	for _, g := range listed {
 		isListed[g.Group] = true
 	}
-	id, isFound := o().Watcher().FindAny(func(id string) bool { return !isListed[id] && (pattern == nil || pattern.MatchString(id)) })
+	id, isFound := in.Node().Watcher().FindAny(func(id string) bool { return !isListed[id] && (pattern == nil || pattern.MatchString(id)) })
 	if !isFound {
 		return nil
 	}
@@ -36,23 +38,36 @@ func (o owners) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, list
 	return fmt.Errorf("kcoord's account may not describe some groups, such as %q: give it the right Describe on all groups", id)
 }
 
-// explainHiddenOffsets turns a description without offsets into an error, if they are hidden because of a missing right.
-func (o owners) explainHiddenOffsets(ctx context.Context, d *adminpb.DescribedGroup) *adminpb.DescribedGroup {
-	if d.ErrorCode != 0 || len(d.Offsets) > 0 || !isWatching(o()) {
-		return d
+// checkNoHiddenOffsets lets a group without offsets fail if the watcher has read some from the log, and a missing right hides them.
+func (in *Inspector) checkNoHiddenOffsets(ctx context.Context, b cluster.Brokers, g *Group) {
+	if g.Code != 0 || len(g.Offsets) > 0 || !IsWatching(in.Node()) {
+		return
 	}
-	watched := o().Watcher().Current(d.Group)
+	watched := in.Node().Watcher().Current(g.ID)
 	if len(watched) == 0 || len(watched[0].Changes) == 0 {
-		return d
+		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
 	defer cancel()
 	topic := watched[0].Changes[0].Topic
-	if _, _, err := cluster.New(o.brokers()).Topic(ctx, topic); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return d
+	if _, _, err := cluster.New(b).Topic(ctx, topic); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		g.fail(kerr.TopicAuthorizationFailed)
+		g.Problem = "kcoord's account may not see its offsets: give it the right Describe on the topic " + topic
 	}
-	d = undescribed(d.Group, kerr.TopicAuthorizationFailed)
-	d.AtBroker, d.State = true, "Unknown"
-	d.Error = validText(fmt.Sprintf("kcoord's account may not see its offsets: give it the right Describe on the topic %s", topic))
-	return d
+}
+
+// ErrHiddenTxns contains Kafka's name for the error, because kcoord txns take looks for that name.
+var ErrHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional ids (%s): give it the right Describe on all transactional ids",
+	kerr.TransactionalIDAuthorizationFailed.Message)
+
+// CheckNoHiddenTxns returns ErrHiddenTxns unless the account may describe an id that has no ACLs of its own. The broker
+// leaves hidden ids out of its lists without an error.
+func CheckNoHiddenTxns(ctx context.Context, b cluster.Brokers) error {
+	// Any broker checks the right. A search for the coordinator would create __transaction_state.
+	id := rand.Text() + "-kcoord-check"
+	found, err := cluster.LookUp(ctx, cluster.Broker(b, cluster.AnyBroker), entity.Txn, []string{id})
+	if found[id].IsDenied() {
+		return ErrHiddenTxns
+	}
+	return topicinfo.Explain(err)
 }

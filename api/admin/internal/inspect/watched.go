@@ -1,4 +1,4 @@
-package admin
+package inspect
 
 import (
 	"context"
@@ -9,12 +9,17 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// planPatience is how long a plan waits for the first read of the broker's log. It is shorter than the time limit of kcoord's commands.
-const planPatience = 20 * time.Second
+// IsWatching reports whether a node follows the broker's groups. n may be nil.
+func IsWatching(n *coordinator.Node) bool {
+	return n != nil && n.Watcher() != nil && n.CheckOwners() == nil
+}
 
-// syncWatcher waits until the history has the broker's latest changes of a group. It does nothing for kcoord's groups. n may be nil.
-func syncWatcher(ctx context.Context, n *coordinator.Node, id string, patience time.Duration) error {
-	if !isWatching(n) || n.HasGroup(id) {
+// SyncPatience is how long the lag waits for the watcher.
+const SyncPatience = 300 * time.Millisecond
+
+// SyncWatcher waits until the history has the broker's latest changes of a group. It does nothing for kcoord's groups. n may be nil.
+func SyncWatcher(ctx context.Context, n *coordinator.Node, id string, patience time.Duration) error {
+	if !IsWatching(n) || n.HasGroup(id) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -22,30 +27,30 @@ func syncWatcher(ctx context.Context, n *coordinator.Node, id string, patience t
 	return n.Watcher().Sync(ctx, id)
 }
 
-// watchWarnings waits briefly for the broker's latest changes, and says why the history may lack some. The function sync is a
+// WatchWarnings waits briefly for the broker's latest changes, and says why the history may lack some. The function sync is a
 // method of the watcher.
-func watchWarnings(ctx context.Context, n *coordinator.Node, sync func(context.Context) error) (warnings []string) {
-	if !isWatching(n) {
+func WatchWarnings(ctx context.Context, n *coordinator.Node, sync func(context.Context) error) (warnings []string) {
+	if !IsWatching(n) {
 		return nil
 	}
-	patience, s := listPatience, n.Watcher().Status()
+	patience, s := ListPatience, n.Watcher().Status()
 	if s.Problem != nil && !s.CurrentAt.IsZero() { // the brokers are probably down
 		patience /= 10
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := sync(ctx); err != nil {
-		warnings = append(warnings, validText("the history may lack changes at the broker: "+err.Error()))
+		warnings = append(warnings, "the history may lack changes at the broker: "+err.Error())
 	}
-	return append(warnings, sampledWarning(n)...)
+	return append(warnings, SampledWarning(n)...)
 }
 
-// groupWarnings is watchWarnings for a group that kcoord does not have.
-func groupWarnings(ctx context.Context, n *coordinator.Node, id string) []string {
+// GroupWarnings is WatchWarnings for a group that kcoord does not have.
+func GroupWarnings(ctx context.Context, n *coordinator.Node, id string) []string {
 	if n.Watcher() != nil {
-		return watchWarnings(ctx, n, func(ctx context.Context) error { return n.Watcher().Sync(ctx, id) })
+		return WatchWarnings(ctx, n, func(ctx context.Context) error { return n.Watcher().Sync(ctx, id) })
 	}
-	ctx, cancel := context.WithTimeout(ctx, listPatience)
+	ctx, cancel := context.WithTimeout(ctx, ListPatience)
 	defer cancel()
 	if a, _ := n.Owner(ctx, ownership.Question{Name: entity.Name{Kind: entity.Group, ID: id}, NoWait: true}); a.Owner == ownership.Broker {
 		return []string{"the broker owns the group, and kcoord records nothing there, because watch.enable is false"}
@@ -53,9 +58,10 @@ func groupWarnings(ctx context.Context, n *coordinator.Node, id string) []string
 	return nil
 }
 
-func sampledWarning(n *coordinator.Node) []string {
+// SampledWarning returns a warning if the watcher polls.
+func SampledWarning(n *coordinator.Node) []string {
 	if reason := n.Watcher().Status().Sampled; reason != nil {
-		return []string{validText("the history of the broker's groups is sampled, so it lacks changes between two polls: " + reason.Error())}
+		return []string{"the history of the broker's groups is sampled, so it lacks changes between two polls: " + reason.Error()}
 	}
 	return nil
 }

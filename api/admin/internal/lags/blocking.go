@@ -1,139 +1,161 @@
-package admin
+package lags
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
-// read_committed consumers cannot read past the first open transaction of a partition.
+// Blocking is the first open transaction in some partitions. read_committed consumers cannot read past it.
+type Blocking struct {
+	diagnosis.Blocker
+	Client     txn.Client // zero unless kcoord coordinates the transaction
+	Partitions []entity.TopicPartition
+
+	since time.Time // it has been open since then, or longer
+}
 
 // longOpen is the age from which a transaction is reported even for groups that have not read up to it yet. Most
 // transactions are much shorter.
 const longOpen = 10 * time.Second
 
-// addBlocking adds to the description of each group the open transactions that its read_committed consumers wait for.
-// It asks the brokers only about partitions in which a group lags.
-func (g *groups) addBlocking(ctx context.Context, described []*adminpb.DescribedGroup) error {
-	stable, failed := g.stableOffsets(ctx, described)
-	if len(stable) == 0 {
-		return failed
+// hasReached reports whether a consumer at an offset waits at a stable offset. The marker of an earlier transaction may be
+// directly before the open one. Consumers do not read markers, so their offset may be that of the marker.
+func hasReached(offset, stable int64) bool { return offset == stable || offset+1 == stable }
+
+type blockerFinder struct {
+	inspector *inspect.Inspector
+	brokers   Brokers
+}
+
+// addBlocking adds the transactions that each group waits for. It asks only about partitions with unread records.
+func (f blockerFinder) addBlocking(ctx context.Context, groups []Details) {
+	ends := map[entity.TopicPartition]int64{}
+	for _, d := range groups {
+		for _, p := range d.Partitions {
+			if p.hasUnread() {
+				ends[p.TopicPartition] = p.Log.End
+			}
+		}
 	}
-	first, err := g.firstOpen(ctx, slices.Collect(maps.Keys(stable)))
-	failed = cmp.Or(failed, err)
-	known, err := g.openTransactions(ctx, first)
-	if err != nil {
-		return err
-	}
-	for _, d := range described {
-		for _, o := range lagging(d) {
-			p := entity.PartitionOf(o.Topic, o.Partition)
-			producer, ok := first[p]
-			if !ok || nextOffset(o) > stable[p] { // only read_uncommitted consumers get past the stable offset
+	stable, stableErr := f.brokers.StableOffsets(ctx, ends)
+	first, firstErr := f.firstOpen(ctx, slices.Collect(maps.Keys(stable)))
+	var found []*Blocking
+	for i := range groups {
+		d := &groups[i]
+		for _, p := range d.Partitions {
+			b, at := first[p.TopicPartition], stable[p.TopicPartition]
+			if b == nil || !p.hasUnread() || p.next() > at { // only read_uncommitted consumers get past the stable offset
 				continue
 			}
-			x, since := known[producer.ProducerID], time.UnixMilli(producer.LastTimestamp)
-			if contains(x.Topics, p) {
-				since = x.Started
-			} else {
-				x = txn.Explanation{}
-			}
-			// The marker of an earlier transaction may be directly before the open transaction. Consumers do not read
-			// markers, so the group's offset may be that of the marker.
-			if nextOffset(o)+1 >= stable[p] || time.Since(since) > longOpen {
-				addPartition(blockingEntry(d, producer.ProducerID, x), p)
+			if hasReached(p.next(), at) || time.Since(b.since) > longOpen {
+				d.block(p.TopicPartition, *b)
 			}
 		}
+		found = append(found, d.Blocking...)
 	}
-	return cmp.Or(failed, g.nameBrokersTxns(ctx, described))
+	err := cmp.Or(stableErr, firstErr, f.nameAtBroker(ctx, found))
+	for i := range groups {
+		if err != nil && slices.ContainsFunc(groups[i].Partitions, func(p Partition) bool { return p.hasUnread() }) {
+			groups[i].BlockingUnknown = err
+		}
+	}
 }
 
-// nameBrokersTxns finds the blocking transactions that the broker coordinates.
-func (g *groups) nameBrokersTxns(ctx context.Context, described []*adminpb.DescribedGroup) error {
-	unknown := map[int64][]*adminpb.BlockingTransaction{}
-	for _, d := range described {
-		for _, b := range d.Blocking {
-			if b.TransactionalId == "" {
-				unknown[b.ProducerId] = append(unknown[b.ProducerId], b)
-			}
-		}
-	}
-	if len(unknown) == 0 {
-		return nil
-	}
-	listed, err := g.owners.brokerTxns(ctx, &adminpb.ListTransactionsRequest{ProducerIds: slices.Collect(maps.Keys(unknown))}, nil, nil)
-	for _, x := range listed {
-		for _, b := range unknown[x.ProducerId] {
-			if isOpen(x.State) {
-				b.TransactionalId, b.AtBroker = x.TransactionalId, true
-			}
-		}
-	}
-	open, _ := g.broker.describeOpen(ctx, listed) // after an error, only the start is missing
-	for _, x := range open {
-		for _, b := range unknown[x.ProducerId] {
-			b.StartedMs = x.StartedMs
-		}
-	}
-	return err
+func (p *Partition) hasUnread() bool {
+	return p.Log != nil && !p.IsUnsubscribed && p.next() < p.Log.End
 }
 
-// stableOffsets returns the first offset that read_committed consumers cannot read, for each partition in which a group
-// lags and a transaction is open. The broker was asked for the ends of the partitions first, and then for their stable
-// offsets. So if a stable offset is lower than the end, a transaction is open.
-func (g *groups) stableOffsets(ctx context.Context, described []*adminpb.DescribedGroup) (map[entity.TopicPartition]int64, error) {
-	ends, topics := map[entity.TopicPartition]int64{}, map[string]bool{}
-	for _, d := range described {
-		for _, o := range lagging(d) {
-			ends[entity.PartitionOf(o.Topic, o.Partition)] = o.GetEndOffset()
-			topics[o.Topic] = true
-		}
+// next returns the offset at which the group continues to read. Without an offset, that is the start of the log.
+func (p *Partition) next() int64 {
+	if p.Offset >= 0 {
+		return p.Offset
 	}
-	listed, err := g.broker.stableOffsets(ctx, slices.Sorted(maps.Keys(topics)))
-	stable := map[entity.TopicPartition]int64{}
-	for p, end := range ends {
-		switch o, ok := listed.Lookup(p.Topic, p.Number); {
-		case ok && o.Err != nil:
-			err = cmp.Or(err, fmt.Errorf("%s-%d: %w", p.Topic, p.Number, o.Err))
-		case ok && o.Offset < end:
-			stable[p] = o.Offset
-		}
-	}
-	return stable, err
+	return p.Log.Start
 }
 
-// firstOpen returns the producer of the first open transaction in each partition.
-func (g *groups) firstOpen(ctx context.Context, partitions []entity.TopicPartition) (map[entity.TopicPartition]kadm.DescribedProducer, error) {
-	var wanted []*adminpb.TopicPartitions
-	for _, p := range partitions {
-		wanted = append(wanted, &adminpb.TopicPartitions{Topic: p.Topic, Partitions: []int32{p.Number}})
+func (d *Details) block(p entity.TopicPartition, by Blocking) {
+	for _, b := range d.Blocking {
+		if b.ProducerID == by.ProducerID && b.TransactionalID == by.TransactionalID {
+			b.Partitions = append(b.Partitions, p)
+			return
+		}
 	}
-	open, failed, err := g.broker.openTxns(ctx, wanted)
+	by.Partitions = []entity.TopicPartition{p}
+	d.Blocking = append(d.Blocking, &by)
+}
+
+// blockersAt returns the open transactions at some positions. After an error, some are missing or have no name. The
+// commits of a group then show that it is stuck.
+func (f blockerFinder) blockersAt(ctx context.Context, positions map[lag.Position]bool, logs lag.Ranges) map[lag.Position]*diagnosis.Blocker {
+	ends := map[entity.TopicPartition]int64{}
+	for p := range positions {
+		ends[p.Partition] = logs[p.Topic][p.Number].End
+	}
+	stable, _ := f.brokers.StableOffsets(ctx, ends)
+	blockers := map[lag.Position]*diagnosis.Blocker{}
+	var blocked []entity.TopicPartition
+	for p := range positions {
+		if at, isOpen := stable[p.Partition]; isOpen && hasReached(p.Offset, at) {
+			blockers[p] = &diagnosis.Blocker{ProducerID: -1}
+			blocked = append(blocked, p.Partition)
+		}
+	}
+	first, _ := f.firstOpen(ctx, blocked)
+	_ = f.nameAtBroker(ctx, slices.Collect(maps.Values(first)))
+	for p := range blockers {
+		if b := first[p.Partition]; b != nil {
+			blockers[p] = &b.Blocker
+		}
+	}
+	return blockers
+}
+
+// firstOpen returns the first open transaction in each partition. Only kcoord's transactions have names.
+func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicPartition) (map[entity.TopicPartition]*Blocking, error) {
+	if len(partitions) == 0 {
+		return nil, nil
+	}
+	open, failed, brokerErr := f.brokers.OpenTxns(ctx, entity.ByTopic(partitions))
 	if len(failed) > 0 {
-		err = errors.New(failed[0])
+		brokerErr = errors.New(failed[0])
 	}
-	first := map[entity.TopicPartition]kadm.DescribedProducer{}
+	producers := map[entity.TopicPartition]kadm.DescribedProducer{}
 	for o, d := range open {
-		if f, ok := first[o.TopicPartition]; !ok || d.CurrentTxnStartOffset < f.CurrentTxnStartOffset {
-			first[o.TopicPartition] = d
+		if other, ok := producers[o.TopicPartition]; !ok || o.Start < other.CurrentTxnStartOffset {
+			producers[o.TopicPartition] = d
 		}
 	}
-	return first, err
+	own, err := f.ownTxns(ctx, producers)
+	if err != nil {
+		return nil, err
+	}
+	first := map[entity.TopicPartition]*Blocking{}
+	for p, d := range producers {
+		b := &Blocking{Blocker: diagnosis.Blocker{ProducerID: d.ProducerID}, since: time.UnixMilli(d.LastTimestamp)}
+		if x := own[d.ProducerID]; inspect.HasPartition(x.Topics, p) {
+			b.TransactionalID, b.Client = x.TransactionalID, x.Owner
+			b.Started, b.since = x.Started, x.Started
+		}
+		first[p] = b
+	}
+	return first, brokerErr
 }
 
-// openTransactions returns the open transactions of some producers, by producer id. It leaves out those that kcoord
+// ownTxns returns the open transactions of some producers, by producer id. It leaves out those that kcoord
 // does not coordinate.
-func (g *groups) openTransactions(ctx context.Context, producers map[entity.TopicPartition]kadm.DescribedProducer) (map[int64]txn.Explanation, error) {
+func (f blockerFinder) ownTxns(ctx context.Context, producers map[entity.TopicPartition]kadm.DescribedProducer) (map[int64]txn.Explanation, error) {
 	known := map[int64]txn.Explanation{}
 	if len(producers) == 0 {
 		return known, nil
@@ -142,59 +164,48 @@ func (g *groups) openTransactions(ctx context.Context, producers map[entity.Topi
 	for _, d := range producers {
 		list.ProducerIDs = append(list.ProducerIDs, d.ProducerID)
 	}
-	listed, err := listTxns(ctx, g.coordinator, list)
+	listed, err := inspect.ListTxns(ctx, f.inspector.Coordinator, list)
 	if err != nil {
 		return nil, err
 	}
 	for _, l := range listed {
-		x, err := askTxn[txn.Explanation](ctx, g.coordinator, txn.Explain{TransactionalID: l.GetTransactionalId()})
+		x, err := inspect.AskTxn[txn.Explanation](ctx, f.inspector.Coordinator, txn.Explain{TransactionalID: l.TransactionalID})
 		if err != nil {
 			return nil, err
 		}
-		if isOpen(x.Status) {
+		if inspect.IsOpen(x.Status) {
 			known[int64(x.Producer.ID)] = x
 		}
 	}
 	return known, nil
 }
 
-// lagging returns the partitions that have records after the group's offset.
-func lagging(d *adminpb.DescribedGroup) []*adminpb.PartitionOffset {
-	return slices.DeleteFunc(slices.Concat(d.Offsets, d.Uncommitted), func(o *adminpb.PartitionOffset) bool {
-		return nextOffset(o) >= o.GetEndOffset()
-	})
-}
-
-// nextOffset returns the offset at which a group continues to read. Without a committed offset, it returns the start of
-// the partition.
-func nextOffset(o *adminpb.PartitionOffset) int64 {
-	if o.GetOffset() >= 0 {
-		return o.GetOffset()
-	}
-	return o.GetStartOffset()
-}
-
-// blockingEntry returns the entry for a producer's transaction in the description of a group. It adds the entry if it
-// does not exist yet. The argument x is empty if kcoord does not know the transaction.
-func blockingEntry(d *adminpb.DescribedGroup, producer int64, x txn.Explanation) *adminpb.BlockingTransaction {
-	for _, b := range d.Blocking {
-		if b.ProducerId == producer && b.TransactionalId == x.TransactionalID {
-			return b
+// nameAtBroker completes the transactions that the broker coordinates.
+func (f blockerFinder) nameAtBroker(ctx context.Context, all []*Blocking) error {
+	unnamed := map[int64][]*Blocking{}
+	for _, b := range all {
+		if b.TransactionalID == "" {
+			unnamed[b.ProducerID] = append(unnamed[b.ProducerID], b)
 		}
 	}
-	b := &adminpb.BlockingTransaction{
-		TransactionalId: x.TransactionalID, ProducerId: producer, ClientId: x.Owner.ID, ClientHost: x.Owner.Host, StartedMs: millis(x.Started),
+	if len(unnamed) == 0 {
+		return nil
 	}
-	d.Blocking = append(d.Blocking, b)
-	return b
-}
-
-func addPartition(b *adminpb.BlockingTransaction, p entity.TopicPartition) {
-	for _, t := range b.Partitions {
-		if t.Topic == p.Topic {
-			t.Partitions = append(t.Partitions, p.Number)
-			return
+	listed, err := f.inspector.TxnsAtBroker(ctx, txn.List{ProducerIDs: slices.Collect(maps.Keys(unnamed)), LongerThan: -1}, nil)
+	ids := inspect.OpenIDs(listed)
+	if len(ids) == 0 {
+		return err
+	}
+	described, _ := f.brokers.DescribeTxns(ctx, ids...) // after an error, only the start is missing
+	for _, l := range listed {
+		for _, b := range unnamed[l.ProducerID] {
+			if inspect.IsOpen(l.TransactionState) {
+				b.TransactionalID, b.IsAtBroker = l.TransactionalID, true
+			}
+			if d := described[l.TransactionalID]; inspect.IsOpen(d.State) && d.ProducerID == l.ProducerID && d.StartTimestamp > 0 {
+				b.Started = time.UnixMilli(d.StartTimestamp)
+			}
 		}
 	}
-	b.Partitions = append(b.Partitions, &adminpb.TopicPartitions{Topic: p.Topic, Partitions: []int32{p.Number}})
+	return err
 }

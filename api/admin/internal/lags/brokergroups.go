@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -18,27 +18,6 @@ const (
 	maxStale = time.Minute
 )
 
-// BrokerList has the broker's groups.
-type BrokerList struct {
-	*adminpb.ListGroupsResponse
-	Sampled string // as in SurveyGroupsResponse
-
-	topics map[string][]topicLag // of the groups that SetLag has got
-}
-
-func failedList(err error) *BrokerList {
-	return &BrokerList{ListGroupsResponse: &adminpb.ListGroupsResponse{BrokerUnknown: errorText(err)}}
-}
-
-// SetLag sets the lag of a group from that of its partitions.
-func (b *BrokerList) SetLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnds, hasAges bool) {
-	if b.topics == nil {
-		b.topics = map[string][]topicLag{}
-	}
-	sumLag(l, offsets, lacksEnds, hasAges)
-	b.topics[l.Group] = topicsOf(offsets, lacksEnds, hasAges)
-}
-
 // brokerGroups shares the list of the broker's groups between calls.
 type brokerGroups struct {
 	mu         sync.Mutex
@@ -49,7 +28,7 @@ type brokerGroups struct {
 }
 
 // get returns a recent list, or nil if ctx ends before there is one.
-func (b *brokerGroups) get(ctx context.Context, backend Backend) *BrokerList {
+func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *BrokerList {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if time.Now().Before(b.reuseUntil) {
@@ -60,7 +39,7 @@ func (b *brokerGroups) get(ctx context.Context, backend Backend) *BrokerList {
 	}
 	if b.running == nil {
 		b.running = make(chan struct{})
-		go b.list(backend)
+		go b.refresh(list)
 	}
 	if b.latest != nil && b.took > patience { // waiting would be in vain
 		return b.latest
@@ -75,12 +54,11 @@ func (b *brokerGroups) get(ctx context.Context, backend Backend) *BrokerList {
 	return b.latest
 }
 
-func (b *brokerGroups) list(backend Backend) {
+func (b *brokerGroups) refresh(list func() *BrokerList) {
 	began := time.Now()
 	var resp *BrokerList
-	list := func() { resp = backend.BrokerGroups(context.Background()) } // each of its steps has a time limit
-	if err := panics.Catch(list); err != nil {
-		resp = failedList(err)
+	if err := panics.Catch(func() { resp = list() }); err != nil {
+		resp = &BrokerList{BrokerGroups: inspect.BrokerGroups{Err: err}}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

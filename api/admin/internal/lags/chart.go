@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -22,35 +22,49 @@ const (
 	// A range is divided into minSteps to maxSteps parts. Groups with many partitions get fewer, so that the brokers are
 	// asked for about maxEnds ends.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
-	// rangesTimeout and linesTimeout limit the waits for the brokers. An unfinished search continues in the background.
-	rangesTimeout = time.Second
-	linesTimeout  = 2 * time.Second
+	// chartRangesTimeout and linesTimeout limit the waits for the brokers. An unfinished search continues in the background.
+	chartRangesTimeout = time.Second
+	linesTimeout       = 2 * time.Second
 )
 
-// ListGroupLag compares the offsets in a group's history with the ends that its partitions had at those times.
-func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequest) (*adminpb.ListGroupLagResponse, error) {
+// Chart is the lag of a group over time.
+type Chart struct {
+	Points  []ChartPoint
+	Unknown string // why the lag at some points is unknown or incomplete
+}
+
+// ChartPoint is the lag at a time. Unknown values are nil.
+type ChartPoint struct {
+	At      int64
+	Records *int64
+	Seconds *float64
+}
+
+// Chart compares the offsets in a group's history with the ends that its partitions had at those times.
+// Times are in milliseconds since 1970. With zeros, it covers the last hour.
+func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Chart, error) {
 	now := time.Now().UnixMilli()
-	until := min(cmp.Or(req.GetUntilMs(), now), now)
-	since := cmp.Or(req.GetSinceMs(), until-time.Hour.Milliseconds())
+	until = min(cmp.Or(until, now), now)
+	since = cmp.Or(since, until-time.Hour.Milliseconds())
 	if since < 0 || since >= until {
 		return nil, status.Errorf(codes.InvalidArgument, "the range from %d to %d is empty: use a since_ms after 1970, before until_ms and before now", since, until)
 	}
-	node, err := s.Backend.Node()
+	node, err := s.node()
 	if err != nil {
 		return nil, err
 	}
 	p := plot{since: since, until: until, isWatching: node.Watcher() != nil, spacing: func(at int64) int64 {
 		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
-	offsets, err := s.Backend.Offsets(ctx, req.GetGroup())
+	offsets, err := s.currentPartitions(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	events, err := s.events(ctx, node, req.GetGroup(), offsets, since, min(until+4*p.spacing(until), now), now)
+	events, err := s.events(ctx, node, id, offsets, since, min(until+4*p.spacing(until), now), now)
 	if err != nil {
 		return nil, err
 	}
-	resp := &adminpb.ListGroupLagResponse{HistoryOff: !node.HasHistory()}
+	resp := &Chart{}
 	if len(events) == 0 {
 		return resp, nil
 	}
@@ -58,8 +72,22 @@ func (s *Server) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLagRequ
 	p.step = stepFor(until-max(since, events[0].At.UnixMilli()), int64(min(max(maxEnds/max(partitions, 1), minSteps), maxSteps)))
 	points := p.choose(events)
 	clearUnsubscribed(points, offsets)
-	resp.Points, resp.EndsUnknown = s.measure(ctx, points, offsets, now)
+	resp.Points, resp.Unknown = s.measure(ctx, points, offsets, now)
 	return resp, nil
+}
+
+// currentPartitions returns nothing for a group of the broker that is not watched.
+func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition, error) {
+	node := s.Inspector.Node()
+	_ = inspect.SyncWatcher(ctx, node, id, inspect.SyncPatience) // otherwise the chart lacks the latest events
+	g, err := s.Inspector.GroupWithOffsets(ctx, id, inspect.IsWatching(node))
+	switch {
+	case inspect.IsAtBroker(err), inspect.IsHidden(err):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return PartitionsOf(g), g.BrokerFailure()
 }
 
 // unsubscribed stands for the offset in a topic that the group has left. No record waits behind it.
@@ -67,11 +95,11 @@ const unsubscribed = math.MaxInt64
 
 // clearUnsubscribed ends the lag in the topics that the group has left. The history has no subscriptions, so a partition counts
 // until its offset has reached the current one.
-func clearUnsubscribed(points []point, current []*adminpb.PartitionOffset) {
+func clearUnsubscribed(points []point, current []Partition) {
 	left := map[timeline.Partition]int64{}
 	for _, o := range current {
-		if o.GetUnsubscribed() {
-			left[timeline.Partition{Topic: o.Topic, Number: o.Partition}] = o.Offset
+		if o.IsUnsubscribed {
+			left[o.TopicPartition] = o.Offset
 		}
 	}
 	for i := 0; i < len(points) && len(left) > 0; i++ {
@@ -86,10 +114,10 @@ func clearUnsubscribed(points []point, current []*adminpb.PartitionOffset) {
 
 // events returns the events of a range, from the last sample before it on. If the range ends now, the last event is a
 // sample of the current offsets.
-func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, offsets []*adminpb.PartitionOffset, since, until, now int64) ([]history.Event, error) {
+func (s *Service) events(ctx context.Context, node *coordinator.Node, id string, offsets []Partition, since, until, now int64) ([]history.Event, error) {
 	last, err := node.GroupHistory(ctx, id, history.Query{Until: time.UnixMilli(since), Kinds: []history.Kind{history.Progress}, Last: 1})
 	if err != nil {
-		return nil, s.Backend.Status(err)
+		return nil, inspect.Status(err)
 	}
 	q := history.Query{Until: time.UnixMilli(until), Kinds: offsetKinds}
 	if len(last) > 0 {
@@ -97,37 +125,39 @@ func (s *Server) events(ctx context.Context, node *coordinator.Node, id string, 
 	}
 	events, err := node.GroupHistory(ctx, id, q)
 	if err != nil || until < now {
-		return events, s.Backend.Status(err)
+		return events, inspect.Status(err)
 	}
 	if len(offsets) == 0 && len(events) == 0 {
 		return nil, nil
 	}
 	current := history.Event{At: time.UnixMilli(now), Kind: history.Progress}
 	for _, o := range offsets {
-		current.Changes = append(current.Changes, history.Change{Topic: o.Topic, Partition: o.Partition, After: history.Position{Offset: o.Offset}})
+		current.Changes = append(current.Changes, history.Change{Topic: o.Topic, Partition: o.Number, After: history.Position{Offset: o.Offset}})
 	}
 	return append(events, current), nil
 }
 
 // measure returns the lag at some points, and the reason if some are unknown.
-func (s *Server) measure(ctx context.Context, points []point, current []*adminpb.PartitionOffset, now int64) (measured []*adminpb.LagPoint, unknown string) {
-	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Backend.HasAges()}
-	rangesCtx, cancel := context.WithTimeout(ctx, rangesTimeout)
+func (s *Service) measure(ctx context.Context, points []point, current []Partition, now int64) (measured []ChartPoint, unknown string) {
+	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Logs.HasAges()}
+	rangesCtx, cancel := context.WithTimeout(ctx, chartRangesTimeout)
 	defer cancel()
-	logs, err := s.Backend.Ranges(rangesCtx, c.topics())
+	logs, err := s.Logs.Ranges(rangesCtx, c.topics())
 	c.askForEnds(logs)
 	c.findUncommitted(logs)
 	linesCtx, cancel := context.WithTimeout(ctx, linesTimeout)
 	defer cancel()
-	c.lines = s.Backend.Lines(linesCtx, c.queries)
+	c.lines = s.Logs.PastAges.Find(linesCtx, c.queries)
 	if c.hasAges {
 		c.askForAges()
-		c.lines = s.Backend.Lines(linesCtx, c.queries)
+		c.lines = s.Logs.PastAges.Find(linesCtx, c.queries)
 	}
-	unknown = errorText(err)
+	if err != nil {
+		unknown = err.Error()
+	}
 	for _, p := range points {
 		m := c.measure(p)
-		if m.Lag == nil && len(p.offsets) > 0 && linesCtx.Err() != nil {
+		if m.Records == nil && len(p.offsets) > 0 && linesCtx.Err() != nil {
 			unknown = cmp.Or(unknown, "the brokers have not found all end offsets yet: try again")
 		}
 		measured = append(measured, m)
@@ -148,16 +178,6 @@ type chart struct {
 	lines   []*timeline.Line // one for each query
 	// uncommitted are the partitions that have records, but no offset at the last point.
 	uncommitted []timeline.Partition
-}
-
-func readTopics(current []*adminpb.PartitionOffset) map[string]bool {
-	read := map[string]bool{}
-	for _, o := range current {
-		if !o.GetUnsubscribed() {
-			read[o.Topic] = true
-		}
-	}
-	return read
 }
 
 func (c *chart) topics() []string {
@@ -194,11 +214,9 @@ func (c *chart) findUncommitted(logs lag.Ranges) {
 		return
 	}
 	last := c.points[len(c.points)-1]
-	for topic := range c.read {
-		for number, log := range logs[topic] {
-			if partition := (timeline.Partition{Topic: topic, Number: number}); log.Start < log.End && last.lacks(partition) {
-				c.uncommitted = append(c.uncommitted, partition)
-			}
+	for _, p := range withRecords(logs, c.read) {
+		if last.lacks(p) {
+			c.uncommitted = append(c.uncommitted, p)
 		}
 	}
 }
@@ -237,9 +255,9 @@ func (c *chart) endAt(query int, at, offset int64) (end int64, isKnown bool) {
 	return end, isKnown && (end > log.Start || offset >= end) // otherwise the records of that time are deleted
 }
 
-func (c *chart) measure(p point) *adminpb.LagPoint {
+func (c *chart) measure(p point) ChartPoint {
 	var total lag.Total
-	m := &adminpb.LagPoint{AtMs: p.at}
+	m := ChartPoint{At: p.at}
 	for i, q := range c.queries {
 		offset, ok := p.offsetIn(q)
 		if !ok {
@@ -252,9 +270,9 @@ func (c *chart) measure(p point) *adminpb.LagPoint {
 		total.Add(lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
 	}
 	if records, isKnown := total.Lag(); isKnown && (records > 0 || !slices.ContainsFunc(c.uncommitted, p.lacks)) {
-		m.Lag = &records
+		m.Records = &records
 		if c.hasAges || records == 0 {
-			m.LagSeconds = total.Seconds()
+			m.Seconds = total.Seconds()
 		}
 	}
 	return m

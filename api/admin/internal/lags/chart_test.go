@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag"
@@ -13,7 +14,7 @@ import (
 
 // steadyBroker has a partition with the offsets from 20 to 99. Their timestamps are a minute apart.
 type steadyBroker struct {
-	Backend
+	Brokers
 	zero int64 // the time of offset 0
 }
 
@@ -21,10 +22,6 @@ const minute = 60_000
 
 func (steadyBroker) Ranges(context.Context, []string) (lag.Ranges, error) {
 	return lag.Ranges{"t": {0: {Start: 20, End: 100, TopicID: [16]byte{1}}}}, nil
-}
-
-func (b steadyBroker) Lines(ctx context.Context, queries []timeline.Query) []*timeline.Line {
-	return (&timeline.Finder{Brokers: b}).Find(context.WithoutCancel(ctx), queries)
 }
 
 func (b steadyBroker) Search(_ context.Context, asked map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
@@ -40,25 +37,26 @@ func (steadyBroker) Read(context.Context, map[timeline.Partition]timeline.Span) 
 	return nil
 }
 
-func (steadyBroker) HasAges() bool { return true }
+func TestMeasure(t *testing.T) { synctest.Test(t, testMeasure) }
 
-func TestMeasure(t *testing.T) {
+func testMeasure(t *testing.T) {
 	now := time.Now().UnixMilli()
 	b := steadyBroker{zero: now - 120*minute}
 	at := func(minutes, offset int64, topicID byte) point {
 		return point{b.zero + minutes*minute, positions{{Topic: "t"}: {offset, [16]byte{topicID}}}}
 	}
-	points, unknown := (&Server{Backend: b}).measure(t.Context(), []point{
+	logs := &Logs{Brokers: b, HasAges: func() bool { return true }, PastAges: &timeline.Finder{Brokers: b}}
+	points, unknown := (&Service{Logs: logs}).measure(t.Context(), []point{
 		at(10, 5, 1),  // the records of that time are deleted
 		at(30, 25, 2), // the topic was created again
 		at(40, 40, 1), at(50, 40, 0), at(100, 40, 1), at(110, 40, 1), at(120, 40, 1),
 	}, nil, now)
 	var got []string
 	for _, p := range points {
-		if p.Lag == nil {
+		if p.Records == nil {
 			got = append(got, "-")
 		} else {
-			got = append(got, fmt.Sprint(p.GetLag(), "/", p.GetLagSeconds()/60))
+			got = append(got, fmt.Sprint(*p.Records, "/", *p.Seconds/60))
 		}
 	}
 	if want := "- - 0/0 10/10 60/60 60/70 60/80"; strings.Join(got, " ") != want || unknown != "" {

@@ -1,99 +1,104 @@
 package lags
 
 import (
+	"context"
+	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Judge gives groups their lag and their findings from the shared snapshot.
+// Judge gives groups their lag and their findings.
 type Judge struct {
-	Node     *coordinator.Node
-	Snapshot *lag.Snapshot // nil: there is none yet
+	Node      *coordinator.Node
+	Snapshot  *lag.Snapshot // the shared one; nil: there is none yet
+	Unwatched *lag.Snapshot // from a BrokerList; may be nil
 }
 
-// subject is what a listing knows about a group.
-type subject struct {
-	id, groupType           string
-	isAtBroker              bool
-	movingTo, mirrorProblem string
-	lost                    int64 // for a group that the snapshot lacks
+// Finding is a finding with its explanation.
+type Finding struct {
+	diagnosis.Finding
+	Text, Command string
 }
 
-const ownerKcoord, ownerBroker = "kcoord", "broker"
+// Verdict has the lag of a group, and the facts for its findings.
+type Verdict struct {
+	Lag lag.Group // it has no partitions if the lag is unknown
 
-func subjectOf(l *adminpb.ListedGroup) subject {
-	return subject{l.Group, l.Type, l.Owner == ownerBroker, l.MovingTo, l.MirrorProblem, l.GetLostRecords()}
+	isShared bool // Lag is from the shared snapshot
+	facts    diagnosis.Facts
+	at       time.Time
 }
 
-// find finds no group while it moves, because its offsets may be incomplete.
-func (j Judge) find(s *subject) (lag.Group, bool) {
-	if j.Snapshot == nil || s.movingTo != "" {
-		return lag.Group{}, false
+// StartJudge gets the shared snapshot in the background. The result waits for it.
+func (s *Service) StartJudge(ctx context.Context) func() Judge {
+	j := Judge{Node: s.Inspector.Node()}
+	var getting sync.WaitGroup
+	getting.Go(func() {
+		_ = panics.Catch(func() { j.Snapshot = s.Cache.Quick(ctx, Source(j.Node, s.Logs)) }) // the groups are then not judged
+	})
+	return func() Judge {
+		getting.Wait()
+		return j
 	}
-	return j.Snapshot.Find(int(coordinator.ShardOf(s.id, int(j.Node.Partitions()))), s.id)
 }
 
-// facts returns the facts of a group, and their time. The arguments g and isFound are the results of find.
-func (j Judge) facts(s *subject, g *lag.Group, isFound bool) (f diagnosis.Facts, at time.Time) {
-	if isFound {
-		f, at = j.Snapshot.Facts(g), g.At()
+// Verdict judges a group. Only the shared snapshot has the facts for all findings. It is not used for a moving group, whose
+// offsets may be incomplete there.
+func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
+	if j.Snapshot != nil && l.MovingTo == "" {
+		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
+	}
+	if v.isShared {
+		v.facts, v.at = j.Snapshot.Facts(&v.Lag), v.Lag.At()
 	} else {
-		f, at = diagnosis.Facts{Group: s.id, Lost: s.lost, Unjudged: j.whyMissing(s)}, time.Now()
+		if j.Unwatched != nil && l.IsAtBroker {
+			v.Lag, _ = j.Unwatched.Find(0, l.ID)
+		}
+		v.facts, v.at = diagnosis.Facts{Group: l.ID, Lost: v.Lag.Lost(), Unjudged: j.whyMissing(l)}, time.Now()
 	}
-	f.MirrorProblem = s.mirrorProblem
-	return f, at
+	v.facts.MirrorProblem = l.MirrorProblem
+	return v
 }
 
-func (j Judge) whyMissing(s *subject) string {
+// FindingsOf returns the findings of a described group.
+func (j Judge) FindingsOf(l *inspect.Listed, d *Details) []Finding {
+	v := j.Verdict(l)
+	if !v.isShared {
+		v.facts.Lost = d.Lost()
+	}
+	return v.Findings()
+}
+
+func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
-	case s.movingTo != "":
+	case l.MovingTo != "":
 		return "it is being moved"
-	case s.groupType == "share":
+	case l.Type == "share":
 		return "it is a share group, which commits no offsets. Use kafka-share-groups to see its progress"
-	case s.isAtBroker && j.Node.Watcher() == nil:
+	case l.IsAtBroker && j.Node.Watcher() == nil:
 		return "the broker owns it, and watch.enable is false"
 	case j.Snapshot == nil:
 		return "kcoord is still computing the lag"
-	case s.isAtBroker && j.Snapshot.BrokerUnknown != nil:
+	case l.IsAtBroker && j.Snapshot.BrokerUnknown != nil:
 		return j.Snapshot.BrokerUnknown.Error()
-	case !s.isAtBroker && j.Snapshot.GroupsUnknown != nil:
+	case !l.IsAtBroker && j.Snapshot.GroupsUnknown != nil:
 		return j.Snapshot.GroupsUnknown.Error()
-	case s.isAtBroker && !j.Node.Watcher().IsCurrent(s.id): // the broker lists a group for a while after its last offset has gone
+	case l.IsAtBroker && !j.Node.Watcher().IsCurrent(l.ID): // the broker lists a group for a while after its last offset has gone
 		return "kcoord sees neither offsets nor members of it. If its offsets were deleted, kcoord groups restore brings them back"
 	}
 	return "kcoord has not computed its lag yet"
 }
 
-// Complete sets the lag and the findings of a group whose owner, move and mirror's state are set.
-func (j Judge) Complete(l *adminpb.ListedGroup) {
-	s := subjectOf(l)
-	g, isFound := j.find(&s)
-	if isFound {
-		setLag(l, &g)
+// Findings returns the findings, the most serious first.
+func (v *Verdict) Findings() (all []Finding) {
+	for _, found := range diagnosis.Diagnose(&v.facts, v.at) {
+		text, command := diagnosis.Explain(&v.facts, found.Kind, v.at)
+		all = append(all, Finding{found, text, command})
 	}
-	f, at := j.facts(&s, &g, isFound)
-	for _, found := range diagnosis.Diagnose(&f, at) {
-		text, command := diagnosis.Explain(&f, found.Kind, at)
-		m := &adminpb.Finding{Kind: string(found.Kind), Severe: found.Kind.IsSevere(), Text: validText(text), Command: command}
-		if !found.Since.IsZero() {
-			m.SinceMs = new(found.Since.UnixMilli())
-		}
-		l.Findings = append(l.Findings, m)
-	}
-}
-
-// setLag copies the lag of a group to its message.
-func setLag(l *adminpb.ListedGroup, g *lag.Group) {
-	if records, isKnown := g.Lag(); isKnown {
-		l.Lag = &records
-	}
-	if change, isKnown := g.Change(); isKnown {
-		l.LagChange = &change
-	}
-	l.LagSeconds, l.UncommittedPartitions = g.Seconds(), int32(g.Uncommitted)
-	l.LostRecords, l.UnknownPartitions = IfAny(g.Lost()), IfAny(int32(g.BeyondEnd+g.WithoutEnd+g.WithoutAge))
+	return all
 }

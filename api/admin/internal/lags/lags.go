@@ -1,80 +1,56 @@
-// Package lags implements the service Lags of the admin API.
+// Package lags gathers the facts for the lag and the findings of groups. Package lag decides which partitions count and
+// sums them, and package diagnosis judges the result.
 package lags
 
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
-// Backend provides the parts that the service shares with the other services. Its errors are gRPC statuses, except for
-// those of Ranges.
-type Backend interface {
-	Node() (*coordinator.Node, error)
-	// Overview sends group.Overview to the shards with from <= number < to.
-	Overview(ctx context.Context, n *coordinator.Node, from, to int) ([]group.Response, error)
-	// Lag returns the lag of kcoord's groups and the watched ones, or nil if ctx ends before there is any.
-	Lag(context.Context, *coordinator.Node) *lag.Snapshot
-	// AddOwners sets the owner, the move and the mirror's state of kcoord's groups.
-	AddOwners(*adminpb.ListGroupsResponse)
-	// BrokerGroups lists the broker's groups with their members. Those that the watcher does not know have their lag.
-	BrokerGroups(context.Context) *BrokerList
-	// Offsets returns the committed offsets of a group, and -1 for the other partitions of its members. A group of the
-	// broker has none without a watcher.
-	Offsets(ctx context.Context, id string) ([]*adminpb.PartitionOffset, error)
-	// Ranges and Lines are as in lag.Source.
-	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
-	Lines(context.Context, []timeline.Query) []*timeline.Line
-	// HasAges reports whether the lag in seconds is turned on.
-	HasAges() bool
-	// Status converts an error of the Node.
-	Status(error) error
-}
-
-// Server implements adminpb.LagsServer.
-type Server struct {
-	adminpb.UnimplementedLagsServer
-	Backend Backend
+// Service answers the admin API's questions about lag. Its errors have a gRPC status.
+type Service struct {
+	Inspector *inspect.Inspector
+	Logs      *Logs
+	Cache     *lag.Cache
 
 	brokerGroups brokerGroups
 }
 
-// sumLag sets the lag of a group from that of its partitions, by the rules of package lag.
-func sumLag(l *adminpb.ListedGroup, offsets []*adminpb.PartitionOffset, lacksEnds, hasAges bool) {
-	var (
-		lost         int64
-		unknown      int32
-		isAgeUnknown bool
-	)
-	for _, o := range offsets {
-		switch {
-		case o.Lag != nil:
-			l.Lag, l.LagSeconds = new(l.GetLag()+max(o.GetLag(), 0)), new(max(l.GetLagSeconds(), o.GetLagSeconds()))
-			lost += o.GetLostRecords()
-			isAgeUnknown = isAgeUnknown || o.LagSeconds == nil
-			if o.LagSeconds == nil && hasAges || o.GetLag() < 0 {
-				unknown++
-			}
-		case o.EndOffset == nil && lacksEnds && !o.GetUnsubscribed():
-			unknown++
-		case o.GetEndOffset() > o.GetStartOffset() && !o.GetUnsubscribed():
-			l.UncommittedPartitions++
-		}
+func (s *Service) node() (*coordinator.Node, error) {
+	if n := s.Inspector.Node(); n != nil {
+		return n, nil
 	}
-	if l.GetLagSeconds() == 0 && (isAgeUnknown || unknown+l.UncommittedPartitions > 0) {
-		l.LagSeconds = nil
-	}
-	l.LostRecords, l.UnknownPartitions = IfAny(lost), IfAny(unknown)
+	return nil, status.Error(codes.Unavailable, "this server cannot scan its groups")
 }
 
-// IfAny returns nil for 0.
-func IfAny[N int32 | int64](n N) *N {
-	if n == 0 {
-		return nil
-	}
-	return &n
+// Brokers has the methods of topicinfo.Client that this package needs.
+type Brokers interface {
+	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
+	StableOffsets(ctx context.Context, ends map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error)
+	OpenTxns(context.Context, []entity.TopicPartitions) (map[topicinfo.OpenTxn]kadm.DescribedProducer, []string, error)
+	DescribeTxns(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error)
+	RecordRetention(ctx context.Context, topics []string) map[string]lag.Setting
+	OffsetRetention(context.Context) lag.Setting
+	RebalancingGroups(context.Context) []string
+}
+
+// Logs provides the facts about the partitions that groups read.
+type Logs struct {
+	Brokers
+	HasAges func() bool // false: the lag in seconds is turned off
+
+	// Each kind of caller has its own Finder, because a Finder keeps only the answers that its latest query needs.
+	AllAges  *timeline.Finder // for all groups at once
+	SomeAges *timeline.Finder // for single groups
+	PastAges *timeline.Finder // for charts
 }

@@ -1,4 +1,4 @@
-package admin
+package lags
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -31,14 +31,14 @@ const (
 
 // readPasts reads the history of the late groups, and of those with recent resets or rebalances. If they are many, it begins
 // with those that it has not read for the longest time.
-func (s lagSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
+func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
 	type candidate struct {
 		id        string
 		readAt    int64
 		isUnusual bool
 		past      *lag.Past
 	}
-	unusual, err := s.node.UnusualGroups(context.WithoutCancel(ctx)) // only the first call takes time, and no result is right without it
+	unusual, err := s.node.UnusualGroups(context.WithoutCancel(ctx)) // every result needs it, and only the first call is slow
 	pasts, isUnusual := map[string]*lag.Past{}, make(map[string]bool, len(unusual))
 	var candidates []candidate
 	for i, id := range slices.Concat(unusual, late) {
@@ -85,7 +85,7 @@ func (s lagSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs l
 }
 
 // readPast returns nil after an error.
-func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, withResets bool) (*lag.Past, error) {
+func (s nodeSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, withResets bool) (*lag.Past, error) {
 	slowest := g.Slowest()
 	past := &lag.Past{ReadAt: time.Now(), HasResets: withResets, Position: lag.PositionOf(&slowest), Rebalanced: g.Rebalanced()}
 	rebalances, err := s.node.GroupHistory(ctx, g.ID, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: maxPastEvents})
@@ -111,7 +111,9 @@ func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, 
 			return nil, err
 		}
 		last := len(events) - 1
-		judged := restore.Judge(events[:last], events[last], func(topics []string) map[entity.TopicPartition]history.Position { return logStarts(logs, topics) })
+		judged := restore.Judge(events[:last], events[last], func(topics []string) map[entity.TopicPartition]history.Position {
+			return inspect.LogStarts(logs, topics)
+		})
 		offsets := map[entity.TopicPartition]int64{}
 		for _, c := range events[last].Changes {
 			offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
@@ -122,18 +124,8 @@ func (s lagSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, 
 	return past, nil
 }
 
-func logStarts(logs lag.Ranges, topics []string) map[entity.TopicPartition]history.Position {
-	starts := map[entity.TopicPartition]history.Position{}
-	for _, topic := range topics {
-		for n, log := range logs[topic] {
-			starts[entity.PartitionOf(topic, n)] = history.Position{Offset: log.Start, TopicID: log.TopicID}
-		}
-	}
-	return starts
-}
-
 // readerOf returns the member that has a partition, if it is known.
-func (s lagSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Partition) (c diagnosis.Client) {
+func (s nodeSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Partition) (c diagnosis.Client) {
 	if g.IsAtBroker {
 		c.ID, c.Host = s.node.Watcher().Reader(g.ID, p.Topic, p.Number)
 		return c
@@ -141,14 +133,14 @@ func (s lagSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Part
 	if g.Members == 0 { // a request would load the group
 		return c
 	}
-	o, err := askGroup[group.Observed](ctx, s.node, group.Observe{Group: g.ID})
+	own, err := inspect.Of(s.node).Group(ctx, g.ID, false)
 	if err != nil {
 		return c
 	}
-	for _, m := range described(o).Members {
-		for _, t := range m.Assignment {
+	for _, m := range own.Members {
+		for _, t := range m.Reads.Assigned {
 			if t.Topic == p.Topic && slices.Contains(t.Partitions, p.Number) {
-				c = diagnosis.Client{ID: m.ClientId, Host: m.ClientHost}
+				c = diagnosis.Client{ID: m.ClientID, Host: m.Host}
 			}
 		}
 	}
@@ -226,7 +218,7 @@ func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) 
 }
 
 // withoutDeletedTopics drops the mistakes whose topics are all gone, or were created again. No undo can reverse them.
-func (s lagSource) withoutDeletedTopics(ctx context.Context, mistakes []restore.Mistake, logs lag.Ranges) []restore.Mistake {
+func (s nodeSource) withoutDeletedTopics(ctx context.Context, mistakes []restore.Mistake, logs lag.Ranges) []restore.Mistake {
 	unread := map[string]bool{} // no group has offsets in these topics, so the computation lacks them
 	for _, m := range mistakes {
 		for _, c := range m.Reverses.Changes {
@@ -240,7 +232,7 @@ func (s lagSource) withoutDeletedTopics(ctx context.Context, mistakes []restore.
 		err    error
 	)
 	if len(unread) > 0 {
-		others, err = s.broker.logRanges(ctx, slices.Collect(maps.Keys(unread)))
+		others, err = s.logs.Ranges(ctx, slices.Collect(maps.Keys(unread)))
 	}
 	mayExist := func(c history.Change) bool {
 		log, isKnown := logs[c.Topic][c.Partition]
@@ -285,7 +277,7 @@ func resetOf(mistakes []restore.Mistake, current map[entity.TopicPartition]int64
 		changes = undone
 	}
 	if !m.IsDefault {
-		reset.Event = formatEventTime(reset.At)
+		reset.Event = inspect.FormatEventTime(reset.At)
 	}
 	for _, c := range changes {
 		if step := c.After.Offset - c.Before.Offset; c.After.Offset < 0 {

@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"context"
@@ -9,78 +9,75 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
-// ApplyOffsets makes the changes of a plan. It checks all of them again, because the plan may be old or edited.
-func (o *offsets) ApplyOffsets(ctx context.Context, plan *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
-	s, err := o.submit(ctx, plan, false)
-	message := "changed offsets"
-	switch {
-	case status.Code(err) == codes.Aborted:
-		audit.Offsets(o.log, auditCaller(ctx), s.Group, s.Changes, "may have changed offsets at the broker")
-		return nil, err
-	case err != nil:
-		return nil, err
-	case s.atBroker != nil:
-		message = "changed offsets at the broker"
-	case s.IsImport:
-		message = "imported a group of the broker"
+// Applied is the result of Apply.
+type Applied struct {
+	Changes    []group.OffsetChange
+	IsAtBroker bool
+	IsImport   bool // the plan has taken the group from the broker
+	// NeedsMirror means that the caller should wait for the mirror, because the broker's copy may be ahead of the new offsets.
+	NeedsMirror bool
+}
+
+// Apply makes the changes of a plan, and empties it. It checks all changes again, because the plan may be old or edited.
+// After an error with the code Aborted, the broker may have some of the returned changes.
+func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (Applied, error) {
+	s, err := pl.submit(ctx, plan, by, false)
+	a := Applied{Changes: s.Changes, IsAtBroker: s.atBroker != nil, IsImport: s.IsImport}
+	if err != nil {
+		return a, err
 	}
-	audit.Offsets(o.log, auditCaller(ctx), s.Group, s.Changes, message)
-	o.noteRenewal(s.SetOffsets)
-	resp := &adminpb.ApplyOffsetsResponse{}
-	if s.atBroker != nil {
-		return resp, nil
-	}
-	if s.IsImport && !s.isUnchecked || slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New < c.Expected }) {
-		resp.MirrorProblem = o.owners.awaitMirror(ctx, s.Group)
-	}
-	return resp, nil
+	pl.noteRenewal(s.SetOffsets)
+	goesBack := slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New < c.Expected })
+	a.NeedsMirror = !a.IsAtBroker && (s.IsImport && !s.isUnchecked || goesBack)
+	return a, nil
 }
 
 // submission is a plan as its group has received it, and the group's response.
 type submission struct {
 	group.SetOffsets
 	group.OffsetsSet
-	isUnchecked bool     // the group is hidden from the account, so the broker could not be asked about it
-	atBroker    *planned // nil unless the plan goes to the broker
+	isUnchecked bool           // the group is hidden from the account, so the broker could not be asked about it
+	atBroker    *inspect.Group // nil unless the plan goes to the broker
 }
 
 // submit checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
 // and changes them in one step.
-func (o *offsets) submit(ctx context.Context, plan *adminpb.OffsetsPlan, dryRun bool) (s submission, err error) {
-	s.SetOffsets = group.SetOffsets{Group: plan.GetGroup(), DryRun: dryRun, By: actorOf(ctx), Detail: plan.GetReason()}
+func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dryRun bool) (s submission, err error) {
+	s.SetOffsets = group.SetOffsets{Group: plan.Group, DryRun: dryRun, By: by, Detail: plan.Reason}
 	if s.Changes, err = changesOf(plan); err != nil {
 		return s, err
 	}
-	if err := o.checkPartitions(ctx, plan.GetChanges()); err != nil {
+	if err := pl.checkPartitions(ctx, plan.Changes); err != nil {
 		return s, err
 	}
 	if !dryRun {
 		plan.Changes = nil // frees their memory before the group needs its own
 	}
-	if plan.GetAtBroker() {
-		if isAtBroker, err := o.submitAtBroker(ctx, &s); isAtBroker {
+	if plan.IsAtBroker {
+		if isAtBroker, err := pl.submitAtBroker(ctx, &s); isAtBroker {
 			return s, err
 		}
 	}
-	s.OffsetsSet, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, s.SetOffsets)
+	s.OffsetsSet, err = inspect.AskGroup[group.OffsetsSet](context.WithoutCancel(ctx), pl.Inspector.Coordinator, s.SetOffsets)
 	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
-	s.isUnchecked = isHidden(err)
-	if (isAtBroker(err) || s.isUnchecked) && plan.Reason == nil {
-		err = nil
-		if o.watchesOnly {
-			err = errWatchesOnly
-		} else if !s.isUnchecked {
-			err = o.owners.checkImport(ctx, s.Group, s.Changes)
+	s.isUnchecked = inspect.IsHidden(err)
+	if (inspect.IsAtBroker(err) || s.isUnchecked) && plan.MayImport {
+		err = pl.ImportRefusal
+		if err == nil && !s.isUnchecked {
+			err = pl.checkImport(ctx, s.Group, s.Changes)
 		}
 		if err == nil {
 			s.IsImport = true
-			s.OffsetsSet, err = askGroup[group.OffsetsSet](context.WithoutCancel(ctx), o.coordinator, s.SetOffsets)
+			s.OffsetsSet, err = inspect.AskGroup[group.OffsetsSet](context.WithoutCancel(ctx), pl.Inspector.Coordinator, s.SetOffsets)
 		}
 	}
 	if err != nil {
@@ -95,28 +92,32 @@ func (s submission) refusal() error {
 	case 0:
 		return s.outdated()
 	case kerr.NonEmptyGroup.Code:
-		return inUseError(s.Group, s.State, s.Members, s.Read)
+		inUse := &InUseError{Group: s.Group, State: s.State, Topics: s.Read}
+		for _, m := range s.Members {
+			inUse.Members = append(inUse.Members, cluster.ClassicMember(m))
+		}
+		return inUse
 	case kerr.InvalidCommitOffsetSize.Code:
 		return status.Errorf(codes.InvalidArgument, "the %d changes of group %q are too large for one plan: change fewer topics or partitions at a time",
 			len(s.Changes), s.Group)
 	case kerr.GroupIDNotFound.Code:
 		return status.Errorf(codes.FailedPrecondition, "group %q is a share group or a streams group, so kcoord does not know its members", s.Group)
 	}
-	return groupStatus(s.Code, s.Group)
+	return inspect.GroupStatus(s.Code, s.Group)
 }
 
 const maxReason = 200
 
 // changesOf validates the changes of a plan, and converts them for the request to the group.
-func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err error) {
-	if len(plan.GetReason()) > maxReason {
-		return nil, status.Errorf(codes.InvalidArgument, "the reason of the plan has %d bytes: use at most %d", len(plan.GetReason()), maxReason)
+func changesOf(plan *Plan) (changes []group.OffsetChange, err error) {
+	if len(plan.Reason) > maxReason {
+		return nil, status.Errorf(codes.InvalidArgument, "the reason of the plan has %d bytes: use at most %d", len(plan.Reason), maxReason)
 	}
-	seen, changes := map[entity.TopicPartition]bool{}, make([]group.OffsetChange, 0, len(plan.GetChanges()))
-	for _, c := range plan.GetChanges() {
-		p := entity.PartitionOf(c.GetTopic(), c.GetPartition())
+	seen, changes := map[entity.TopicPartition]bool{}, make([]group.OffsetChange, 0, len(plan.Changes))
+	for _, c := range plan.Changes {
+		p := entity.PartitionOf(c.Topic, c.Partition)
 		switch {
-		case p.Topic == "" || p.Number < 0 || c.New != nil && c.GetNew() < 0: // Current may be negative: clients can commit any number
+		case p.Topic == "" || p.Number < 0 || c.New != nil && *c.New < 0: // Current may be negative: clients can commit any number
 			return nil, status.Errorf(codes.InvalidArgument, "%s-%d: the plan needs a topic, and no negative partitions or offsets", p.Topic, p.Number)
 		case seen[p]:
 			return nil, status.Errorf(codes.InvalidArgument, "%s-%d appears twice in the plan", p.Topic, p.Number)
@@ -124,7 +125,7 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 		seen[p] = true
 		changes = append(changes, group.OffsetChange{
 			Topic: p.Topic, Partition: p.Number, Expected: orMinusOne(c.Current), New: orMinusOne(c.New),
-			LeaderEpoch: orMinusOne(c.LeaderEpoch), Metadata: c.GetMetadata(),
+			LeaderEpoch: orMinusOne(c.LeaderEpoch), Metadata: c.Metadata,
 		})
 	}
 	return changes, nil
@@ -132,12 +133,12 @@ func changesOf(plan *adminpb.OffsetsPlan) (changes []group.OffsetChange, err err
 
 // checkPartitions returns an error if a change sets the offset of a partition that the broker does not have, or
 // if it is meant for an earlier topic of the same name.
-func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.OffsetChange) error {
+func (pl *Planner) checkPartitions(ctx context.Context, changes []Change) error {
 	names := topicsToSet(changes)
 	if len(names) == 0 {
 		return nil
 	}
-	topics, err := o.broker.sharedTopics.do(ctx, names, o.broker.currentTopics)
+	topics, err := pl.Broker.CurrentTopics(ctx, names)
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
@@ -145,10 +146,10 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.Offset
 		if c.New == nil {
 			continue
 		}
-		if err := checkPartition(topics, entity.PartitionOf(c.Topic, c.Partition)); err != nil {
+		if err := inspect.CheckPartition(topics, entity.PartitionOf(c.Topic, c.Partition)); err != nil {
 			return err
 		}
-		if c.TopicId != nil && c.GetTopicId() != formatTopicID(topics[c.Topic].ID) {
+		if c.TopicID != nil && *c.TopicID != formatTopicID(topics[c.Topic].ID) {
 			return status.Errorf(codes.FailedPrecondition, "topic %q was deleted and created again since the plan was made: make a new plan", c.Topic)
 		}
 	}
@@ -156,7 +157,7 @@ func (o *offsets) checkPartitions(ctx context.Context, changes []*adminpb.Offset
 }
 
 // topicsToSet returns the topics in which the changes set offsets.
-func topicsToSet(changes []*adminpb.OffsetChange) []string {
+func topicsToSet(changes []Change) []string {
 	names := map[string]bool{}
 	for _, c := range changes {
 		if c.New != nil {
@@ -171,22 +172,14 @@ func (s submission) outdated() error {
 	if len(s.Differing) == 0 {
 		return nil
 	}
-	unlessNone := func(offset int64) *int64 {
-		if offset == -1 {
-			return nil
-		}
-		return &offset
-	}
-	detail, planned := &adminpb.OffsetsDiffer{Group: s.Group}, s.Changes
+	outdated, planned := &OutdatedError{Group: s.Group}, s.Changes
 	for _, f := range s.Differing { // in the order of the plan
 		for planned[0].Topic != f.Topic || planned[0].Partition != f.Partition {
 			planned = planned[1:]
 		}
-		detail.Differences = append(detail.Differences, &adminpb.OffsetDifference{
-			Topic: f.Topic, Partition: f.Partition, Expected: unlessNone(planned[0].Expected), Current: unlessNone(max(f.Expected, -1)),
-		})
+		outdated.Differences = append(outdated.Differences, Difference{entity.PartitionOf(f.Topic, f.Partition), planned[0].Expected, max(f.Expected, -1)})
 	}
-	return outdatedPlanError(detail)
+	return outdated
 }
 
 // orMinusOne returns *n, or -1 if n is nil. In Kafka's messages, -1 means "none".
@@ -195,4 +188,41 @@ func orMinusOne[T int32 | int64](n *T) T {
 		return -1
 	}
 	return *n
+}
+
+// checkImport returns an error unless changes may take a group from the broker. They must not leave offsets behind,
+// because consumers would skip records there. Members that pass through kcoord need a move.
+func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.OffsetChange) error {
+	b := pl.Inspector.Brokers()
+	if b == nil {
+		return inspect.AtBrokerError{ID: id}
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	g, err := cluster.FindGroup(ctx, b, id)
+	if err != nil {
+		return status.Error(codes.Unavailable, topicinfo.Explain(err).Error())
+	}
+	s, err := pl.Inspector.Node().Inspect(ctx, entity.Name{Kind: entity.Group, ID: id})
+	if err != nil {
+		return inspect.Status(err)
+	}
+	isSet := map[entity.TopicPartition]bool{}
+	for _, c := range changes {
+		isSet[entity.PartitionOf(c.Topic, c.Partition)] = c.New >= 0
+	}
+	offsets := g.Offsets
+	missing := slices.IndexFunc(offsets, func(p cluster.Offset) bool { return p.Offset >= 0 && !isSet[entity.PartitionOf(p.Topic, p.Partition)] })
+	switch take := (audit.Move{}).Command(id); {
+	case g.GroupType == "streams", g.GroupType == "share":
+		return status.Errorf(codes.FailedPrecondition, "group %q is a %s group, which stays with the broker: use Kafka's tools on it", id, g.GroupType)
+	case s.Move != nil:
+		return status.Errorf(codes.FailedPrecondition, "group %q is being moved: wait until kcoord groups list shows its new owner", id)
+	case slices.ContainsFunc(g.Members, func(m string) bool { return !s.Askers[m].IsZero() }):
+		return status.Errorf(codes.FailedPrecondition, "group %q has members that pass through kcoord to the broker: stop them, or run `%s`", id, take)
+	case missing >= 0:
+		return status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and the plan lacks its offset of %s-%d: first run `%s`",
+			id, offsets[missing].Topic, offsets[missing].Partition, take)
+	}
+	return nil
 }

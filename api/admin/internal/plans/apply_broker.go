@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"cmp"
@@ -9,68 +9,27 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// planned is the group of a plan.
-type planned struct {
-	group.Observed
-	offsets    []*adminpb.PartitionOffset
-	isAtBroker bool
-}
-
-// readPlanned reads a group for a plan. If mayAskBroker is false, a group of the broker is an error.
-func readPlanned(ctx context.Context, c Coordinator, o owners, id string, mayAskBroker bool) (g planned, err error) {
-	g.Observed, err = askGroup[group.Observed](ctx, c, group.Observe{Group: id})
-	if b := o.brokers(); isAtBroker(err) && b != nil && mayAskBroker {
-		return readPlannedAtBroker(ctx, b, id)
-	} else if err != nil {
-		return g, err
-	}
-	g.offsets, err = committedOffsets(ctx, c, id, nil)
-	return g, err
-}
-
-func readPlannedAtBroker(ctx context.Context, b cluster.Brokers, id string) (planned, error) {
-	d := describeAtBroker(ctx, b, id, true)
-	switch {
-	case d.ErrorCode == int32(kerr.GroupAuthorizationFailed.Code):
-		return planned{}, status.Errorf(codes.PermissionDenied, "kcoord's account may not describe group %q: give it the right Describe on the group", id)
-	case d.AtBroker && d.ErrorCode != 0:
-		return planned{}, status.Errorf(codes.Unavailable, "the broker owns group %q, and %s", id, d.Error)
-	case d.Type == "share":
-		return planned{}, status.Errorf(codes.FailedPrecondition, "group %q is a share group, which commits no offsets: use kafka-share-groups", id)
-	}
-	g := &kmsg.DescribeGroupsResponseGroup{Group: id, State: d.State, ErrorCode: int16(d.ErrorCode)}
-	for _, m := range d.Members {
-		g.Members = append(g.Members, kmsg.DescribeGroupsResponseGroupMember{MemberID: m.MemberId, InstanceID: &m.InstanceId, ClientID: m.ClientId, ClientHost: m.ClientHost})
-	}
-	return planned{group.Observed{DescribeGroupsResponseGroup: g}, d.Offsets, true}, nil
-}
-
-// markAtBroker makes a plan one for the broker. Older releases would take it for an import unless it has a reason.
-func markAtBroker(plan *adminpb.OffsetsPlan) {
-	plan.AtBroker, plan.Reason = new(true), new(plan.GetReason())
-}
-
-// submitAtBroker is submit for a plan with at_broker. It returns false if kcoord owns the group.
-func (o *offsets) submitAtBroker(ctx context.Context, s *submission) (isAtBroker bool, _ error) {
-	b := o.owners.brokers()
-	if b == nil || o.owners().HasGroup(s.Group) {
+// submitAtBroker is submit for a plan with IsAtBroker. It returns false if kcoord owns the group.
+func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroker bool, _ error) {
+	b := pl.Inspector.Brokers()
+	if b == nil || pl.Inspector.Node().HasGroup(s.Group) {
 		return false, nil
 	}
 	// The claim keeps a deleted group with the broker. The stamp shows whether a move has begun since.
 	owner := func() ownership.Answer {
-		return o.owners().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: s.Group}, Claim: true}})[0]
+		return pl.Inspector.Node().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: s.Group}, Claim: true}})[0]
 	}
 	var before ownership.Answer
 	if !s.DryRun {
@@ -80,40 +39,37 @@ func (o *offsets) submitAtBroker(ctx context.Context, s *submission) (isAtBroker
 			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
 		}
 		// Otherwise the history could take an earlier commit of the same offsets for this one.
-		_ = syncWatcher(ctx, o.owners(), s.Group, listPatience)
+		_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
 	}
-	g, err := readPlannedAtBroker(ctx, b, s.Group)
-	if err != nil {
+	s.atBroker = inspect.GroupAtBroker(ctx, b, s.Group)
+	if err := pl.Inspector.AddOffsets(ctx, s.atBroker); err != nil {
 		return true, err
 	}
-	s.OffsetsSet, s.atBroker = checkAtBroker(g, s.SetOffsets), &g
-	if err := s.refusal(); err != nil || s.DryRun {
+	if err := s.checkAtBroker(); err != nil || s.DryRun {
 		return true, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	err = o.readBack(ctx, b, s, o.writeAtBroker(ctx, b, s.SetOffsets))
+	err := readBack(ctx, b, s, pl.writeAtBroker(ctx, b, s.SetOffsets))
 	if after := owner(); err == nil && (after.Owner != ownership.Broker || after.Stamp != before.Stamp) {
 		err = status.Errorf(codes.Aborted, "the broker has the changes, but group %q may have moved meanwhile: check it with kcoord offsets list", s.Group)
 	}
-	_ = syncWatcher(ctx, o.owners(), s.Group, listPatience) // so that a crash cannot lose the author
+	_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience) // so that a crash cannot lose the author
 	return true, err
 }
 
 // checkAtBroker makes the checks that kcoord's own groups make.
-func checkAtBroker(g planned, r group.SetOffsets) (set group.OffsetsSet) {
-	hasLeft := map[string]bool{}
-	for _, o := range g.offsets {
-		hasLeft[o.Topic] = o.GetUnsubscribed()
+func (s *submission) checkAtBroker() error {
+	g := s.atBroker
+	if err := checkPlannable(g); err != nil {
+		return err
 	}
-	disturbs := func(c group.OffsetChange) bool { return c.New >= 0 || !hasLeft[c.Topic] }
-	if checkUnused(g.Observed) != nil && slices.ContainsFunc(r.Changes, disturbs) {
-		set = (group.OffsetsSet{Code: kerr.NonEmptyGroup.Code, State: g.State, Members: g.Members})
-		if !r.DryRun {
-			return set
-		}
+	s.Differing = differing(s.Changes, offsetsByPartition(g.Offsets), func(c group.OffsetChange) int64 { return c.Expected })
+	subscription := g.Subscription()
+	disturbsMembers := func(c group.OffsetChange) bool { return c.New >= 0 || !subscription.HasLeft(c.Topic) }
+	if err := checkUnused(g); err != nil && slices.ContainsFunc(s.Changes, disturbsMembers) {
+		return err
 	}
-	set.Differing = differing(r.Changes, offsetsByPartition(g.offsets), func(c group.OffsetChange) int64 { return c.Expected })
-	return set
+	return s.outdated()
 }
 
 // differing returns the changes whose partition lacks the wanted offset. Their field Expected has the current one.
@@ -132,7 +88,7 @@ func differing(changes []group.OffsetChange, current map[entity.TopicPartition]i
 }
 
 // writeAtBroker sends the changes, and stops at the first error. The broker writes each request as one batch of limited size.
-func (o *offsets) writeAtBroker(ctx context.Context, b cluster.Brokers, r group.SetOffsets) error {
+func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group.SetOffsets) error {
 	const maxRequest, recordOverhead = 512 << 10, 80
 	for _, deletes := range []bool{false, true} {
 		send := cluster.CommitOffsets
@@ -151,9 +107,9 @@ func (o *offsets) writeAtBroker(ctx context.Context, b cluster.Brokers, r group.
 					p.Marks = append(p.Marks, history.Mark(c.Partition, c.New))
 				}
 			}
-			o.owners().Watcher().Announce(r.Group, p)
+			pl.Inspector.Node().Watcher().Announce(r.Group, p)
 			err := send(ctx, b, r.Group, some)
-			o.owners().Watcher().Announce(r.Group, p.Answered(err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)))
+			pl.Inspector.Node().Watcher().Announce(r.Group, p.Answered(err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)))
 			if err != nil {
 				return err
 			}
@@ -163,12 +119,10 @@ func (o *offsets) writeAtBroker(ctx context.Context, b cluster.Brokers, r group.
 }
 
 // readBack returns nil only if the broker shows all changes. The argument failure is the result of the writes.
-func (o *offsets) readBack(ctx context.Context, b cluster.Brokers, s *submission, failure error) error {
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
-	defer cancel()
-	offsets, err := offsetsAtBroker(ctx, b, s.Group)
+func readBack(ctx context.Context, b cluster.Brokers, s *submission, failure error) error {
+	offsets, err := inspect.OffsetsAtBroker(ctx, b, s.Group)
 	if err != nil {
-		return status.Errorf(codes.Aborted, "kcoord cannot tell whether the broker has the changes of group %q, so check it with kcoord offsets list: %v", s.Group, brokerError(err))
+		return status.Errorf(codes.Aborted, "kcoord cannot tell whether the broker has the changes of group %q, so check it with kcoord offsets list: %v", s.Group, topicinfo.Explain(err))
 	}
 	current := offsetsByPartition(offsets)
 	missing := differing(s.Changes, current, func(c group.OffsetChange) int64 { return c.New })

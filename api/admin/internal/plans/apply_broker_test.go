@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"context"
@@ -12,7 +12,22 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
+
+// offsetsBroker answers each request with its offsets. Without any, it does not answer.
+type offsetsBroker struct {
+	cluster.Brokers
+	response kmsg.Response
+}
+
+func (b offsetsBroker) Coordinator(context.Context, entity.Name, kmsg.Request) (kmsg.Response, error) {
+	if b.response == nil {
+		return nil, io.EOF
+	}
+	return b.response, nil
+}
 
 // A plan succeeds only if the broker shows its offsets, whatever the broker has answered to the commit.
 func TestPlanIsReadBack(t *testing.T) {
@@ -37,17 +52,17 @@ func TestPlanIsReadBack(t *testing.T) {
 		{context.DeadlineExceeded, []int64{5, 6}, codes.Aborted, "lacks 2 of the 2 changes"},
 		{kerr.CoordinatorNotAvailable, []int64{5, 6}, codes.Aborted, "lacks 2 of the 2 changes"},
 	} {
-		var b cannedBroker
+		var b offsetsBroker
 		if c.offsets != nil {
 			topic := kmsg.OffsetFetchResponseGroupTopic{Topic: "in"}
 			for p, offset := range c.offsets {
 				topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: int32(p), Offset: offset})
 			}
-			b.responses = []kmsg.Response{&kmsg.OffsetFetchResponse{
+			b.response = &kmsg.OffsetFetchResponse{
 				Version: 9, Groups: []kmsg.OffsetFetchResponseGroup{{Group: "g", Topics: []kmsg.OffsetFetchResponseGroupTopic{topic}}},
-			}}
+			}
 		}
-		got := status.Convert(new(offsets).readBack(t.Context(), b, s, c.failure))
+		got := status.Convert(readBack(t.Context(), b, s, c.failure))
 		if got.Code() != c.code || !strings.Contains(got.Message(), c.message) {
 			t.Errorf("after %v, with the offsets %v: got %v, want %v with %q", c.failure, c.offsets, got, c.code, c.message)
 		}

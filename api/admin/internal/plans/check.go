@@ -1,69 +1,61 @@
-package admin
+package plans
 
 import (
 	"context"
+	"errors"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
-// CheckOffsets runs ApplyOffsets without its changes.
-func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsRequest) (*adminpb.CheckOffsetsResponse, error) {
-	plan, resp := req.GetPlan(), &adminpb.CheckOffsetsResponse{}
-	if plan == nil {
-		return nil, status.Error(codes.InvalidArgument, "the request has no plan")
-	}
-	s, err := o.submit(ctx, plan, true)
-	if _, isInUse := detailOf[*adminpb.GroupInUse](err); isInUse && req.GetAllowMembers() {
-		resp.Warnings = append(resp.Warnings, status.Convert(err).Message()+"; to apply the plan, stop its consumers")
+// CheckOptions turns some refusals of Check into warnings.
+type CheckOptions struct{ AllowMembers, AllowDifferences bool }
+
+// Checked is the result of Check.
+type Checked struct {
+	Warnings []string
+	IsNew    bool // the plan creates its group
+}
+
+// Check is like Apply, but changes nothing.
+func (pl *Planner) Check(ctx context.Context, plan *Plan, o CheckOptions) (c Checked, _ error) {
+	s, err := pl.submit(ctx, plan, history.Actor{}, true)
+	if inUse, is := errors.AsType[*InUseError](err); is && o.AllowMembers {
+		c.Warnings = append(c.Warnings, inUse.Error()+"; to apply the plan, stop its consumers")
 		err = nil
-		if !req.GetAllowDifferences() {
+		if !o.AllowDifferences {
 			err = s.outdated()
 		}
 	}
-	var observed group.Observed
-	if s.atBroker != nil {
-		observed = s.atBroker.Observed
-	} else {
-		observed, _ = askGroup[group.Observed](ctx, o.coordinator, group.Observe{Group: plan.GetGroup()})
+	g := s.atBroker
+	if g == nil {
+		g, _ = pl.Inspector.Group(ctx, plan.Group, false) // nil for an import
 	}
-	resp.IsNew = observed.DescribeGroupsResponseGroup != nil && isMissing(observed)
-	switch differences, isOutdated := detailOf[*adminpb.OffsetsDiffer](err); {
-	case isOutdated && resp.IsNew:
-		return nil, withDetail(status.Newf(codes.FailedPrecondition, "there is no group %q, but the plan expects its offsets: correct the name, or make a new plan",
-			plan.GetGroup()), differences)
-	case isOutdated && req.GetAllowDifferences():
-		resp.Warnings = append(resp.Warnings, status.Convert(err).Message()+"; to apply a plan, stop its consumers")
+	c.IsNew = g != nil && g.IsMissing()
+	switch outdated, isOutdated := errors.AsType[*OutdatedError](err); {
+	case isOutdated && c.IsNew:
+		outdated.isMissing = true
+		return c, outdated
+	case isOutdated && o.AllowDifferences:
+		c.Warnings = append(c.Warnings, outdated.Error()+"; to apply a plan, stop its consumers")
 	case err != nil:
-		return nil, err
+		return c, err
 	}
-	if observed.DescribeGroupsResponseGroup != nil && len(observed.Members) == 0 {
-		resp.Warnings = append(resp.Warnings, o.warnOfOutsider(ctx, plan.GetGroup(), observed.LastCommit)...)
+	if g != nil && len(g.Members) == 0 {
+		c.Warnings = append(c.Warnings, pl.warnOfOutsider(ctx, plan.Group, g.LastCommit)...)
 	}
-	if req.GetNotes() {
-		resp.Notes = o.notesOn(ctx, plan.GetChanges())
-	}
-	return resp, nil
+	return c, nil
 }
 
-// detailOf returns the detail of an error's status, if it has this type.
-func detailOf[T any](err error) (detail T, ok bool) {
-	if details := status.Convert(err).Details(); len(details) > 0 {
-		detail, ok = details[0].(T)
-	}
-	return detail, ok
-}
-
-// notesOn returns the notes for new offsets that may be outside their logs, by the index of the change.
-func (o *offsets) notesOn(ctx context.Context, changes []*adminpb.OffsetChange) map[int32]string {
-	logs, _ := o.broker.logRanges(ctx, topicsToSet(changes)) // each unknown log gets a note
+// NotesOn returns the notes for new offsets that may be outside their logs, by the index of the change.
+func (pl *Planner) NotesOn(ctx context.Context, changes []Change) map[int32]string {
+	logs, _ := pl.Broker.Ranges(ctx, topicsToSet(changes)) // each unknown log gets a note
 	notes := map[int32]string{}
 	for i, c := range changes {
-		if note := noteOn(logs, entity.PartitionOf(c.GetTopic(), c.GetPartition()), c.GetNew()); note != "" && c.New != nil {
+		if c.New == nil {
+			continue
+		}
+		if note := noteOn(logs, entity.PartitionOf(c.Topic, c.Partition), *c.New); note != "" {
 			notes[int32(i)] = note
 		}
 	}

@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -16,17 +17,17 @@ import (
 
 // warnOfOutsider warns if a consumer that uses assign() may be running. Such a consumer is no member, so only its commits
 // show it.
-func (o *offsets) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
-	n := o.node()
+func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
+	n := pl.Inspector.Node()
 	if n == nil || !n.HasHistory() || !n.HasGroup(id) && !catchUp(ctx, n, id, committed) {
 		return nil
 	}
 	committed = latestCommit(n, id, committed)
 	age := max(time.Since(committed), 0)
-	if renewed, ok := o.renewals.Load(id); age >= diagnosis.Late || ok && !committed.After(renewed.(time.Time)) {
+	if renewed, ok := pl.renewals.Load(id); age >= diagnosis.Late || ok && !committed.After(renewed.(time.Time)) {
 		return nil
 	}
-	events, err := readHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
+	events, err := inspect.ReadHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
 	if err != nil || len(events) == 0 {
 		return nil
 	}
@@ -45,7 +46,7 @@ func (o *offsets) warnOfOutsider(ctx context.Context, id string, committed time.
 // was active, because each of many plans would wait in vain.
 func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time.Time) bool {
 	isInVain := n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late
-	return !isInVain && syncWatcher(ctx, n, id, listPatience) == nil
+	return !isInVain && inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) == nil
 }
 
 // author is the kind of client behind a commit.
@@ -85,14 +86,14 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 
 // noteRenewal remembers the commit time of a plan that moved no offset. The history has no event for such a plan, so it
 // would look like a consumer's commit.
-func (o *offsets) noteRenewal(r group.SetOffsets) {
-	n := o.node()
+func (pl *Planner) noteRenewal(r group.SetOffsets) {
+	n := pl.Inspector.Node()
 	if n == nil || !n.HasHistory() || slices.ContainsFunc(r.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }) {
 		return
 	}
 	renewed := latestCommit(n, r.Group, time.Now())
-	o.renewals.Store(r.Group, renewed)
-	time.AfterFunc(diagnosis.Late, func() { o.renewals.CompareAndDelete(r.Group, renewed) })
+	pl.renewals.Store(r.Group, renewed)
+	time.AfterFunc(diagnosis.Late, func() { pl.renewals.CompareAndDelete(r.Group, renewed) })
 }
 
 // latestCommit returns the broker's time of a watched group's latest commit, and own for other groups.

@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -22,7 +22,7 @@ import (
 // restoreFacts are the inputs of a plan.
 type restoreFacts struct {
 	Events    []history.Event // judged, unless the plan is for a time
-	Committed []*adminpb.PartitionOffset
+	Committed []cluster.Offset
 	IsOff     bool // kcoord records no history now
 	Warnings  []string
 	// IsWatching means that the history covers the groups of the broker.
@@ -34,37 +34,36 @@ type restoreFacts struct {
 type restorePlanner struct {
 	restoreFacts
 	group   string
-	wanted  []*adminpb.TopicPartitions // empty: all
-	current map[entity.TopicPartition]*adminpb.PartitionOffset
+	wanted  inspect.Selection // empty: all
+	current map[entity.TopicPartition]*cluster.Offset
 	topics  map[string]restoreTopic // known once the targets are chosen
-	resp    *adminpb.PlanRestoreResponse
+	result  *RestorePlan
 }
 
-// planRestore returns the plan for a request, with its warnings. Its errors have a gRPC status.
-func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.PlanRestoreResponse, error) {
-	p := &restorePlanner{restoreFacts: f, group: req.GetGroup(), wanted: req.GetPartitions(), current: map[entity.TopicPartition]*adminpb.PartitionOffset{}}
-	p.resp = &adminpb.PlanRestoreResponse{Plan: &adminpb.OffsetsPlan{Group: p.group}, Warnings: f.Warnings}
+// planRestore returns the plan for a request, with its warnings.
+func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
+	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, current: map[entity.TopicPartition]*cluster.Offset{}}
+	p.result = &RestorePlan{Plan: Plan{Group: p.group}, Warnings: f.Warnings}
 	offsets := map[entity.TopicPartition]int64{}
 	for _, o := range f.Committed {
 		tp := entity.PartitionOf(o.Topic, o.Partition)
-		p.current[tp], offsets[tp] = o, o.Offset
+		p.current[tp], offsets[tp] = &o, o.Offset
 	}
 	err := p.checkWanted()
 	if err != nil {
 		return nil, err
 	}
 	var r restore.Result
-	switch target := req.GetTarget().(type) {
-	case *adminpb.PlanRestoreRequest_Undo:
-		r = restore.Undo(selectPartitions(f.Events, p.wanted), offsets)
+	switch req.Moment {
+	case BeforeLatestChange:
+		r = restore.Undo(inspect.SelectPartitions(f.Events, p.wanted), offsets)
 		err = p.undo(r, "reset, rewind, jump, deletion or expiry to undo", "choose one with --event TIME")
-	case *adminpb.PlanRestoreRequest_UndoEventMs:
-		at := time.UnixMilli(target.UndoEventMs)
-		r = restore.UndoAt(selectPartitions(f.Events, p.wanted), at, offsets)
-		err = p.undo(r, "change of offsets at exactly "+formatEventTime(at), "give its exact time, or choose its partitions with --topic")
-	case *adminpb.PlanRestoreRequest_AtMs:
-		r, err = p.at(time.UnixMilli(target.AtMs), offsets)
-	case *adminpb.PlanRestoreRequest_Deleted:
+	case BeforeChange:
+		r = restore.UndoAt(inspect.SelectPartitions(f.Events, p.wanted), req.Time, offsets)
+		err = p.undo(r, "change of offsets at exactly "+inspect.FormatEventTime(req.Time), "give its exact time, or choose its partitions with --topic")
+	case AtTime:
+		r, err = p.at(req.Time, offsets)
+	case BeforeDeletion:
 		r, err = p.deleted(offsets)
 	default:
 		err = status.Error(codes.InvalidArgument, "the plan has no target: set undo, undo_event_ms, at_ms or deleted")
@@ -73,13 +72,13 @@ func planRestore(req *adminpb.PlanRestoreRequest, f restoreFacts) (*adminpb.Plan
 		return nil, err
 	}
 	if r.Reverses.Kind != 0 {
-		p.resp.Reverses = groupEvent(r.Reverses)
+		p.result.Reverses = r.Reverses
 		p.warnIfInGap(r.Reverses.At)
 	}
 	if f.IsOff {
 		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
 	}
-	return p.resp, p.fitToTopics(r, req.GetAtMs() != 0)
+	return p.result, p.fitToTopics(r, req.Moment == AtTime)
 }
 
 // warnIfInGap warns if the offsets before a change are only the last ones that kcoord has read.
@@ -87,7 +86,7 @@ func (p *restorePlanner) warnIfInGap(at time.Time) {
 	isAround := func(e history.Event) bool { return e.Kind == history.Gap && e.Since.Before(at) && !e.At.Before(at) }
 	if i := slices.IndexFunc(p.Events, isAround); i >= 0 {
 		p.warn("the broker has compacted the commits before the change, so the plan has the offsets of %s, and consumers may read records again",
-			formatEventTime(p.Events[i].Since))
+			inspect.FormatEventTime(p.Events[i].Since))
 	}
 }
 
@@ -108,12 +107,12 @@ func (p *restorePlanner) checkWanted() error {
 	}
 	var unknown []entity.TopicPartition
 	for _, t := range p.wanted {
-		if known[t.GetTopic()] == nil {
-			return status.Errorf(codes.NotFound, "neither group %q nor its history has an offset for topic %q: check the value of --topic", p.group, t.GetTopic())
+		if known[t.Topic] == nil {
+			return status.Errorf(codes.NotFound, "neither group %q nor its history has an offset for topic %q: check the value of --topic", p.group, t.Topic)
 		}
-		for _, n := range t.GetPartitions() {
-			if !known[t.GetTopic()][n] {
-				unknown = append(unknown, entity.PartitionOf(t.GetTopic(), n))
+		for _, n := range t.Partitions {
+			if !known[t.Topic][n] {
+				unknown = append(unknown, entity.PartitionOf(t.Topic, n))
 			}
 		}
 	}
@@ -127,7 +126,7 @@ func (p *restorePlanner) checkWanted() error {
 	}
 	for _, tp := range unknown {
 		if tp.Number >= topics[tp.Topic].Partitions {
-			return status.Errorf(codes.NotFound, "the broker has no partition %s-%d: check the value of --topic", validText(tp.Topic), tp.Number)
+			return status.Errorf(codes.NotFound, "the broker has no partition %s-%d: check the value of --topic", tp.Topic, tp.Number)
 		}
 	}
 	p.warnOf(unknown, "the plan leaves out %s, for which neither the group nor its history has an offset")
@@ -135,7 +134,7 @@ func (p *restorePlanner) checkWanted() error {
 }
 
 func (p *restorePlanner) warn(format string, args ...any) {
-	p.resp.Warnings = append(p.resp.Warnings, fmt.Sprintf(format, args...))
+	p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(format, args...))
 }
 
 // notFound returns the error for a history that lacks something.
@@ -154,12 +153,12 @@ func (p *restorePlanner) notFound(format string, args ...any) error {
 func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	switch {
 	case r.Candidates != nil:
-		return p.candidatesError(r.Candidates, advice)
+		return &UnclearError{Candidates: r.Candidates, group: p.group, advice: advice}
 	case r.Reverses.Kind == 0:
 		return p.notFound("%s", missing)
 	case len(r.Targets) == 0:
 		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
-			p.group, formatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
+			p.group, inspect.FormatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Detail == history.Undone:
 		p.warn("the latest change is itself an undo, so this plan brings the original change back: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
@@ -179,36 +178,20 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 		p.warn("kcoord was restored since the change, so the history may lack later changes")
 	}
 	if r.Nearby.Kind != 0 {
-		p.warn("the plan does not reverse the %s of other partitions shortly before: for that, run `%s`", eventKindNames[r.Nearby.Kind],
-			shell.Command("kcoord offsets undo %s --event "+formatEventTime(r.Nearby.At), p.group))
+		p.warn("the plan does not reverse the %s of other partitions shortly before: for that, run `%s`", inspect.EventKindNames[r.Nearby.Kind],
+			shell.Command("kcoord offsets undo %s --event "+inspect.FormatEventTime(r.Nearby.At), p.group))
 	}
 	if committed := slices.DeleteFunc(r.Continued, func(tp entity.TopicPartition) bool { return p.current[tp] == nil }); len(committed) > 0 {
 		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
 	}
 	p.warnOf(r.CaughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
 	p.warnOf(r.Created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
-	p.resp.Plan.Reason = proto.String(history.Undone)
+	p.result.Plan.Reason = history.Undone
 	return nil
 }
 
-// candidatesError refuses to choose among changes.
-func (p *restorePlanner) candidatesError(candidates []history.Event, advice string) error {
-	// Details travel in a header, which has little room.
-	const mostChanges = 4
-	detail := &adminpb.UndoCandidates{}
-	for _, e := range candidates {
-		detail.Partitions, e.Changes = append(detail.Partitions, int32(len(e.Changes))), e.Changes[:min(len(e.Changes), mostChanges)]
-		detail.Events = append(detail.Events, groupEvent(e))
-	}
-	message := fmt.Sprintf("several changes of group %q may be meant: %s", p.group, advice)
-	if len(candidates) == 1 {
-		message = fmt.Sprintf("the latest change of group %q may be a consumer's ordinary commit: to reverse it, add --event %s", p.group, formatEventTime(candidates[0].At))
-	}
-	return withDetail(status.New(codes.FailedPrecondition, message), detail)
-}
-
 func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (restore.Result, error) {
-	r := restore.Deleted(selectPartitions(p.Events, p.wanted), offsets)
+	r := restore.Deleted(inspect.SelectPartitions(p.Events, p.wanted), offsets)
 	switch {
 	case r.Reverses.Kind == 0:
 		return r, p.notFound("deletion or expiry of the group")
@@ -217,7 +200,7 @@ func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (resto
 	case r.Continued != nil:
 		p.warn("the group exists again, and the plan replaces its new offsets of %s", partitionNames(r.Continued))
 	}
-	p.resp.Plan.Reason = proto.String(history.GroupRestored)
+	p.result.Plan.Reason = history.GroupRestored
 	return r, nil
 }
 
@@ -232,28 +215,28 @@ var lostCauses = map[history.Kind]string{
 
 func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int64) (restore.Result, error) {
 	r := restore.At(p.Events, at, offsets)
-	isUnwanted := func(tp entity.TopicPartition) bool { return !isWanted(p.wanted, tp.Topic, tp.Number) }
+	isUnwanted := func(tp entity.TopicPartition) bool { return !p.wanted.Has(tp.Topic, tp.Number) }
 	maps.DeleteFunc(r.Targets, func(tp entity.TopicPartition, _ restore.Target) bool { return isUnwanted(tp) })
 	unknown := slices.DeleteFunc(r.Unknown, isUnwanted)
 	lost := restore.LostTime(p.Events, at)
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
-		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", formatEventTime(at), formatEventTime(now))
+		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", inspect.FormatEventTime(at), inspect.FormatEventTime(now))
 	case lost.Kind != 0:
 		return r, status.Errorf(codes.FailedPrecondition, "%s does not know the offsets of group %q between %s and %s: choose another time, or %s",
-			cmp.Or(lostCauses[lost.Kind], "the offsets went back between two polls, so kcoord"), p.group, formatEventTime(lost.Since), formatEventTime(lost.At), byRecordTime)
+			cmp.Or(lostCauses[lost.Kind], "the offsets went back between two polls, so kcoord"), p.group, inspect.FormatEventTime(lost.Since), inspect.FormatEventTime(lost.At), byRecordTime)
 	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
-		return r, p.notFound("offsets from before %s, because it begins at %s", formatEventTime(at), formatEventTime(p.Events[0].At))
+		return r, p.notFound("offsets from before %s, because it begins at %s", inspect.FormatEventTime(at), inspect.FormatEventTime(p.Events[0].At))
 	case len(r.Targets) == 0:
-		return r, p.notFound("offsets for %s", formatEventTime(at))
+		return r, p.notFound("offsets for %s", inspect.FormatEventTime(at))
 	case len(unknown) > 0: // their consumers would skip records
 		return r, status.Errorf(codes.FailedPrecondition, "kcoord does not know the offsets of group %q for %s at %s: name the other partitions with --topic, or %s",
-			p.group, partitionNames(unknown), formatEventTime(at), byRecordTime)
+			p.group, partitionNames(unknown), inspect.FormatEventTime(at), byRecordTime)
 	}
 	if restore.WasUnwatched(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
-	p.resp.Plan.Reason = proto.String(history.RestoredTo + formatEventTime(at))
+	p.result.Plan.Reason = history.RestoredTo + inspect.FormatEventTime(at)
 	return r, nil
 }
 
@@ -273,7 +256,15 @@ func topicsOf(partitions []entity.TopicPartition) (topics []string) {
 
 // partitionNames names the first partitions, and says how many more there are.
 func partitionNames(partitions []entity.TopicPartition) string {
-	return table.List(partitions, len(partitions), 5, func(p entity.TopicPartition) string { return fmt.Sprint(validText(p.Topic), "-", p.Number) })
+	return table.List(partitions, len(partitions), 5, entity.TopicPartition.String)
 }
 
-func formatEventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+// partitionSet contains partitions by topic.
+type partitionSet map[string]map[int32]bool
+
+func (s partitionSet) add(topic string, partition int32) {
+	if s[topic] == nil {
+		s[topic] = map[int32]bool{}
+	}
+	s[topic][partition] = true
+}

@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"context"
@@ -10,71 +10,99 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
+// Moment says which earlier offsets a Restore brings back.
+type Moment int
+
+// The moments.
+const (
+	BeforeLatestChange Moment = iota + 1
+	BeforeChange              // at Restore.Time
+	AtTime                    // Restore.Time
+	BeforeDeletion            // of the group
+)
+
+// Restore asks for a plan that brings earlier offsets back.
+type Restore struct {
+	Group      string
+	Partitions inspect.Selection
+	Moment     Moment
+	Time       time.Time
+
+	MayAskBroker, AllowMembers bool
+}
+
+// RestorePlan is the result of PlanRestore.
+type RestorePlan struct {
+	Plan     Plan
+	Reverses history.Event // zero for AtTime
+	Warnings []string
+}
+
+// planPatience is how long a plan waits for the first read of the broker's log. It is shorter than the time limit of kcoord's commands.
+const planPatience = 20 * time.Second
+
 // PlanRestore plans the way back to earlier offsets. It reads the offsets before the history: if a change comes in
-// between, the plan expects offsets that are gone, and ApplyOffsets refuses it.
-func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanRestoreRequest) (*adminpb.PlanRestoreResponse, error) {
-	id := req.GetGroup()
-	g, err := h.readGroup(ctx, id, req.GetBroker())
+// between, the plan expects offsets that are gone, and Apply refuses it.
+func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan, error) {
+	id := req.Group
+	g, err := pl.readGroupToRestore(ctx, id, req.MayAskBroker)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkUnused(g.Observed); err != nil && !req.GetAllowMembers() {
+	if err := checkUnused(g); err != nil && !req.AllowMembers {
 		return nil, err
 	}
-	f := restoreFacts{Committed: g.offsets, IsOff: h.isOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return h.topics(ctx, names) }}
-	n := h.node()
-	f.IsWatching = isWatching(n)
-	patience := listPatience // a group that was deleted in kcoord does not need the broker's log
-	if g.isAtBroker {
+	f := restoreFacts{Committed: g.Offsets, IsOff: pl.Inspector.IsHistoryOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) }}
+	n := pl.Inspector.Node()
+	f.IsWatching = inspect.IsWatching(n)
+	patience := inspect.ListPatience // a group that was deleted in kcoord does not need the broker's log
+	if g.IsAtBroker {
 		patience = planPatience
 	}
-	syncErr := syncWatcher(ctx, n, id, patience)
-	if err := h.addEvents(ctx, req, &f); err != nil {
+	syncErr := inspect.SyncWatcher(ctx, n, id, patience)
+	if err := pl.addEvents(ctx, req, &f); err != nil {
 		return nil, err
 	}
 	switch {
-	case syncErr != nil && (g.isAtBroker || len(f.Events) == 0 || hasEndedAtBroker(f.Events)):
+	case syncErr != nil && (g.IsAtBroker || len(f.Events) == 0 || hasEndedAtBroker(f.Events)):
 		return nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes of group %q, so try again later: %v", id, syncErr)
 	case syncErr != nil:
-		f.Warnings = append(f.Warnings, validText("the history may lack changes at the broker: "+syncErr.Error()))
+		f.Warnings = append(f.Warnings, "the history may lack changes at the broker: "+syncErr.Error())
 	case len(f.Events) > 0, f.IsOff:
-	case g.isAtBroker && !isWatching(n):
+	case g.IsAtBroker && !inspect.IsWatching(n):
 		return nil, status.Errorf(codes.NotFound, "the broker owns group %q, which has no history: set watch.enable=true, and restart kcoord", id)
-	case g.ErrorCode != 0:
-		return nil, groupStatus(g.ErrorCode, id)
+	case g.Code != 0:
+		return nil, inspect.GroupStatus(g.Code, id)
 	}
 	// A deleted group returns to its last owner.
-	if isMissing(g.Observed) && req.GetBroker() && len(f.Events) > 0 && !g.isAtBroker {
-		g.isAtBroker = hasEndedAtBroker(f.Events)
+	if g.IsMissing() && req.MayAskBroker && len(f.Events) > 0 && !g.IsAtBroker {
+		g.IsAtBroker = hasEndedAtBroker(f.Events)
 	}
-	if g.isAtBroker {
-		f.Warnings = append(f.Warnings, sampledWarning(n)...)
+	if g.IsAtBroker {
+		f.Warnings = append(f.Warnings, inspect.SampledWarning(n)...)
 	}
 	resp, err := planRestore(req, f)
 	if err != nil {
 		return nil, err
 	}
-	resp.Plan.State = g.State
-	if g.isAtBroker {
-		markAtBroker(resp.Plan)
-	}
+	resp.Plan.State, resp.Plan.IsAtBroker = g.State, g.IsAtBroker
 	return resp, nil
 }
 
-func (h *historyService) readGroup(ctx context.Context, id string, mayAskBroker bool) (planned, error) {
-	g, err := readPlanned(ctx, h.coordinator, h.owners, id, mayAskBroker)
-	if n := h.node(); (isAtBroker(err) || g.isAtBroker && isMissing(g.Observed)) && n != nil { // broker.groups may just have changed
+func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
+	g, err := pl.readGroup(ctx, id, mayAskBroker)
+	if n := pl.Inspector.Node(); (inspect.IsAtBroker(err) || err == nil && g.IsAtBroker && g.IsMissing()) && n != nil { // broker.groups may just have changed
 		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
-		g, err = readPlanned(ctx, h.coordinator, h.owners, id, mayAskBroker)
+		g, err = pl.readGroup(ctx, id, mayAskBroker)
 	}
-	if isAtBroker(err) { // a deleted group cannot be taken
+	if inspect.IsAtBroker(err) { // a deleted group cannot be taken
 		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and send SIGHUP to each kcoord", err)
 	}
 	return g, err
@@ -90,34 +118,34 @@ func hasEndedAtBroker(events []history.Event) bool {
 }
 
 // addEvents reads the events that a plan needs.
-func (h *historyService) addEvents(ctx context.Context, req *adminpb.PlanRestoreRequest, f *restoreFacts) (err error) {
+func (pl *Planner) addEvents(ctx context.Context, req *Restore, f *restoreFacts) (err error) {
 	var until time.Time
-	switch target := req.GetTarget().(type) {
-	case *adminpb.PlanRestoreRequest_AtMs:
-		f.Events, err = readHistory(ctx, h.node(), req.GetGroup(), around(time.UnixMilli(target.AtMs), history.Query{})...)
+	switch req.Moment {
+	case AtTime:
+		f.Events, err = inspect.ReadHistory(ctx, pl.Inspector.Node(), req.Group, inspect.Around(req.Time, history.Query{})...)
 		return err
-	case *adminpb.PlanRestoreRequest_Deleted:
-		f.Events, err = readHistory(ctx, h.node(), req.GetGroup(), history.Query{Kinds: restore.Evidence})
+	case BeforeDeletion:
+		f.Events, err = inspect.ReadHistory(ctx, pl.Inspector.Node(), req.Group, history.Query{Kinds: restore.Evidence})
 		return err
-	case *adminpb.PlanRestoreRequest_UndoEventMs:
-		until = time.UnixMilli(target.UndoEventMs).Add(time.Second) // see restore.UndoAt
+	case BeforeChange:
+		until = req.Time.Add(time.Second) // see restore.UndoAt
 	}
-	f.Events, f.Warnings, err = h.judge(ctx, req.GetGroup(), until, h.broker.timeout)
+	f.Events, f.Warnings, err = pl.Inspector.JudgedEvents(ctx, pl.Broker, req.Group, until, pl.Broker.Timeout)
 	return err
 }
 
 // topics describes those topics that exist. A partition without a leader must not block the others.
-func (h *historyService) topics(ctx context.Context, names []string) (map[string]restoreTopic, error) {
+func (pl *Planner) topics(ctx context.Context, names []string) (map[string]restoreTopic, error) {
 	if names = slices.DeleteFunc(names, func(name string) bool { return !entity.IsTopicName(name) }); len(names) == 0 {
 		return nil, nil
 	}
-	details, err := h.broker.currentTopics(ctx, names)
+	details, err := pl.Broker.CurrentTopics(ctx, names)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, status.Error(codes.PermissionDenied, "kcoord's account may not describe a topic of the group: give it the right Describe on the topics")
 	} else if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	logs, _ := h.broker.logRanges(ctx, names) // the plan warns of each partition that is missing here
+	logs, _ := pl.Broker.Ranges(ctx, names) // the plan warns of each partition that is missing here
 	topics := map[string]restoreTopic{}
 	for _, name := range names {
 		switch t, has := details[name]; {

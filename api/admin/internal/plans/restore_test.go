@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"fmt"
@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -34,54 +33,31 @@ func TestPlanAgainstTopics(t *testing.T) {
 		{lost("gone", 15, id), "a=15/3/m the plan leaves out gone-0"},
 		{lost("b", 15, [16]byte{2}), `FailedPrecondition the old offsets of group "g" do not fit topic b, which was deleted and created again: to restore only the other topics, add --topic a`},
 	} {
-		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}}, restoreFacts{
+		resp, err := planRestore(&Restore{Group: "g", Moment: BeforeDeletion}, restoreFacts{
 			Events: []history.Event{{At: time.Unix(1, 0), Kind: history.GroupDeleted, Changes: []history.Change{lost("a", 15, id), c.lost}}},
 			Topics: func([]string) (map[string]restoreTopic, error) {
 				return map[string]restoreTopic{"a": topic, "b": topic}, nil
 			},
 		})
-		var words []string
-		for _, c := range resp.GetPlan().GetChanges() {
-			words = append(words, fmt.Sprintf("%s=%d/%d/%s", c.GetTopic(), c.GetNew(), c.GetLeaderEpoch(), c.GetMetadata()))
-		}
-		got := strings.Join(append(words, resp.GetWarnings()...), " ")
-		if err != nil {
-			got = fmt.Sprint(status.Code(err), " ", status.Convert(err).Message())
-		}
-		if !strings.HasPrefix(got, c.want) || len(resp.GetWarnings()) > 0 != strings.Contains(c.want, "-0") {
+		got := formatRestore(resp, err, func(c Change) string {
+			return fmt.Sprintf("%s=%d/%d/%s", c.Topic, *c.New, max(orMinusOne(c.LeaderEpoch), 0), c.Metadata)
+		})
+		if !strings.HasPrefix(got, c.want) || err == nil && len(resp.Warnings) > 0 != strings.Contains(c.want, "-0") {
 			t.Errorf("got %s\nwant %s", got, c.want)
 		}
 	}
 }
 
-func TestListThinsSamplesFirst(t *testing.T) {
-	var events []history.Event
-	for i, kind := range "rppppppRpp" {
-		e := history.Event{At: time.UnixMilli(int64(i)), Kind: history.Progress}
-		if kind != 'p' {
-			e.Kind, e.By.ClientID = history.Reset, "\xff"
-		}
-		events = append(events, e)
+// formatRestore returns the changes and warnings of a plan, or its error.
+func formatRestore(r *RestorePlan, err error, format func(Change) string) string {
+	if err != nil {
+		return fmt.Sprint(status.Code(err), " ", status.Convert(err).Message())
 	}
-	for limit, want := range map[int]string{1: "7", 2: "07", 3: "079", 6: "024679", 10: "0123456789", 50: "0123456789"} {
-		resp, got := listEvents(events, limit), ""
-		for _, e := range resp.GetEvents() {
-			got += fmt.Sprint(e.GetAtMs())
-		}
-		if _, err := proto.Marshal(resp); err != nil || got != want || resp.GetTruncated() != (limit < 10) {
-			t.Errorf("limit %d: got %s, truncated: %t, %v; want %s", limit, got, resp.GetTruncated(), err, want)
-		}
+	var words []string
+	for _, c := range r.Plan.Changes {
+		words = append(words, format(c))
 	}
-}
-
-func TestLatestDeletedGroups(t *testing.T) {
-	latest := latestDeleted{Limit: 2}
-	for i := range int64(20) {
-		latest.Add(fmt.Sprint(i*7%20), history.Event{At: time.UnixMilli(i * 7 % 20)})
-	}
-	if r := latest.Response(); r.GetTotal() != 20 || len(r.GetGroups()) != 2 || r.GetGroups()[0].GetGroup() != "19" || r.GetGroups()[1].GetGroup() != "18" {
-		t.Error(r)
-	}
+	return strings.Join(append(words, r.Warnings...), " ")
 }
 
 // TestUndoWarnings undoes a reset of two topics from 15 to 10. Topic b has since been deleted.
@@ -101,13 +77,13 @@ func TestUndoWarnings(t *testing.T) {
 		{[]history.Event{reset}, 12, "the group has committed a-0 since the change, and the plan replaces these offsets; " + gone},
 		{[]history.Event{reset, taken(3)}, 10, "the broker has owned the group since the change, so the history may lack later changes; " + gone},
 	} {
-		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, restoreFacts{
-			Events: c.events, Committed: []*adminpb.PartitionOffset{{Topic: "a", Offset: c.offset}},
+		resp, err := planRestore(&Restore{Group: "g", Moment: BeforeLatestChange}, restoreFacts{
+			Events: c.events, Committed: []cluster.Offset{{Topic: "a", Offset: c.offset}},
 			Topics: func([]string) (map[string]restoreTopic, error) {
 				return map[string]restoreTopic{"a": {Partitions: 1, Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
 			},
 		})
-		if got := strings.Join(resp.GetWarnings(), "; "); err != nil || got != c.want {
+		if got := strings.Join(resp.Warnings, "; "); err != nil || got != c.want {
 			t.Errorf("got %s, %v\nwant %s", got, err, c.want)
 		}
 	}
@@ -115,14 +91,14 @@ func TestUndoWarnings(t *testing.T) {
 
 func TestUndoOfAJumpNamesTheOtherPartitions(t *testing.T) {
 	jump := history.Change{Topic: "a", Before: history.Position{Offset: 5}, After: history.Position{Offset: 15}}
-	resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}, restoreFacts{
+	resp, err := planRestore(&Restore{Group: "g", Moment: BeforeLatestChange}, restoreFacts{
 		Events:    []history.Event{{At: time.Unix(2, 0), Kind: history.Jump, Changes: []history.Change{jump}}},
-		Committed: []*adminpb.PartitionOffset{{Topic: "a", Offset: 15}, {Topic: "a", Partition: 1, Offset: 9}, {Topic: "b", Offset: 9}},
+		Committed: []cluster.Offset{{Topic: "a", Offset: 15}, {Topic: "a", Partition: 1, Offset: 9}, {Topic: "b", Offset: 9}},
 		Topics: func([]string) (map[string]restoreTopic, error) {
 			return map[string]restoreTopic{"a": {Partitions: 2, Logs: map[int32]lag.Range{0: {End: 20}}}}, nil
 		},
 	})
-	if got := strings.Join(resp.GetWarnings(), "; "); err != nil || !strings.HasPrefix(got, "kcoord has seen no jump in a-1, but") {
+	if got := strings.Join(resp.Warnings, "; "); err != nil || !strings.HasPrefix(got, "kcoord has seen no jump in a-1, but") {
 		t.Errorf("got %s, %v", got, err)
 	}
 }
@@ -159,17 +135,10 @@ func TestRestoreSkipsNothing(t *testing.T) {
 			f.Events[1].Since = time.Unix(c.lostSince, 0)
 		}
 		for _, p := range c.committed {
-			f.Committed = append(f.Committed, &adminpb.PartitionOffset{Topic: "t", Partition: p, Offset: 20})
+			f.Committed = append(f.Committed, cluster.Offset{Topic: "t", Partition: p, Offset: 20})
 		}
-		resp, err := planRestore(&adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_AtMs{AtMs: 50_000}}, f)
-		var words []string
-		for _, c := range resp.GetPlan().GetChanges() {
-			words = append(words, fmt.Sprint(c.GetPartition(), "=", c.GetNew()))
-		}
-		got := strings.Join(append(words, resp.GetWarnings()...), " ")
-		if err != nil {
-			got = fmt.Sprint(status.Code(err), " ", status.Convert(err).Message())
-		}
+		resp, err := planRestore(&Restore{Group: "g", Moment: AtTime, Time: time.Unix(50, 0)}, f)
+		got := formatRestore(resp, err, func(c Change) string { return fmt.Sprint(c.Partition, "=", *c.New) })
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %s\nwant %s", name, got, c.want)
 		}

@@ -1,4 +1,4 @@
-package admin
+package plans
 
 import (
 	"encoding/base64"
@@ -10,9 +10,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -59,7 +59,7 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 func (p *restorePlanner) addOvertaken(targets map[entity.TopicPartition]restore.Target) {
 	for tp, o := range p.current {
 		_, isPlanned := targets[tp]
-		if !isPlanned && 0 <= o.Offset && o.Offset < p.topics[tp.Topic].Logs[tp.Number].Start && isWanted(p.wanted, tp.Topic, tp.Number) {
+		if !isPlanned && 0 <= o.Offset && o.Offset < p.topics[tp.Topic].Logs[tp.Number].Start && p.wanted.Has(tp.Topic, tp.Number) {
 			targets[tp] = restore.Target{Position: history.Position{Offset: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata}, KnownAt: time.Now()}
 		}
 	}
@@ -71,7 +71,7 @@ func (p *restorePlanner) neverCommitted(targets map[entity.TopicPartition]restor
 	for name, topic := range p.topics {
 		for n, log := range topic.Logs {
 			tp := entity.PartitionOf(name, n)
-			if _, isPlanned := targets[tp]; !isPlanned && p.current[tp] == nil && log.Start < log.End && isWanted(p.wanted, name, n) {
+			if _, isPlanned := targets[tp]; !isPlanned && p.current[tp] == nil && log.Start < log.End && p.wanted.Has(name, n) {
 				found = append(found, tp)
 			}
 		}
@@ -87,7 +87,7 @@ func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Ta
 		changed.add(c.Topic, c.Partition)
 	}
 	for tp := range p.current {
-		if _, isPlanned := targets[tp]; !isPlanned && changed[tp.Topic] != nil && !changed[tp.Topic][tp.Number] && isWanted(p.wanted, tp.Topic, tp.Number) {
+		if _, isPlanned := targets[tp]; !isPlanned && changed[tp.Topic] != nil && !changed[tp.Topic][tp.Number] && p.wanted.Has(tp.Topic, tp.Number) {
 			siblings = append(siblings, tp)
 		}
 	}
@@ -105,7 +105,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 		t, now := targets[tp], p.current[tp]
 		topic, hasTopic := p.topics[tp.Topic]
 		log, isOnline := topic.Logs[tp.Number]
-		c := &adminpb.OffsetChange{Topic: tp.Topic, Partition: tp.Number}
+		c := &Change{Topic: tp.Topic, Partition: tp.Number}
 		if now != nil {
 			c.Current = &now.Offset
 		}
@@ -130,7 +130,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
 		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
 			before = append(before, tp)
-			c.New, c.Metadata, c.Note = &log.Start, validText(t.Metadata), fmt.Sprintf("offset %d is before the log", t.Offset)
+			c.New, c.Metadata, c.Note = &log.Start, t.Metadata, fmt.Sprintf("offset %d is before the log", t.Offset)
 		default:
 			setPosition(c, t, now)
 			if t.Offset > log.End {
@@ -138,10 +138,10 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 			}
 		}
 		if topic.ID != [16]byte{} {
-			c.TopicId = proto.String(formatTopicID(topic.ID))
+			c.TopicID = new(formatTopicID(topic.ID))
 		}
 		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
-		usable, p.resp.Plan.Changes = append(usable, tp), append(p.resp.Plan.Changes, c)
+		usable, p.result.Plan.Changes = append(usable, tp), append(p.result.Plan.Changes, *c)
 	}
 	switch {
 	case recreated != nil:
@@ -164,16 +164,16 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 }
 
 // setPosition sets the new offset of a change. A sample may lack the metadata, so an offset that stays keeps its own.
-func setPosition(c *adminpb.OffsetChange, t restore.Target, now *adminpb.PartitionOffset) {
+func setPosition(c *Change, t restore.Target, now *cluster.Offset) {
 	if now != nil && now.Offset == t.Offset && t.Metadata == "" {
 		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata
 	}
-	c.New, c.Metadata = &t.Offset, validText(t.Metadata)
+	c.New, c.Metadata = &t.Offset, t.Metadata
 	if t.LeaderEpoch >= 0 {
 		c.LeaderEpoch = &t.LeaderEpoch
 	}
 	if t.IsSample {
-		c.Note = "as of " + formatEventTime(t.KnownAt)
+		c.Note = "as of " + inspect.FormatEventTime(t.KnownAt)
 	}
 }
 

@@ -1,4 +1,4 @@
-package admin
+package inspect
 
 import (
 	"context"
@@ -57,8 +57,8 @@ func TestDescribeAtBroker(t *testing.T) {
 		want      string
 	}{
 		{[]kmsg.Response{classic("Empty", 0), offsets(0, 0)}, "true 0 classic Empty in-0=5 in-1=7"},
-		{[]kmsg.Response{classic("Dead", notFound), consumer, offsets(0, 0)}, "true 0 consumer Stable in-0=5 in-1=7 in-2=-1"},
-		{[]kmsg.Response{classic("Dead", 0), streams, offsets(0, 0)}, "true 0 streams Stable in-0=5 in-1=7 by-key-3=-1"},
+		{[]kmsg.Response{classic("Dead", notFound), consumer, offsets(0, 0)}, "true 0 consumer Stable in-0=5 in-1=7 [{in [1 2]}]"},
+		{[]kmsg.Response{classic("Dead", 0), streams, offsets(0, 0)}, "true 0 streams Stable in-0=5 in-1=7 [{by-key [3]}]"},
 		{[]kmsg.Response{classic("Dead", notFound), share}, "true 0 share Empty"},
 		{[]kmsg.Response{classic("Dead", 0)}, "false 69  Dead"},
 		// A failure is neither a missing group, nor a group without offsets.
@@ -67,10 +67,15 @@ func TestDescribeAtBroker(t *testing.T) {
 		{[]kmsg.Response{classic("Empty", 0), offsets(0, kerr.TopicAuthorizationFailed.Code)}, "true 29  Unknown"},
 		{[]kmsg.Response{classic("Empty", 0)}, "true 15  Unknown"},
 	} {
-		d := describeAtBroker(t.Context(), cannedBroker{responses: c.responses}, "g", true)
-		got := fmt.Sprintf("%t %d %s %s", d.AtBroker, d.ErrorCode, d.Type, d.State)
-		for _, o := range append(d.Offsets, d.Uncommitted...) {
+		b := cannedBroker{responses: c.responses}
+		g := GroupAtBroker(t.Context(), b, "g")
+		g.addBrokerOffsets(t.Context(), b)
+		got := fmt.Sprintf("%t %d %s %s", !g.IsMissing(), g.Code, g.Type, g.State)
+		for _, o := range g.Offsets {
 			got += fmt.Sprintf(" %s-%d=%d", o.Topic, o.Partition, o.Offset)
+		}
+		for _, m := range g.Members {
+			got += fmt.Sprint(" ", m.Reads.Assigned)
 		}
 		if got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)

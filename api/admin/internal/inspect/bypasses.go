@@ -1,4 +1,4 @@
-package admin
+package inspect
 
 import (
 	"cmp"
@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
@@ -23,13 +23,13 @@ import (
 // bypassShownFor is how long an ended transaction counts as a bypass, from its start.
 const bypassShownFor = 10 * time.Minute
 
-// markBypassed sets the field Bypass of kcoord's ids. After an error, some marks may be missing.
-func (o owners) markBypassed(ctx context.Context, own []*adminpb.ListedTransaction) error {
-	b := o.brokers()
+// BypassedAmong is like FindBypasses, but cheaper for many ids. After an error, some may be missing.
+func (in *Inspector) BypassedAmong(ctx context.Context, own []ListedTxn) (map[string]string, error) {
+	b := in.Brokers()
 	if b == nil || len(own) == 0 {
-		return nil
+		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
 	defer cancel()
 	listed, err := cluster.ListTransactions(ctx, b, kmsg.NewPtrListTransactionsRequest())
 	isUsed := map[string]bool{}
@@ -38,44 +38,26 @@ func (o owners) markBypassed(ctx context.Context, own []*adminpb.ListedTransacti
 	}
 	var ids []string
 	for _, x := range own {
-		if isUsed[x.TransactionalId] {
-			ids = append(ids, x.TransactionalId)
+		if isUsed[x.TransactionalID] {
+			ids = append(ids, x.TransactionalID)
 		}
 	}
-	found, describeErr := o.findBypasses(ctx, ids)
-	for _, x := range own {
-		x.Bypass = found[x.TransactionalId]
-	}
-	return cmp.Or(brokerError(err), describeErr)
+	found, describeErr := in.FindBypasses(ctx, ids)
+	return found, cmp.Or(topicinfo.Explain(err), describeErr)
 }
 
-// describeBypasses sets the fields Bypass and BypassUnknown of kcoord's ids.
-func (o owners) describeBypasses(ctx context.Context, described []*adminpb.DescribedTransaction) {
-	if o.brokers() == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
-	defer cancel()
-	for _, d := range described {
-		if d.Exists {
-			found, err := o.findBypasses(ctx, []string{d.TransactionalId})
-			d.Bypass, d.BypassUnknown = found[d.TransactionalId], errorText(err)
-		}
-	}
-}
-
-// findBypasses returns the evidence for each bypassed id. It asks all brokers, because a search for the coordinator would
+// FindBypasses returns the evidence for each bypassed id. It asks all brokers, because a search for the coordinator would
 // create __transaction_state.
-func (o owners) findBypasses(ctx context.Context, ids []string) (found map[string]string, failure error) {
+func (in *Inspector) FindBypasses(ctx context.Context, ids []string) (found map[string]string, failure error) {
 	found = map[string]string{}
 	for some := range slices.Chunk(ids, 2000) {
-		responses, err := o.brokers().Each(ctx, &kmsg.DescribeTransactionsRequest{TransactionalIDs: some})
+		responses, err := in.Brokers().Each(ctx, &kmsg.DescribeTransactionsRequest{TransactionalIDs: some})
 		if err != nil {
-			return found, brokerError(err)
+			return found, topicinfo.Explain(err)
 		}
 		for _, resp := range responses {
 			for _, t := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
-				evidence, err := o.bypassOf(t)
+				evidence, err := in.bypassOf(t)
 				found[t.TransactionalID] = cmp.Or(found[t.TransactionalID], evidence)
 				failure = cmp.Or(failure, err)
 			}
@@ -85,25 +67,25 @@ func (o owners) findBypasses(ctx context.Context, ids []string) (found map[strin
 }
 
 // bypassOf returns the evidence in one broker's answer, or "".
-func (o owners) bypassOf(t kmsg.DescribeTransactionsResponseTransactionState) (string, error) {
+func (in *Inspector) bypassOf(t kmsg.DescribeTransactionsResponseTransactionState) (string, error) {
 	started := time.UnixMilli(t.StartTimestamp)
 	switch err := kerr.ErrorForCode(t.ErrorCode); {
 	case errors.Is(err, kerr.NotCoordinator), errors.Is(err, kerr.TransactionalIDNotFound):
 		return "", nil
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		return "", errHiddenTxns
+		return "", ErrHiddenTxns
 	case err != nil:
-		return "", brokerError(err)
-	case t.State == "Empty", !isOpen(t.State) && time.Since(started) > bypassShownFor:
+		return "", topicinfo.Explain(err)
+	case t.State == "Empty", !IsOpen(t.State) && time.Since(started) > bypassShownFor:
 		return "", nil
 	}
-	notes, err := o().TxnMoveNotes(t.TransactionalID)
+	notes, err := in.Node().TxnMoveNotes(t.TransactionalID)
 	if err != nil {
 		return "", err
 	}
 	producer := txn.Producer{ID: txn.ProducerID(t.ProducerID), Epoch: txn.Epoch(t.ProducerEpoch)}
-	isFromBeforeTake := !isOpen(t.State) && producer == notes[t.TransactionalID].Former
-	isStillOwn := o().Has(entity.Name{Kind: entity.Txn, ID: t.TransactionalID})
+	isFromBeforeTake := !IsOpen(t.State) && producer == notes[t.TransactionalID].Former
+	isStillOwn := in.Node().Has(entity.Name{Kind: entity.Txn, ID: t.TransactionalID})
 	if isFromBeforeTake || !isStillOwn {
 		return "", nil
 	}

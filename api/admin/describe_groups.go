@@ -1,0 +1,211 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// maxRecalled is the highest number of groups in a request for which DescribeGroups reads the history.
+const maxRecalled = 100
+
+// DescribeGroups describes each group.
+func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroupsRequest) (*adminpb.DescribeGroupsResponse, error) {
+	var awaitJudge func() lags.Judge
+	if req.GetFindings() && g.inspector.Node() != nil {
+		ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+		defer cancel()
+		awaitJudge = g.lags.StartJudge(ctx)
+	}
+	resp := &adminpb.DescribeGroupsResponse{}
+	var all []*inspect.Group
+	for _, id := range req.GetGroups() {
+		found, d, err := g.describe(ctx, id, req)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found)
+		resp.Groups = append(resp.Groups, d)
+	}
+	details := make([]lags.Details, len(all))
+	if req.GetOffsets() {
+		details = g.lags.Describe(ctx, all)
+	}
+	annotate := g.inspector.Annotator()
+	for i, found := range all {
+		addDetails(resp.Groups[i], &details[i])
+		if awaitJudge != nil && found.Code == 0 {
+			l := inspect.Listed{Listed: group.Listed{ID: found.ID, Type: found.Type}, IsAtBroker: found.IsAtBroker}
+			annotate(&l)
+			resp.Groups[i].Findings = findingMessages(awaitJudge().FindingsOf(&l, &details[i]))
+		}
+	}
+	return resp, nil
+}
+
+// describe returns a group, and its message without partitions and findings.
+func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeGroupsRequest) (*inspect.Group, *adminpb.DescribedGroup, error) {
+	found, err := g.inspector.Group(ctx, id, req.GetBroker())
+	if inspect.IsAtBroker(err) {
+		e := kerr.GroupIDNotFound
+		d := &adminpb.DescribedGroup{Group: id, ErrorCode: int32(e.Code), Error: e.Message, State: "Dead", Generation: -1, AtBroker: true}
+		return &inspect.Group{ID: id, Code: e.Code}, d, nil
+	}
+	if err == nil && req.GetOffsets() && found.Code == 0 {
+		err = g.inspector.AddOffsets(ctx, found)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	d, n := described(found), g.inspector.Node()
+	if req.GetOffsets() && found.Code == 0 {
+		d.LastCommitMs = millis(found.LastCommit)
+	}
+	switch {
+	case found.IsAtBroker && found.Code == 0 && inspect.IsWatching(n):
+		addWatched(ctx, n, d, req)
+	case !found.IsAtBroker && found.Rebalance.Began.IsZero() && len(req.GetGroups()) <= maxRecalled:
+		d.Rebalance = pastRebalance(ctx, n, found)
+	}
+	return found, d, nil
+}
+
+// addWatched adds the times of the latest commit and rebalance, which the broker does not report. It leaves them out if the
+// watcher is behind.
+func addWatched(ctx context.Context, n *coordinator.Node, d *adminpb.DescribedGroup, req *adminpb.DescribeGroupsRequest) {
+	if len(req.GetGroups()) == 1 {
+		_ = inspect.SyncWatcher(ctx, n, d.Group, inspect.SyncPatience)
+	}
+	found, exists := n.Watcher().Find(d.Group)
+	if !exists || !n.Watcher().IsCurrent(d.Group) {
+		return
+	}
+	if req.GetOffsets() {
+		d.LastCommitMs = millis(found.Committed)
+	}
+	if len(req.GetGroups()) > maxRecalled {
+		return
+	}
+	events, _ := inspect.ReadHistory(ctx, n, d.Group, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: 1})
+	if len(events) > 0 && !events[0].At.Before(found.Rebalanced) {
+		d.Rebalance = groupEvent(events[0]).GetRebalance().GetRebalance()
+	}
+}
+
+// pastRebalance returns the rebalance that led to a group's generation, or nil if the history cannot tell.
+func pastRebalance(ctx context.Context, n *coordinator.Node, g *inspect.Group) *adminpb.Rebalance {
+	if g.Generation <= 0 {
+		return nil
+	}
+	events, _ := inspect.ReadHistory(ctx, n, g.ID, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: 1})
+	if len(events) == 0 {
+		return nil
+	}
+	if r := events[0].Rebalance; r == nil || r.Generation != g.Generation || r.IsInterrupted {
+		return nil
+	}
+	return groupEvent(events[0]).GetRebalance().GetRebalance()
+}
+
+func addDetails(m *adminpb.DescribedGroup, d *lags.Details) {
+	m.EndsUnknown, m.BlockingUnknown = errorText(d.EndsUnknown), errorText(d.BlockingUnknown)
+	for _, p := range d.Partitions {
+		if p.IsCommitted {
+			m.Offsets = append(m.Offsets, partitionOffset(&p))
+		} else {
+			m.Uncommitted = append(m.Uncommitted, partitionOffset(&p))
+		}
+	}
+	for _, b := range d.Blocking {
+		m.Blocking = append(m.Blocking, &adminpb.BlockingTransaction{
+			TransactionalId: validText(b.TransactionalID), ProducerId: b.ProducerID, ClientId: b.Client.ID, ClientHost: b.Client.Host,
+			StartedMs: millis(b.Started), AtBroker: b.IsAtBroker, Partitions: topicMessages(entity.ByTopic(b.Partitions)),
+		})
+	}
+}
+
+// described converts the state and the members of a group.
+func described(g *inspect.Group) *adminpb.DescribedGroup {
+	d := &adminpb.DescribedGroup{
+		Group: g.ID, ErrorCode: int32(g.Code), Error: validText(g.Problem), AtBroker: g.IsAtBroker && !g.IsMissing(), Generation: g.Generation,
+		Type: g.Type, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, Rebalance: rebalance(g.Rebalance),
+	}
+	var consumers map[string]*adminpb.ConsumerMember
+	if g.Consumer != nil {
+		d.AssignmentEpoch, consumers = &g.Consumer.AssignmentEpoch, consumerMembers(g.Consumer)
+	}
+	for _, from := range g.Members {
+		m := member(from)
+		m.Assignment, m.Consumer = topicMessages(from.Reads.Assigned), consumers[from.ID]
+		d.Members = append(d.Members, m)
+	}
+	return d
+}
+
+// rebalance converts a group's latest rebalance to its protobuf message. It returns nil if there was none.
+func rebalance(r group.Rebalance) *adminpb.Rebalance {
+	if r.Began.IsZero() {
+		return nil
+	}
+	out := &adminpb.Rebalance{
+		Cause: string(r.Cause), MemberId: r.Member, ClientHost: r.Host, Reason: r.Reason, BeganMs: r.Began.UnixMilli(), LateMembers: int32(r.Late),
+	}
+	if !r.Running() {
+		out.DurationMs = proto.Int64(r.Ended.Sub(r.Began).Milliseconds())
+	}
+	return out
+}
+
+func member(m cluster.Member) *adminpb.Member {
+	return &adminpb.Member{MemberId: m.ID, InstanceId: m.InstanceID, ClientId: m.ClientID, ClientHost: m.Host, RawAssignment: m.RawAssignment}
+}
+
+// classicMember is the type that ConsumerGroupDescribe reports for a member that uses the classic protocol.
+const classicMember = 0
+
+// consumerMembers returns the fields that only the members of a consumer group have, by member id.
+func consumerMembers(g *group.ConsumerObserved) map[string]*adminpb.ConsumerMember {
+	revoking := map[string]group.Revoking{}
+	for _, r := range g.Revoking {
+		revoking[r.Member] = r
+	}
+	members := map[string]*adminpb.ConsumerMember{}
+	for _, m := range g.Members {
+		c := &adminpb.ConsumerMember{
+			Epoch: m.MemberEpoch, Classic: m.MemberType == classicMember, RackId: orEmpty(m.RackID),
+			SubscribedTopics: m.SubscribedTopics, SubscribedRegex: orEmpty(m.SubscribedTopicRegex),
+			TargetAssignment: topicPartitions(m.TargetAssignment.TopicPartitions),
+		}
+		if r, isRevoking := revoking[m.MemberID]; isRevoking {
+			c.Revocation = &adminpb.Revocation{Partitions: topicPartitions(r.Partitions), SinceMs: r.Since.UnixMilli(), DeadlineMs: millis(r.Deadline)}
+		}
+		members[m.MemberID] = c
+	}
+	return members
+}
+
+func topicPartitions(assignment []kmsg.AssignmentTopicPartition) (topics []*adminpb.TopicPartitions) {
+	for _, t := range assignment {
+		topics = append(topics, &adminpb.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return topics
+}
+
+func orEmpty(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/hanging"
+	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// FindHanging finds transactions that are open in a partition, but neither at kcoord nor at the broker's coordinator.
+func (t *transactions) FindHanging(ctx context.Context, req *adminpb.FindHangingRequest) (*adminpb.FindHangingResponse, error) {
+	found, failed, err := t.hanging.Find(ctx, selectionOf(req.GetPartitions()))
+	resp := &adminpb.FindHangingResponse{NotAsked: failed}
+	for _, h := range found {
+		resp.Hanging = append(resp.Hanging, hangingTransaction(h))
+	}
+	return resp, err
+}
+
+func hangingTransaction(d hanging.Txn) *adminpb.HangingTransaction {
+	return &adminpb.HangingTransaction{
+		Topic: d.Topic, Partition: d.Partition, ProducerId: d.ProducerID, ProducerEpoch: int32(d.ProducerEpoch), StartOffset: d.CurrentTxnStartOffset,
+		LastMs: d.LastTimestamp, CoordinatorEpoch: d.CoordinatorEpoch, TransactionalId: d.TransactionalID,
+		Abort: shell.Command("kcoord txns abort --topic %s --partition %s --producer-id %s --producer-epoch %s --yes", d.Topic, d.Partition, d.ProducerID, d.ProducerEpoch),
+	}
+}
+
+func (t *transactions) planHanging(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {
+	producer := txn.Producer{ID: txn.ProducerID(req.GetProducerId()), Epoch: txn.Epoch(req.GetProducerEpoch())}
+	h, err := t.hanging.Of(ctx, entity.PartitionOf(req.GetTopic(), req.GetPartition()), producer)
+	if err != nil {
+		return nil, err
+	}
+	return &adminpb.AbortPlan{
+		ProducerId: h.ProducerID, ProducerEpoch: int32(h.ProducerEpoch), State: "Hanging",
+		Partitions:       []*adminpb.TopicPartitions{{Topic: h.Topic, Partitions: []int32{h.Partition}}},
+		CoordinatorEpoch: h.CoordinatorEpoch, StartOffset: h.CurrentTxnStartOffset,
+		Note: fmt.Sprintf("an abort marker is written to %s-%d, because no coordinator would end this transaction",
+			h.Topic, h.Partition),
+	}, nil
+}
+
+// CommitHanging commits the hanging transaction of a plan.
+func (t *transactions) CommitHanging(ctx context.Context, req *adminpb.CommitHangingRequest) (*adminpb.CommitHangingResponse, error) {
+	plan := req.GetPlan()
+	if plan.GetTransactionalId() != "" {
+		return nil, status.Error(codes.InvalidArgument, "only its producer can commit the transaction of a transactional id")
+	}
+	if err := t.endHanging(ctx, plan, true); err != nil {
+		return nil, err
+	}
+	where := plan.GetPartitions()[0]
+	audit.Line(t.log, "transactions").Str("topic", where.GetTopic()).Int32("partition", where.GetPartitions()[0]).
+		Int64("producerId", plan.GetProducerId()).Int32("producerEpoch", plan.GetProducerEpoch()).EmbedObject(auditCaller(ctx)).
+		Str("undo", "not possible: consumers may have read the records").Msg("committed a hanging transaction")
+	return &adminpb.CommitHangingResponse{}, nil
+}
+
+func (t *transactions) endHanging(ctx context.Context, plan *adminpb.AbortPlan, commit bool) error {
+	where := selectionOf(plan.GetPartitions())
+	switch {
+	case len(where) != 1 || len(where[0].Partitions) != 1:
+		return status.Error(codes.InvalidArgument, "a plan without a transactional id needs exactly one partition")
+	case !isEpoch(plan.GetProducerEpoch()):
+		return status.Errorf(codes.InvalidArgument, "%d is not a producer epoch", plan.GetProducerEpoch())
+	}
+	return t.hanging.End(ctx, hanging.Plan{
+		Partition: entity.PartitionOf(where[0].Topic, where[0].Partitions[0]),
+		Producer:  txn.Producer{ID: txn.ProducerID(plan.GetProducerId()), Epoch: txn.Epoch(plan.GetProducerEpoch())},
+		Start:     plan.GetStartOffset(),
+	}, commit)
+}

@@ -1,0 +1,135 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// Listed is a group of either owner in a list.
+type Listed struct {
+	group.Listed
+	IsAtBroker bool
+	MovingTo   string // empty unless a move runs
+	// Bypass and MirrorProblem are from the mirror's status.
+	Bypass, MirrorProblem string
+}
+
+// HasMirror reports whether kcoord copies its groups to the broker.
+func (in *Inspector) HasMirror() bool { return in.Brokers() != nil && in.Node().MirrorStats().Enabled }
+
+// Annotator returns a function that sets the move of a group, and its state in the mirror. Use it for one response.
+func (in *Inspector) Annotator() func(*Listed) {
+	moving, hasMirror := in.Moving(entity.Group), in.HasMirror()
+	return func(l *Listed) {
+		l.MovingTo = moving[l.ID]
+		if hasMirror && !l.IsAtBroker {
+			s := in.Node().MirrorStatus(l.ID)
+			l.Bypass, l.MirrorProblem = s.Bypass, s.Problem
+		}
+	}
+}
+
+// GroupFilter selects groups. The zero value selects all.
+type GroupFilter struct {
+	States, Types []string
+	Pattern       *regexp.Regexp
+}
+
+func (f GroupFilter) selects(g *cluster.Group) bool {
+	return isSelected(f.States, g.GroupState) && isSelected(f.Types, g.GroupType) && (f.Pattern == nil || f.Pattern.MatchString(g.Group))
+}
+
+func isSelected(filter []string, value string) bool {
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+}
+
+// BrokerGroups is a list of the broker's groups.
+type BrokerGroups struct {
+	Groups  []group.Listed // sorted
+	Deleted []string       // kcoord has deleted these groups, but the broker still has their copies
+	Err     error          // why the list is incomplete
+}
+
+// Has reports whether the list has a group.
+func (b *BrokerGroups) Has(id string) bool {
+	_, has := slices.BinarySearchFunc(b.Groups, id, func(l group.Listed, id string) int { return strings.Compare(l.ID, id) })
+	return has
+}
+
+func (b *BrokerGroups) add(g *cluster.Group, members int) {
+	b.Groups = append(b.Groups, group.Listed{ID: g.Group, State: g.GroupState, Type: g.GroupType, ProtocolType: g.ProtocolType, Members: members})
+}
+
+// ListAtBroker lists the broker's groups. If isForLag is set, it counts their members, and also returns the groups that the
+// watcher does not know, with their offsets.
+func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag bool) (list BrokerGroups, unwatched []*Group) {
+	b, n := in.Brokers(), in.Node()
+	if b == nil {
+		return list, nil
+	}
+	listCtx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	all, err := cluster.ListGroups(listCtx, b)
+	list.Err = topicinfo.Explain(err)
+	if err == nil && isForLag { // a move needs rights only on its own groups
+		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
+	}
+	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
+	// Moves list without the lag, and need the exact owners. The watcher may not know yet that kcoord has taken and deleted a group.
+	if isForLag && IsWatching(n) && n.Watcher().Status().Problem == nil {
+		all = list.addWatched(n, all)
+	}
+
+	ctx, cancel = context.WithTimeout(ctx, 3*topicinfo.Timeout)
+	defer cancel()
+	all, deleted, err := keepBrokers(ctx, in, entity.Group, all, func(g *cluster.Group) string { return g.Group }, nil, n.HasGroup)
+	list.Deleted = slices.DeleteFunc(deleted, n.HasGroup) // a take may have ended since
+	list.Err = cmp.Or(list.Err, err)
+	if isForLag {
+		unwatched, err = readAll(ctx, b, all)
+		list.Err = cmp.Or(list.Err, err)
+	}
+	for _, g := range all {
+		list.add(g, len(g.Members))
+	}
+	// Two brokers can list a group while its coordinator moves.
+	slices.SortFunc(list.Groups, func(a, b group.Listed) int { return strings.Compare(a.ID, b.ID) })
+	list.Groups = slices.CompactFunc(list.Groups, func(a, b group.Listed) bool { return a.ID == b.ID })
+	return list, unwatched
+}
+
+// addWatched adds the groups that the watcher knows, and returns the others.
+func (b *BrokerGroups) addWatched(n *coordinator.Node, all []*cluster.Group) (others []*cluster.Group) {
+	for _, g := range all {
+		switch found, isWatched := n.Watcher().Find(g.Group); {
+		case !isWatched:
+			others = append(others, g)
+		case !n.HasGroup(g.Group):
+			b.add(g, found.Members)
+		}
+	}
+	return others
+}
+
+// readAll asks for the members and offsets of listed groups. It returns the groups whose offsets it has got.
+func readAll(ctx context.Context, b cluster.Brokers, listed []*cluster.Group) (all []*Group, _ error) {
+	membersErr := cluster.AddMembers(ctx, b, listed)
+	offsetsErr := cluster.AddOffsets(ctx, b, listed)
+	for _, l := range listed {
+		g := brokersGroup(l.Group, l.Description)
+		g.Type, g.Offsets = l.GroupType, l.Offsets
+		if l.OffsetsErr == nil && !g.IsShareGroup() {
+			all = append(all, g)
+		}
+	}
+	return all, topicinfo.Explain(cmp.Or(membersErr, offsetsErr))
+}

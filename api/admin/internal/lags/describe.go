@@ -1,0 +1,59 @@
+package lags
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// Details has the current lag of a group in each of its partitions.
+type Details struct {
+	Partitions  []Partition
+	EndsUnknown error // why some partitions have no log
+
+	Blocking        []*Blocking
+	BlockingUnknown error // why Blocking may be incomplete
+}
+
+// Lost returns the number of records that were deleted before the group committed them.
+func (d *Details) Lost() (records int64) {
+	for _, p := range d.Partitions {
+		records += p.Lost
+	}
+	return records
+}
+
+// Describe returns the details of each group. The groups need their offsets, and share the requests to the brokers.
+func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Details {
+	partitions := make([][]Partition, len(groups))
+	for i, g := range groups {
+		partitions[i] = PartitionsOf(g)
+	}
+	logs, err := s.Logs.Measure(ctx, partitions...)
+	all := make([]Details, len(groups))
+	for i := range all {
+		all[i].Partitions = appendOthers(partitions[i], logs)
+		if slices.ContainsFunc(partitions[i], func(p Partition) bool { return p.Log == nil }) {
+			all[i].EndsUnknown = err
+		}
+	}
+	blockerFinder{s.Inspector, s.Logs}.addBlocking(ctx, all)
+	return all
+}
+
+// appendOthers appends the missing partitions of the group's topics, if they have records.
+func appendOthers(partitions []Partition, logs lag.Ranges) []Partition {
+	has := make(map[entity.TopicPartition]bool, len(partitions))
+	for _, p := range partitions {
+		has[p.TopicPartition] = true
+	}
+	for _, p := range withRecords(logs, readTopics(partitions)) {
+		if !has[p] {
+			partitions = append(partitions, Uncommitted(p, new(logs[p.Topic][p.Number])))
+		}
+	}
+	return partitions
+}

@@ -1,0 +1,69 @@
+package lags
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+// fixedLogs are brokers without open transactions.
+type fixedLogs struct {
+	Brokers
+	ranges lag.Ranges
+}
+
+func (b fixedLogs) Ranges(context.Context, []string) (lag.Ranges, error) { return b.ranges, nil }
+
+func (fixedLogs) StableOffsets(context.Context, map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error) {
+	return nil, nil
+}
+
+func logsWith(ranges lag.Ranges) *Logs {
+	return &Logs{Brokers: fixedLogs{ranges: ranges}, HasAges: func() bool { return false }, AllAges: &timeline.Finder{}}
+}
+
+func TestPartitionsAddUpToTheSum(t *testing.T) {
+	topics := []string{"a", "b", "c"}
+	rapid.Check(t, func(t *rapid.T) {
+		g, ranges := &inspect.Group{ID: "g"}, lag.Ranges{}
+		for _, topic := range topics {
+			ranges[topic] = map[int32]lag.Range{}
+			for n := range rapid.Int32Range(0, 3).Draw(t, "partitions") {
+				start := rapid.Int64Range(0, 4).Draw(t, "start")
+				ranges[topic][n] = lag.Range{Start: start, End: rapid.Int64Range(start, 8).Draw(t, "end")}
+			}
+			for n := range rapid.Int32Range(0, 3).Draw(t, "offsets") {
+				g.Offsets = append(g.Offsets, cluster.Offset{Topic: topic, Partition: n, Offset: rapid.Int64Range(0, 10).Draw(t, "offset")})
+			}
+		}
+		for _, topic := range rapid.SliceOfN(rapid.SampledFrom(topics), 0, 2).Draw(t, "members") {
+			assigned := entity.TopicPartitions{Topic: topic, Partitions: rapid.SliceOfN(rapid.Int32Range(0, 2), 0, 2).Draw(t, "assigned")}
+			g.Members = append(g.Members, cluster.Member{Reads: lag.Member{Assigned: []entity.TopicPartitions{assigned}}})
+		}
+
+		s := &Service{Logs: logsWith(ranges)}
+		want, _ := s.Logs.snapshotOf(t.Context(), []*inspect.Group{g}).Find(0, g.ID)
+		details := s.Describe(t.Context(), []*inspect.Group{g})[0]
+		var got lag.Group
+		for _, p := range details.Partitions {
+			got.Add(p.Lag)
+			switch records := p.Records(); {
+			case records == nil && p.hasUnread():
+				got.Uncommitted++
+			case records != nil && *records < 0:
+				got.BeyondEnd++
+			}
+		}
+		if fmt.Sprint(got.Lag()) != fmt.Sprint(want.Lag()) || details.Lost() != want.Lost() || got.Uncommitted != want.Uncommitted || got.BeyondEnd != want.BeyondEnd {
+			t.Fatalf("the partitions add up to %+v, but the sum is %+v", got, want)
+		}
+	})
+}

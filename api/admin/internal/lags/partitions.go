@@ -1,0 +1,184 @@
+package lags
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+// Partition is the position of a group in a partition.
+type Partition struct {
+	entity.TopicPartition
+	Offset         int64 // negative: none
+	LeaderEpoch    int32
+	Metadata       string
+	IsCommitted    bool
+	IsUnsubscribed bool // the group has left the topic
+
+	// Measure sets these fields.
+	Log          *lag.Range // nil: unknown
+	Lag          lag.Total
+	Lost         int64
+	IsReadDenied bool // markers count as lag
+}
+
+// Uncommitted returns a partition without an offset. The log may be nil.
+func Uncommitted(p entity.TopicPartition, log *lag.Range) Partition {
+	return Partition{TopicPartition: p, Offset: -1, LeaderEpoch: -1, Log: log}
+}
+
+// Records returns the lag in records, or nil if it is unknown. It is negative for an offset beyond the end.
+func (p *Partition) Records() *int64 {
+	records, isKnown := p.Lag.Lag()
+	switch {
+	case !isKnown:
+		return nil
+	case p.counts() && p.Offset > p.Log.End:
+		return new(p.Log.End - p.Offset)
+	}
+	return &records
+}
+
+// counts reports whether the records after the offset are lag.
+func (p *Partition) counts() bool { return p.Offset >= 0 && !p.IsUnsubscribed }
+
+func offsetsOf(g *inspect.Group) []lag.Offset {
+	offsets := make([]lag.Offset, len(g.Offsets))
+	for i, o := range g.Offsets {
+		offsets[i] = lag.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset}
+	}
+	return offsets
+}
+
+// PartitionsOf returns the committed offsets of a group, and then the other partitions of its members.
+func PartitionsOf(g *inspect.Group) []Partition {
+	if g.IsShareGroup() {
+		return nil
+	}
+	subscription, all := g.Subscription(), make([]Partition, 0, len(g.Offsets))
+	for _, o := range g.Offsets {
+		all = append(all, Partition{
+			TopicPartition: entity.PartitionOf(o.Topic, o.Partition), Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
+			IsCommitted: true, IsUnsubscribed: subscription.HasLeft(o.Topic),
+		})
+	}
+	for _, p := range subscription.AssignedWithoutOffset(offsetsOf(g)) {
+		all = append(all, Uncommitted(p, nil))
+	}
+	return all
+}
+
+// readTopics returns the topics that a group with these partitions reads.
+func readTopics(partitions []Partition) map[string]bool {
+	read := map[string]bool{}
+	for _, p := range partitions {
+		if !p.IsUnsubscribed {
+			read[p.Topic] = true
+		}
+	}
+	return read
+}
+
+// withRecords returns the sorted partitions of some topics that are not empty.
+func withRecords(logs lag.Ranges, topics map[string]bool) (all []entity.TopicPartition) {
+	for topic := range topics {
+		for number, log := range logs[topic] {
+			if log.Start < log.End {
+				all = append(all, entity.PartitionOf(topic, number))
+			}
+		}
+	}
+	slices.SortFunc(all, entity.TopicPartition.Compare)
+	return all
+}
+
+// Measure sets the log and the lag in the partitions of some groups. It returns the ranges of all partitions of their
+// topics, and the reason if some are unknown.
+func (l *Logs) Measure(ctx context.Context, groups ...[]Partition) (lag.Ranges, error) {
+	topics := map[string]bool{}
+	for p := range eachPartition(groups) {
+		topics[p.Topic] = true
+	}
+	logs, err := l.Ranges(ctx, slices.Sorted(maps.Keys(topics)))
+	now := time.Now().UnixMilli()
+	lines := l.linesOf(ctx, logs, groups, now)
+	earlier := map[entity.TopicPartition]*timeline.Line{} // only the computation for all groups sees records before they are deleted
+	for p := range eachPartition(groups) {
+		log, isKnown := logs[p.Topic][p.Number]
+		if !isKnown {
+			continue
+		}
+		p.measure(log, lines[p.TopicPartition], now)
+		if p.counts() && p.Offset < log.Start {
+			if earlier[p.TopicPartition] == nil {
+				earlier[p.TopicPartition] = l.AllAges.Known(p.TopicPartition, log)
+			}
+			p.Lost = lag.Of(p.Offset, log, earlier[p.TopicPartition], now).Lost()
+		}
+	}
+	return logs, err
+}
+
+func eachPartition(groups [][]Partition) iter.Seq[*Partition] {
+	return func(yield func(*Partition) bool) {
+		for _, partitions := range groups {
+			for i := range partitions {
+				if !yield(&partitions[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// measure accepts a nil line.
+func (p *Partition) measure(log lag.Range, line *timeline.Line, now int64) {
+	p.Log = &log
+	switch {
+	case p.Offset < 0:
+	case p.IsUnsubscribed:
+		p.Lag = lag.Of(log.End, log, nil, now) // no record waits for the group
+	default:
+		p.Lag = lag.Of(p.Offset, log, line, now)
+		records, _ := p.Lag.Lag()
+		p.IsReadDenied = records > 0 && line != nil && line.IsDenied()
+	}
+}
+
+// linesOf searches for timestamps in the partitions that have lag.
+func (l *Logs) linesOf(ctx context.Context, logs lag.Ranges, groups [][]Partition, now int64) map[entity.TopicPartition]*timeline.Line {
+	if !l.HasAges() {
+		return nil
+	}
+	behind := map[entity.TopicPartition][]int64{}
+	for p := range eachPartition(groups) {
+		if log := logs[p.Topic][p.Number]; p.counts() && max(p.Offset, log.Start) < log.End {
+			behind[p.TopicPartition] = append(behind[p.TopicPartition], p.Offset)
+		}
+	}
+	var queries []timeline.Query
+	for p, offsets := range behind {
+		slices.Sort(offsets)
+		log := logs[p.Topic][p.Number]
+		queries = append(queries, timeline.Query{Partition: p, Log: log, Ages: []timeline.Moment{{At: now, End: log.End, Offsets: offsets}}})
+	}
+	lines := map[entity.TopicPartition]*timeline.Line{}
+	for i, line := range l.findSome(ctx, queries) {
+		lines[queries[i].Partition] = line
+	}
+	return lines
+}
+
+func (l *Logs) findSome(ctx context.Context, queries []timeline.Query) []*timeline.Line {
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout/2)
+	defer cancel()
+	return l.SomeAges.Find(ctx, queries)
+}

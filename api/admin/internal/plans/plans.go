@@ -1,0 +1,88 @@
+// Package plans makes, checks and applies plans that change the offsets of a group: resets, undos and restores. It treats the
+// groups of both owners alike. Its errors have a gRPC status, except for the types in refusals.go.
+package plans
+
+import (
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// Planner is safe for concurrent use.
+type Planner struct {
+	Inspector *inspect.Inspector
+	Broker    *topicinfo.Client
+	// ImportRefusal is the error for each plan that would take a group from the broker. If it is nil, such plans are allowed.
+	ImportRefusal error
+
+	renewals sync.Map // by group: a time.Time, see noteRenewal
+}
+
+// Plan has the changes of one group.
+type Plan struct {
+	Group, State string
+	Changes      []Change
+	Reason       string // for the history
+	IsAtBroker   bool
+	MayImport    bool // it may take the group from the broker
+	CreatesGroup bool
+
+	// LeftOut has the offline partitions that the plan does not change.
+	LeftOut      []entity.TopicPartition
+	LeftOutCause error
+}
+
+// Change sets or deletes the offset of a partition.
+type Change struct {
+	Topic          string
+	Partition      int32
+	Current, New   *int64 // nil: no offset
+	LeaderEpoch    *int32
+	TopicID        *string // nil: any topic with this name
+	Metadata, Note string
+}
+
+// readGroup reads a group for a plan. If mayAskBroker is false, a group of the broker is an error.
+func (pl *Planner) readGroup(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
+	g, err := pl.Inspector.GroupWithOffsets(ctx, id, mayAskBroker)
+	if err != nil {
+		return nil, err
+	}
+	return g, checkPlannable(g)
+}
+
+func checkPlannable(g *inspect.Group) error {
+	switch {
+	case g.Code == kerr.GroupAuthorizationFailed.Code:
+		return status.Errorf(codes.PermissionDenied, "kcoord's account may not describe group %q: give it the right Describe on the group", g.ID)
+	case g.Code == kerr.TopicAuthorizationFailed.Code:
+		return status.Errorf(codes.PermissionDenied, "the broker owns group %q, and %s", g.ID, g.Problem)
+	case g.IsShareGroup():
+		return status.Errorf(codes.FailedPrecondition, "group %q is a share group, which commits no offsets: use kafka-share-groups", g.ID)
+	}
+	return g.BrokerFailure()
+}
+
+// checkUnused returns an InUseError if a group has members, or if one is about to join.
+func checkUnused(g *inspect.Group) error {
+	if len(g.Members) > 0 || g.State != "Empty" && g.Code == 0 {
+		return &InUseError{Group: g.ID, State: g.State, Members: g.Members}
+	}
+	return nil
+}
+
+func offsetsByPartition(offsets []cluster.Offset) map[entity.TopicPartition]int64 {
+	byPartition := make(map[entity.TopicPartition]int64, len(offsets))
+	for _, o := range offsets {
+		byPartition[entity.PartitionOf(o.Topic, o.Partition)] = o.Offset
+	}
+	return byPartition
+}

@@ -1,0 +1,25 @@
+package admin
+
+import "github.com/kcoord/kcoord/api/admin/internal/inspect"
+
+// The owners of groups and transactional ids, as the API names them.
+const (
+	OwnerKcoord = "kcoord"
+	OwnerBroker = "broker"
+)
+
+// AtBroker returns the message for a call about a group or transactional id that the broker owns.
+func AtBroker(id string, isTxn bool) string {
+	return inspect.AtBrokerError{ID: id, IsTxn: isTxn}.Error()
+}
+
+// ownerName returns "" if the server knows no owners.
+func ownerName(in *inspect.Inspector, isAtBroker bool) string {
+	switch {
+	case isAtBroker:
+		return OwnerBroker
+	case in.HasOwners:
+		return OwnerKcoord
+	}
+	return ""
+}
