@@ -20,7 +20,7 @@ func product(t *testing.T) map[string]pkg {
 		"test/...", "packaging/...", "client", "coordinator/group/internal/simulation",
 		"api/kafka/access/accesstest", "api/kafka/internal/calltest", "api/ssl/ssltest",
 		"coordinator/shard/shardtest", "internal/diskspace/diskspacetest", "internal/panics/panicstest",
-		"internal/recordbin/recordtest", "storage/logtest",
+		"internal/recordbin/recordtest", "storage/logtest", "internal/cluster/clustertest",
 	}
 	all := map[string]pkg{}
 	for _, p := range list(t) {
@@ -105,7 +105,7 @@ func linesOf(t *testing.T, p pkg) (lines int) {
 // retries, so other packages ask through internal/cluster.
 var dialers = []string{
 	"api/admin", "api/controller", "api/kafka", "api/kafka/embedded", "api/kafka/upstream",
-	"cmd/internal/check", "cmd/internal/cli/offsets", "cmd/internal/cli/rollback", "cmd/internal/demo",
+	"cmd/internal/check", "cmd/internal/cli/offsets", "cmd/internal/cli/rollback", "cmd/internal/demo", "internal/cluster/topicinfo",
 }
 
 func TestFewPackagesDial(t *testing.T) {
