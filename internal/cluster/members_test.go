@@ -37,6 +37,7 @@ func TestWhichOffsetsCount(t *testing.T) {
 	}
 	first := kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{SubtopologyID: "0", SourceTopics: []string{"new"}}
 	second := kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "old"}}}
+	typo := &kmsg.ConsumerGroupDescribeResponseGroup{Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{{SubscribedTopicRegex: new("nwe.*")}}}
 	const unchanged, readsBoth, hasLeft = "new-0=5 old-0=7", "new-0=5 new-1=-1 old-0=7", "new-0=5 new-1=-1 old-0=-2"
 	for name, c := range map[string]struct {
 		group any
@@ -53,6 +54,7 @@ func TestWhichOffsetsCount(t *testing.T) {
 		"idle member with a name":      {consumer("", "old"), readsBoth},
 		"pattern without partitions":   {consumer("o.*"), readsBoth},
 		"pattern that matches a part":  {consumer("ol"), hasLeft},
+		"pattern that matches nothing": {typo, unchanged},
 		"unreadable pattern":           {consumer("("), readsBoth},
 		"streams":                      {streams(first), hasLeft},
 		"streams, task without member": {streams(first, second), readsBoth},

@@ -109,7 +109,7 @@ func (c *computation) log(topic, partition int64) *log {
 	return nil
 }
 
-// Compute returns the lag of a source that has only one reader. The result has no trends.
+// Compute computes the lag once, without a Cache. The result has no trends.
 func Compute(source Source, hasAges bool) *Snapshot { return compute(source, nil, 1, false, hasAges) }
 
 // compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the

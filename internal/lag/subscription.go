@@ -1,11 +1,9 @@
 package lag
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
 // Member says which topics a member of a group reads.
@@ -23,7 +21,7 @@ type Subscription struct {
 	members    []Member
 	mayReadAny bool
 	topics     map[string]bool
-	patterns   map[string]*topicregex.Regex // nil until a topic needs it
+	patterns   []string
 }
 
 // SubscriptionOf returns the subscription of a group with these members.
@@ -31,7 +29,7 @@ func SubscriptionOf(members []Member) Subscription {
 	if len(members) == 0 {
 		return Subscription{mayReadAny: true}
 	}
-	s := Subscription{members: members, topics: map[string]bool{}, patterns: map[string]*topicregex.Regex{}}
+	s := Subscription{members: members, topics: map[string]bool{}}
 	for _, m := range members {
 		s.mayReadAny = s.mayReadAny || m.MayReadAny
 		for _, topic := range m.Topics {
@@ -40,11 +38,11 @@ func SubscriptionOf(members []Member) Subscription {
 		for _, t := range m.Assigned {
 			s.topics[t.Topic] = true
 		}
-		if m.Pattern != "" {
-			s.patterns[m.Pattern] = nil
+		if m.Pattern != "" && !slices.Contains(s.patterns, m.Pattern) {
+			s.patterns = append(s.patterns, m.Pattern)
 		}
 	}
-	if len(s.topics)+len(s.patterns) == 0 { // the members are still joining
+	if len(s.topics) == 0 { // the members are still joining, or their patterns match no topic
 		s.mayReadAny = true
 	}
 	return s
@@ -57,50 +55,35 @@ func (s *Subscription) HasLeft(topic string) bool {
 	}
 	isRead, isKnown := s.topics[topic]
 	if !isKnown {
-		isRead = s.mayMatch(topic)
+		isRead = slices.ContainsFunc(s.patterns, func(pattern string) bool { return mayMatch(pattern, topic) })
 		s.topics[topic] = isRead
 	}
 	return !isRead
 }
 
-func (s *Subscription) mayMatch(topic string) bool {
-	for pattern, regex := range s.patterns {
-		if regex == nil {
-			var err error
-			if regex, err = topicregex.Compile(pattern); err != nil { // a broker may accept more than kcoord does
-				return true
-			}
-			s.patterns[pattern] = regex
-		}
-		if regex.Match(topic) {
-			return true
-		}
-	}
-	return false
-}
-
-// AssignedWithoutOffset returns the sorted partitions that have a member, but none of the offsets. It leaves out impossible
-// names and numbers, because the leader of a classic group can assign anything.
+// AssignedWithoutOffset returns the assigned partitions that have no offset, sorted. It may sort offsets too. It leaves out
+// impossible names and numbers, because the leader of a classic group can assign anything.
 func (s *Subscription) AssignedWithoutOffset(offsets []Offset) (missing []entity.TopicPartition) {
 	if len(s.members) == 0 {
 		return nil
 	}
-	seen := make(map[entity.TopicPartition]bool, len(offsets))
-	for _, o := range offsets {
-		seen[entity.PartitionOf(o.Topic, o.Partition)] = true
-	}
+	slices.SortFunc(offsets, compareOffsets)
 	for _, m := range s.members {
 		for _, t := range m.Assigned {
 			for _, n := range t.Partitions {
-				if p := entity.PartitionOf(t.Topic, n); n >= 0 && !seen[p] && entity.IsTopicName(t.Topic) {
-					seen[p] = true
-					missing = append(missing, p)
+				_, hasOffset := slices.BinarySearchFunc(offsets, Offset{Topic: t.Topic, Partition: n}, compareOffsets)
+				if !hasOffset && n >= 0 && entity.IsTopicName(t.Topic) {
+					missing = append(missing, entity.PartitionOf(t.Topic, n))
 				}
 			}
 		}
 	}
 	slices.SortFunc(missing, entity.TopicPartition.Compare)
-	return missing
+	return slices.Compact(missing) // two members can have a partition
+}
+
+func compareOffsets(a, b Offset) int {
+	return entity.PartitionOf(a.Topic, a.Partition).Compare(entity.PartitionOf(b.Topic, b.Partition))
 }
 
 // Counted turns a group's committed offsets into Scanned.Offsets. It drops negative offsets, and inserts the values
@@ -118,7 +101,7 @@ func Counted(offsets []Offset, members []Member) []Offset {
 		offsets = append(offsets, Offset{Topic: p.Topic, Partition: p.Number, Offset: Uncommitted})
 	}
 	if len(missing) > 0 { // the offsets of a topic must be adjacent
-		slices.SortStableFunc(offsets, func(a, b Offset) int { return cmp.Compare(a.Topic, b.Topic) })
+		slices.SortFunc(offsets, compareOffsets)
 	}
 	return offsets
 }

@@ -1,0 +1,36 @@
+package lag
+
+import (
+	"sync"
+
+	"github.com/kcoord/kcoord/internal/topicregex"
+)
+
+// maxCompiled limits the memory of the compiled patterns.
+const maxCompiled = 128
+
+// compiled shares patterns between groups and computations, because compiling one costs more than the rest of a group's lag.
+var compiled struct {
+	sync.Mutex
+	byPattern map[string]*topicregex.Regex // nil for a pattern that does not compile
+}
+
+// mayMatch also returns true if the pattern does not compile, because a broker may accept more than kcoord does.
+func mayMatch(pattern, topic string) bool {
+	regex := compile(pattern)
+	return regex == nil || regex.Match(topic)
+}
+
+func compile(pattern string) *topicregex.Regex {
+	compiled.Lock()
+	defer compiled.Unlock()
+	if regex, isKnown := compiled.byPattern[pattern]; isKnown {
+		return regex
+	}
+	if compiled.byPattern == nil || len(compiled.byPattern) == maxCompiled {
+		compiled.byPattern = map[string]*topicregex.Regex{}
+	}
+	regex, _ := topicregex.Compile(pattern)
+	compiled.byPattern[pattern] = regex
+	return regex
+}
