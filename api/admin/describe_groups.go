@@ -65,6 +65,7 @@ func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeG
 	}
 	if err == nil && req.GetOffsets() && found.Code == 0 {
 		err = g.inspector.AddOffsets(ctx, found)
+		g.inspector.CheckNoHiddenOffsets(ctx, found)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -149,6 +150,9 @@ func described(g *inspect.Group) *adminpb.DescribedGroup {
 	for _, from := range g.Members {
 		m := member(from)
 		m.Assignment, m.Consumer = topicMessages(from.Reads.Assigned), consumers[from.ID]
+		if m.Consumer != nil {
+			m.RawAssignment = nil // it would repeat Assignment
+		}
 		d.Members = append(d.Members, m)
 	}
 	return d

@@ -49,9 +49,11 @@ func (o *offsets) listPartitions(ctx context.Context, wanted inspect.Selection) 
 
 func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	g, err := o.inspector.GroupWithOffsets(ctx, req.GetGroup(), req.GetBroker())
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	o.inspector.CheckNoHiddenOffsets(ctx, g)
+	switch {
 	case g.BrokerFailure() != nil:
 		return nil, g.BrokerFailure()
 	case g.Code != 0 && len(g.Offsets) == 0: // groups of unsupported protocols have offsets, but no description

@@ -119,7 +119,7 @@ func (o *offsets) ApplyOffsets(ctx context.Context, req *adminpb.OffsetsPlan) (*
 	return resp, nil
 }
 
-// planOf is the reverse of planMessage. In the API, only a plan without a reason may import its group.
+// planOf is the reverse of planMessage. The message has no field for MayImport: an absent reason means true.
 func planOf(m *adminpb.OffsetsPlan) *plans.Plan {
 	plan := &plans.Plan{Group: m.GetGroup(), Reason: m.GetReason(), MayImport: m.Reason == nil, IsAtBroker: m.GetAtBroker()}
 	plan.Changes = make([]plans.Change, len(m.GetChanges()))

@@ -20,7 +20,7 @@ type Membership struct {
 type Member struct {
 	ID, InstanceID, ClientID, Host string
 	Reads                          lag.Member
-	RawAssignment                  []byte // only in a classic group
+	RawAssignment                  []byte // in the format of the classic protocol
 }
 
 // Readers returns the field Reads of each member.

@@ -13,13 +13,14 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// The watcher asks the coordinator for two kinds of subscriptions. The tasks of a streams group mean nothing without its
+// In two cases, the watcher must ask the coordinator which topics a group reads.
+// The tasks of a streams group mean nothing without its
 // topology, which the watcher does not store. And the members that release 0.4.0 has stored lack their patterns.
 
 const (
 	// maxDescribed is the number of groups whose descriptions are applied together.
 	maxDescribed = 20
-	// describePause follows a failed description.
+	// describePause is the back-off after a failed request.
 	describePause = 5 * time.Second
 )
 

@@ -71,7 +71,7 @@ func (in *Inspector) GroupWithOffsets(ctx context.Context, id string, mayAskBrok
 	if err != nil {
 		return nil, err
 	}
-	g.ID = id // a shard does not repeat an invalid id
+	g.ID = id // the shard's response omits an invalid id
 	return g, in.AddOffsets(ctx, g)
 }
 
@@ -83,6 +83,9 @@ func OwnGroup(o group.Observed) *Group {
 	}
 	g := &Group{ID: o.Group, Type: o.Type, Membership: d.Membership(), Consumer: o.Consumer, LastCommit: o.LastCommit, Rebalance: o.Rebalance}
 	g.Generation = o.Generation
+	for i, m := range o.Members { // a consumer group has both descriptions, in the same order
+		g.Members[i].RawAssignment = m.MemberAssignment
+	}
 	if e := kerr.TypedErrorForCode(o.ErrorCode); e != nil {
 		g.Code, g.Problem = o.ErrorCode, e.Message
 	}
@@ -110,7 +113,7 @@ func brokersGroup(id string, d cluster.Description) *Group {
 	return g
 }
 
-// fail replaces a group of the broker with an error, so that nobody takes a partial answer for the whole.
+// fail records an error and clears the other fields, so that callers cannot use a partial answer.
 func (g *Group) fail(err error) {
 	*g = Group{ID: g.ID, IsAtBroker: true, Code: kerr.CoordinatorNotAvailable.Code, Problem: topicinfo.Explain(err).Error()}
 	g.State, g.Generation = "Unknown", -1
@@ -133,7 +136,6 @@ func (in *Inspector) AddOffsets(ctx context.Context, g *Group) (err error) {
 		return AtBrokerError{ID: g.ID}
 	}
 	g.addBrokerOffsets(ctx, b)
-	in.checkNoHiddenOffsets(ctx, b, g)
 	return nil
 }
 

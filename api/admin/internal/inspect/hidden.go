@@ -38,9 +38,10 @@ func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers,
 	return fmt.Errorf("kcoord's account may not describe some groups, such as %q: give it the right Describe on all groups", id)
 }
 
-// checkNoHiddenOffsets lets a group without offsets fail if the watcher has read some from the log, and a missing right hides them.
-func (in *Inspector) checkNoHiddenOffsets(ctx context.Context, b cluster.Brokers, g *Group) {
-	if g.Code != 0 || len(g.Offsets) > 0 || !IsWatching(in.Node()) {
+// CheckNoHiddenOffsets marks a group as failed if an ACL hides all its offsets. The watcher still sees them in the log.
+func (in *Inspector) CheckNoHiddenOffsets(ctx context.Context, g *Group) {
+	b := in.Brokers()
+	if b == nil || !g.IsAtBroker || g.Code != 0 || len(g.Offsets) > 0 || !IsWatching(in.Node()) {
 		return
 	}
 	watched := in.Node().Watcher().Current(g.ID)

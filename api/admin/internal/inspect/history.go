@@ -57,7 +57,8 @@ func HistoryStatus(ctx context.Context, err error) error {
 	return Status(err)
 }
 
-// Around splits a query at a time. A long read leaves out its oldest events, so this keeps those just before the time.
+// Around splits a query at a time. A read that reaches its limit drops the oldest events. The split preserves the events
+// just before that time.
 func Around(at time.Time, q history.Query) []history.Query {
 	before, since := q, q
 	before.Until, before.WithCurrent, since.Since = time.UnixMilli(max(at.UnixMilli(), 0)-1), false, at

@@ -26,7 +26,8 @@ type Listed struct {
 // HasMirror reports whether kcoord copies its groups to the broker.
 func (in *Inspector) HasMirror() bool { return in.Brokers() != nil && in.Node().MirrorStats().Enabled }
 
-// Annotator returns a function that sets the move of a group, and its state in the mirror. Use it for one response.
+// Annotator returns a function that sets MovingTo, Bypass and MirrorProblem. It reads the moves once, so get a new one
+// for each response.
 func (in *Inspector) Annotator() func(*Listed) {
 	moving, hasMirror := in.Moving(entity.Group), in.HasMirror()
 	return func(l *Listed) {

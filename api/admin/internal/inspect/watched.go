@@ -14,7 +14,7 @@ func IsWatching(n *coordinator.Node) bool {
 	return n != nil && n.Watcher() != nil && n.CheckOwners() == nil
 }
 
-// SyncPatience is how long the lag waits for the watcher.
+// SyncPatience is how long a question about lag waits for the watcher to catch up.
 const SyncPatience = 300 * time.Millisecond
 
 // SyncWatcher waits until the history has the broker's latest changes of a group. It does nothing for kcoord's groups. n may be nil.

@@ -34,7 +34,7 @@ type Verdict struct {
 	at       time.Time
 }
 
-// StartJudge gets the shared snapshot in the background. The result waits for it.
+// StartJudge gets the shared snapshot in the background. The returned function waits for it.
 func (s *Service) StartJudge(ctx context.Context) func() Judge {
 	j := Judge{Node: s.Inspector.Node()}
 	var getting sync.WaitGroup

@@ -110,7 +110,7 @@ func (l *Logs) Measure(ctx context.Context, groups ...[]Partition) (lag.Ranges, 
 	logs, err := l.Ranges(ctx, slices.Sorted(maps.Keys(topics)))
 	now := time.Now().UnixMilli()
 	lines := l.linesOf(ctx, logs, groups, now)
-	earlier := map[entity.TopicPartition]*timeline.Line{} // only the computation for all groups sees records before they are deleted
+	earlier := map[entity.TopicPartition]*timeline.Line{} // AllAges may have read the records before the broker deleted them
 	for p := range eachPartition(groups) {
 		log, isKnown := logs[p.Topic][p.Number]
 		if !isKnown {

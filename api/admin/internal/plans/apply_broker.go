@@ -27,7 +27,7 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	if b == nil || pl.Inspector.Node().HasGroup(s.Group) {
 		return false, nil
 	}
-	// The claim keeps a deleted group with the broker. The stamp shows whether a move has begun since.
+	// Claim makes the broker the owner of a deleted group. A changed Stamp means that a move began during the write.
 	owner := func() ownership.Answer {
 		return pl.Inspector.Node().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: s.Group}, Claim: true}})[0]
 	}

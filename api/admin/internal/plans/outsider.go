@@ -71,7 +71,8 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 		found = outsiderOrTool
 	}
 	for _, e := range restore.Judge(events, current, func([]string) map[entity.TopicPartition]history.Position { return nil }) {
-		// A consumer's first commit looks like a reset. The broker's log has no client ids, so only the history's doubt counts there.
+		// A consumer's first commit looks like a reset. The broker's log has no client ids, so for its events
+		// only e.Doubt shows whether the kind is a guess.
 		isGuess := e.IsCommit && !e.Sender().HasToolID() && (e.Source == history.Coordinated || e.Doubt != history.Certain)
 		switch {
 		case !isSince(e), e.Kind == history.Rewind, e.Kind == history.Jump:

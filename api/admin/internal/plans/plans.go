@@ -63,8 +63,6 @@ func checkPlannable(g *inspect.Group) error {
 	switch {
 	case g.Code == kerr.GroupAuthorizationFailed.Code:
 		return status.Errorf(codes.PermissionDenied, "kcoord's account may not describe group %q: give it the right Describe on the group", g.ID)
-	case g.Code == kerr.TopicAuthorizationFailed.Code:
-		return status.Errorf(codes.PermissionDenied, "the broker owns group %q, and %s", g.ID, g.Problem)
 	case g.IsShareGroup():
 		return status.Errorf(codes.FailedPrecondition, "group %q is a share group, which commits no offsets: use kafka-share-groups", g.ID)
 	}
@@ -73,10 +71,17 @@ func checkPlannable(g *inspect.Group) error {
 
 // checkUnused returns an InUseError if a group has members, or if one is about to join.
 func checkUnused(g *inspect.Group) error {
-	if len(g.Members) > 0 || g.State != "Empty" && g.Code == 0 {
-		return &InUseError{Group: g.ID, State: g.State, Members: g.Members}
+	if len(g.Members) == 0 && (g.State == "Empty" || g.Code != 0) {
+		return nil
 	}
-	return nil
+	inUse := &InUseError{Group: g.ID, State: g.State}
+	for _, m := range g.Members {
+		if g.IsAtBroker {
+			m.RawAssignment = nil // the API promises it only for kcoord's groups, and an error has little room
+		}
+		inUse.Members = append(inUse.Members, m)
+	}
+	return inUse
 }
 
 func offsetsByPartition(offsets []cluster.Offset) map[entity.TopicPartition]int64 {
