@@ -2,12 +2,16 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
@@ -33,7 +37,9 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)
 	}
-	searches, err := kgo.NewClient(client.Opts()...)
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.Fetch), topiclog.PlainFetch)
+	searches, err := kgo.NewClient(append(slices.Clone(client.Opts()), kgo.MaxVersions(versions))...)
 	if err != nil {
 		client.Close()
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)

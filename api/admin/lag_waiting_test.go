@@ -239,6 +239,18 @@ func (w *harness) refuseReads() {
 	})
 }
 
+// From version 11 on, a leader may answer a Fetch with a preferred replica instead of records.
+func TestLagWithReplicaSelector(t *testing.T) {
+	w := newHarness(t)
+	w.cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.cluster.KeepControl()
+		return r.ResponseKind(), nil, r.GetVersion() >= 11
+	})
+	w.newTopic("tx", batch{1, time.Hour, "commit"})
+	w.commitTo("g", "tx", 0, 1)
+	w.expectLag("g", "0 records, 0 lost, 0 min")
+}
+
 func TestLagWithoutRead(t *testing.T) {
 	w := newHarness(t)
 	w.refuseReads()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -35,6 +36,9 @@ func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Detai
 	logs, err := s.Logs.Measure(ctx, partitions...)
 	all := make([]Details, len(groups))
 	for i := range all {
+		if groups[i].Type == cluster.StreamsGroup && err == nil { // a task may read topics with different numbers of partitions
+			partitions[i] = slices.DeleteFunc(partitions[i], func(p Partition) bool { return !p.IsCommitted && p.Log == nil })
+		}
 		all[i].Partitions = appendOthers(partitions[i], logs)
 		if slices.ContainsFunc(partitions[i], func(p Partition) bool { return p.Log == nil }) {
 			all[i].EndsUnknown = err

@@ -30,6 +30,15 @@ func logsWith(ranges lag.Ranges) *Logs {
 	return &Logs{Brokers: fixedLogs{ranges: ranges}, HasAges: func() bool { return false }, AllAges: &timeline.Finder{}}
 }
 
+func TestTasksShowOnlyPartitionsThatExist(t *testing.T) {
+	g := &inspect.Group{Type: cluster.StreamsGroup}
+	g.Members = []cluster.Member{{Reads: lag.Member{Assigned: []entity.TopicPartitions{{Topic: "in", Partitions: []int32{0, 1}}}}}}
+	s := &Service{Logs: logsWith(lag.Ranges{"in": {0: {}}})}
+	if got := s.Describe(t.Context(), []*inspect.Group{g})[0].Partitions; len(got) != 1 || got[0].Number != 0 {
+		t.Errorf("got %v, want only in-0", got)
+	}
+}
+
 func TestPartitionsAddUpToTheSum(t *testing.T) {
 	topics := []string{"a", "b", "c"}
 	rapid.Check(t, func(t *rapid.T) {
