@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/table"
 	mv "github.com/kcoord/kcoord/metadataversion"
@@ -131,16 +132,24 @@ func (g *Guard) checkBrokers(ctx context.Context, r features.Request) (crossed m
 		obstacles, err = g.brokers.Obstacles(ctx, from, to)
 	}
 	if err != nil {
-		cause := explain(err)
-		if ctx.Err() != nil {
-			cause = "it takes longer than the client waits (request.timeout.ms)"
-		}
-		return crossed, fmt.Sprintf("kcoord cannot check the brokers' records with its account: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide.", cause, releaseFor(r))
+		return crossed, fmt.Sprintf("kcoord cannot check the brokers' records with its account: %s. Check them with kcoord downgrade --source BROKER --to %s -o wide. "+
+			"Look at the names that it lists, because its verdict is about the whole release.", explainUnread(ctx, err), releaseFor(r))
 	}
 	if len(obstacles) == 0 {
 		return crossed, ""
 	}
 	return crossed, fmt.Sprintf("At the brokers: %s. To list all names, run kcoord downgrade --source BROKER --to %s -o wide.", strings.Join(obstacles, "; "), releaseFor(r))
+}
+
+// explainUnread says why the brokers' records could not be read.
+func explainUnread(ctx context.Context, err error) string {
+	switch {
+	case errors.Is(err, topiclog.ErrThrottled):
+		return "the quota consumer_byte_rate slows its reads, so raise that quota, or request.timeout.ms in --command-config"
+	case ctx.Err() != nil:
+		return "it takes longer than the client waits, so raise request.timeout.ms in --command-config"
+	}
+	return explain(err)
 }
 
 // explain returns an error on one line. For a lossy downgrade, it names the groups and transactional ids.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/features"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
@@ -368,5 +369,13 @@ func TestAnOldNodePinsTheTransactionVersion(t *testing.T) {
 		if err != nil || strings.Contains(refusal, "node 2 is old") != c.isRefused {
 			t.Errorf("%+v: %q, %v", c, refusal, err)
 		}
+	}
+}
+
+func TestRefusalNamesAQuota(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got := explainUnread(ended, errors.Join(topiclog.ErrThrottled, ended.Err())); !strings.Contains(got, "consumer_byte_rate") {
+		t.Error(got)
 	}
 }

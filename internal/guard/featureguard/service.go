@@ -30,7 +30,7 @@ type Service struct {
 	monitor atomic.Pointer[Monitor]
 }
 
-// Start serves a coordinator until stop is called. Call it with every features.scope, because other nodes may have another
+// Start serves a coordinator until stop is called. Call it regardless of features.scope, because other nodes may have another
 // scope, and a request may be pending from an earlier start.
 func (s *Service) Start(o Options) (stop func()) {
 	own := ownNode{o.Node.Versions, o.Node, o.CheckTxnVersionChange}

@@ -89,7 +89,7 @@ func (f follower) Leader(ctx context.Context, _ string, _ int32, req kmsg.Reques
 	case *kmsg.ListOffsetsRequest:
 		req.ReplicaID = debuggingReplica
 	case *kmsg.FetchRequest:
-		// Version 15 has moved the replica id to a tagged field. kmsg would also send that in version 12, where brokers refuse it.
+		// From version 12 on, kmsg also sends the replica id in a tagged field, which brokers refuse before version 15.
 		req.Version, req.ReplicaID = topiclog.PlainFetch, debuggingReplica
 	}
 	return f.brokers.Send(ctx, f.node, req)
