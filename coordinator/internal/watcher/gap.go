@@ -35,7 +35,7 @@ func (s *session) groupsOf(p *partition) (all []*group) {
 var errEnough = errors.New("the reader has reached its position")
 
 // reread compares the groups of a partition with the records that the log still has, and begins a gap. It reads up to
-// the offset cut. After a truncation, the log may also have other records before the cut, so every group goes back to the log.
+// the offset cut. After a truncation, records before the cut may differ too, so it resets every group to the log's offsets.
 func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncated bool) error {
 	limit := func(id string) int64 {
 		if g := s.find(id); g != nil {
@@ -50,8 +50,7 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 	s.locked(func() {
 		s.now, p.gap, p.pending = now(), &gap{until: p.at}, map[int64][]*group{}
 		if isTruncated {
-			s.o.Log.Warn().Int32("partition", p.number).Int64("records", max(p.furthest.Offset-cut, 1)).
-				Msg("the brokers have lost the latest records of a partition of __consumer_offsets, so some offsets have gone back")
+			s.warnOfTruncation(p, cut)
 			p.furthest = end.Position // the cut may be within a batch of the new log
 			if p.Offset >= end.Offset {
 				p.Position = p.furthest
@@ -71,6 +70,16 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 		s.fatal = s.checkpoint(ctx, p)
 	}
 	return s.fatal
+}
+
+// warnOfTruncation claims a loss only if the log ends too early. A missing leader epoch can also result from compaction.
+func (s *session) warnOfTruncation(p *partition, cut int64) {
+	line := s.o.Log.Warn().Int32("partition", p.number)
+	if lost := p.furthest.Offset - cut; lost > 0 {
+		line.Int64("records", lost).Msg("the brokers have lost the latest records of a partition of __consumer_offsets, so some offsets have gone back")
+		return
+	}
+	line.Msg("the leader of a partition of __consumer_offsets may have other records than kcoord has read: the history shows each offset that differs")
 }
 
 // readSurvivors returns the groups as the log has them now, each up to its limit. It also returns the position at which it ends.
