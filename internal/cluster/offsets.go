@@ -73,7 +73,7 @@ func FetchGroup(ctx context.Context, broker kmsg.Requestor, id string, s Stabili
 	return all[0].Offsets, all[0].Err
 }
 
-// CheckNoneHidden asks for the offsets that a caller has expected and FetchOffsets has not returned. They must be sorted. It
+// CheckNoneHidden checks why FetchOffsets has omitted some offsets. The list must be sorted. It
 // fails with kerr.TopicAuthorizationFailed if the broker hides one of their topics from the account.
 func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, missing []Offset, s Stability) error {
 	if len(missing) == 0 {

@@ -58,7 +58,8 @@ func (p Presence) description() Description { return Description{Type: p.Type, G
 // Depth selects the types of groups whose members a look-up must find. Each further type can cost one request.
 type Depth uint8
 
-// Each depth includes the earlier ones, and tells whether a group of any type exists.
+// Each depth includes the earlier ones.
+// At any depth, the look-up finds out whether the group exists.
 const (
 	ClassicMembers Depth = iota
 	ConsumerMembers

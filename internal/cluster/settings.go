@@ -25,8 +25,8 @@ const (
 // Forever replaces a retention time that is unlimited, or longer than a century.
 const Forever = 100 * 365 * 24 * time.Hour
 
-// KnownSettings has some settings of a broker or a topic. They are current if Err is nil. Otherwise the broker has refused
-// to show them, or they are unknown.
+// KnownSettings has some settings of a broker or a topic. If Err is nil, they are no older than the caller accepts.
+// Otherwise the broker has refused to show them, or they are unknown.
 type KnownSettings struct {
 	// Values is shared, and must not be changed. It omits the settings that the broker lacks. If Err is set, it has the last
 	// known values, or is nil.
@@ -130,7 +130,7 @@ func readSettings(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigRe
 	all := make(map[string]KnownSettings, len(resources))
 	switch {
 	case err != nil:
-		// A Kafka error here is no refusal, because it comes from a failed login.
+		// A Kafka error here comes from a failed login, so it does not count as a refusal.
 		for _, resource := range resources {
 			all[resource] = KnownSettings{Err: err, IsRefused: errors.Is(err, ErrUnsupported)}
 		}

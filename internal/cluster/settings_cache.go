@@ -15,10 +15,10 @@ const maxCachedSettings = 1 << 14
 
 // SettingsCache keeps the settings of brokers and topics. Its zero value is ready, and it is safe for concurrent use.
 //
-// Each call names the age that it accepts. With the age 0, it always sends its own request. Refusals are kept as long as
-// values, because brokers log each denied request. Calls share an entry only if they ask for the same list of names.
+// Each call names the age that it accepts. With the age 0, it always sends its own request. The cache also keeps refusals,
+// because brokers log each denied request. Calls share an entry only if they ask for the same list of names.
 type SettingsCache struct {
-	// RetryAfter is how long other failures are kept, within the accepted age. With 0, the next call asks again.
+	// RetryAfter limits how long the cache keeps a failure that is not a refusal. With 0, the next call asks again.
 	RetryAfter time.Duration
 
 	mu       sync.Mutex // not held during a request

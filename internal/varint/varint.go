@@ -1,4 +1,4 @@
-// Package varint reads kcoord's private records, which consist of signed varints and of bytes with such a length.
+// Package varint reads kcoord's private records, which consist of signed varints and length-prefixed bytes.
 package varint
 
 import "encoding/binary"

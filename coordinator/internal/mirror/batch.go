@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/shell"
@@ -70,7 +69,7 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 		if err == nil {
 			r.err = kerr.ErrorForCode(found[i].ErrorCode)
 		}
-		if r.err = failureOf(kmsg.FindCoordinator, r.err); r.err == nil {
+		if r.err = failureOf("FindCoordinator", r.err); r.err == nil {
 			byNode[found[i].NodeID] = append(byNode[found[i].NodeID], r)
 		} else {
 			rest = append(rest, r)

@@ -102,13 +102,13 @@ func (b *broker) send(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 }
 
 // failure adds the name of a request to its error, which may be nil.
-func failure(req kmsg.Request, err error) error { return failureOf(kmsg.Key(req.Key()), err) }
+func failure(req kmsg.Request, err error) error { return failureOf(kmsg.NameForKey(req.Key()), err) }
 
-func failureOf(key kmsg.Key, err error) error {
+func failureOf(action string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s at the broker: %w", key.Name(), err)
+	return fmt.Errorf("%s at the broker: %w", action, err)
 }
 
 // isAnswer reports whether the broker has accepted or refused a write for certain.
@@ -125,7 +125,7 @@ func isDenied(err error) bool {
 func (b *broker) fetch(ctx context.Context, rounds []*round) {
 	fetched, _ := cluster.FetchOffsets(ctx, b, idsOf(rounds), cluster.IgnorePending) // each entry has its error
 	for i, r := range rounds {
-		r.atBroker, r.err = fetched[i].Offsets, failureOf(kmsg.OffsetFetch, fetched[i].Err)
+		r.atBroker, r.err = fetched[i].Offsets, failureOf("OffsetFetch", fetched[i].Err)
 	}
 }
 

@@ -107,7 +107,7 @@ func (r *round) checkMetadata(ctx context.Context) error {
 	limit, err := strconv.Atoi(known.Values[metadataLimit])
 	switch {
 	case known.Err != nil && !known.IsRefused:
-		return failureOf(kmsg.DescribeConfigs, known.Err)
+		return failureOf("DescribeConfigs", known.Err)
 	case known.IsRefused, err != nil:
 		return r.checkMetadataByCopy(longest)
 	case metadataLength(longest) > limit:

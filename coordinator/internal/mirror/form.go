@@ -54,7 +54,7 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 	found, _ := cluster.Presences(ctx, b, idsOf(rounds), query) // each entry has its error
 	for i, p := range found {
 		rounds[i].description = description{
-			form: formOf(p), epochAtBroker: p.Epoch, describeErr: failureOf(kmsg.DescribeGroups, p.Err),
+			form: formOf(p), epochAtBroker: p.Epoch, describeErr: failureOf("describing the group", p.Err),
 			hasMembers: HasClients(p), hasVisitor: slices.ContainsFunc(p.Members, isVisitor), lacksConsumers: p.LacksConsumers,
 		}
 	}

@@ -198,7 +198,7 @@ func (m *Groups) store(ctx context.Context, id string, s *source) error {
 	var records *state.Group
 	for {
 		if err := s.catchUp(ctx); errors.Is(err, topiclog.ErrThrottled) {
-			return notYet{err} // the take waits for the quota while the broker serves the group again
+			return notYet{err} // undo the copy and retry, so that clients do not wait for the quota
 		} else if err != nil {
 			return err
 		}

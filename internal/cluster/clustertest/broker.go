@@ -90,7 +90,7 @@ func (b *Broker) Request(_ context.Context, req kmsg.Request) (kmsg.Response, er
 	req.SetVersion(version)
 	resp := b.answer(req)
 	if resp == nil {
-		return nil, cluster.ErrUnsupported
+		panic("clustertest: unexpected request " + kmsg.NameForKey(req.Key()))
 	}
 	resp.SetVersion(version)
 	return resp, nil

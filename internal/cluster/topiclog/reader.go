@@ -28,7 +28,7 @@ type Reader struct {
 	partition int32
 	pacer     *pacer
 	consumed  Position
-	next      int64 // beyond consumed if the log begins later
+	next      int64 // the next offset to fetch; above consumed.Offset if the log starts after it
 	end       int64
 	epoch     int32 // of the leader that has sent the latest response; -1: unknown
 }
@@ -77,7 +77,7 @@ func (r *Reader) part() *Part {
 	return &Part{Partition: r.partition, From: r.next, Verify: r.consumed, leaderEpoch: -1}
 }
 
-// findEnd asks for the high watermark. That of a new leader may lag. A fetch would return the stale value, but ListOffsets
+// findEnd asks for the high watermark. A new leader's high watermark may lag. A fetch would return the stale value, but ListOffsets
 // fails until it is current (KIP-207).
 func (r *Reader) findEnd(ctx context.Context) error {
 	p := r.part()
