@@ -47,7 +47,7 @@ func (b *subscriber) Coordinator(_ context.Context, _ entity.Name, req kmsg.Requ
 func TestCoordinatorCompletesSubscriptions(t *testing.T) {
 	for _, k := range []kind{consumerKind, streamsKind} {
 		synctest.Test(t, func(t *testing.T) {
-			g := &group{id: "g", membership: membership{kind: k, members: []*member{{id: "m", mayReadOthers: true}}}}
+			g := &group{id: "g", membership: membership{kind: k, members: []*member{{id: "m", mayReadOthers: true, assigned: []assignment{{topic: "new"}}}}}}
 			broker := &subscriber{kind: k, failure: io.EOF}
 			s := &session{Watcher: &Watcher{o: Options{Shards: 1, Brokers: broker}}, groups: []map[string]*group{{"g": g}}, describer: newDescriber()}
 			expect := func(when string, hasLeft bool) {
