@@ -2,7 +2,7 @@ package lag
 
 import "math"
 
-// Sum adds up the lags of partitions, topics or groups, some of which may be unknown.
+// Sum adds up the lags of partitions, topics or groups. Some of these lags may be unknown.
 type Sum struct {
 	IsPartial bool // the lag or the age of some partitions is unknown
 

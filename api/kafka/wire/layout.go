@@ -120,10 +120,11 @@ func parseFields(text string) (fields []field, rest string) {
 	for text != "" && text[0] != ']' && text[0] != '}' {
 		f := field{kind: text[0], max: math.MaxInt16}
 		text = text[1:]
-		if f.kind == '[' {
+		switch f.kind {
+		case '[':
 			f.elements, text = parseFields(text)
 			text, f.nullable = strings.CutPrefix(strings.TrimPrefix(text, "]"), "?")
-		} else if f.kind == '{' {
+		case '{':
 			f.elements, text = parseFields(text)
 			text = strings.TrimPrefix(text, "}")
 		}

@@ -7,7 +7,8 @@
 // group through the same functions, and the commits that get an event are those that history.Habit selects.
 //
 // The log names no senders. A commit to a group with members is presumed to come from the member that has the partition.
-// Other commits are told apart by their rhythm: see step.streak. Only a history.Passage gives an event an author.
+// For other commits, step.streak uses their timing to distinguish senders.
+// Only a history.Passage gives an event an author.
 //
 // After polls, the log adds the events that they have missed: see wasPolled.
 //
