@@ -73,6 +73,10 @@ func (s *Survey) openFollowers(ctx context.Context, brokers *cluster.Client, log
 // debuggingReplica is the replica id of Kafka's own tools. Followers answer it, and it needs only the rights of a consumer.
 const debuggingReplica = -2
 
+// followerFetch is the version of Fetch for followers. They refuse versions before 11. From version 15 on, the replica id is
+// in another field.
+const followerFetch = 12
+
 // follower implements topiclog.Brokers. It sends the requests for the leader to one follower.
 type follower struct {
 	brokers *cluster.Client
@@ -89,8 +93,7 @@ func (f follower) Leader(ctx context.Context, _ string, _ int32, req kmsg.Reques
 	case *kmsg.ListOffsetsRequest:
 		req.ReplicaID = debuggingReplica
 	case *kmsg.FetchRequest:
-		// From version 12 on, kmsg also sends the replica id in a tagged field, which brokers refuse before version 15.
-		req.Version, req.ReplicaID = topiclog.PlainFetch, debuggingReplica
+		req.Version, req.ReplicaID = followerFetch, debuggingReplica
 	}
 	return f.brokers.Send(ctx, f.node, req)
 }

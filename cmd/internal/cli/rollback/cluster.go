@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -51,10 +50,8 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 			s.NoteUnchecked("this kcoord does not show the cluster's metadata.version", "Use a broker's own listener as --source.")
 		}
 	}
-	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), topiclog.PlainFetch)
 	client, err := kgo.NewClient(append(account.ClientOptions(address, account.Dial),
-		kgo.ClientID("kcoord"), kgo.MaxVersions(versions), kgo.RetryTimeout(5*time.Second))...)
+		kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second))...)
 	if err != nil {
 		return usererror.Errorf("%s: %w", address, err)
 	}
@@ -91,10 +88,21 @@ func instanceAt(ctx context.Context, account upstream.Account, address string) (
 	return upstream.Instance(ctx, nc)
 }
 
+// limited lowers the highest version of a request, because kgo ignores the version that the caller has set.
+type limited struct {
+	kmsg.Request
+	maxVersion int16
+}
+
+func (l limited) MaxVersion() int16 { return l.maxVersion }
+
 // sender implements cluster.Sender.
 type sender struct{ client *kgo.Client }
 
 func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.Fetch.Int16() && req.GetVersion() > 0 {
+		req = limited{req, req.GetVersion()}
+	}
 	if node == cluster.AnyBroker {
 		return s.client.Request(ctx, req)
 	}
