@@ -138,7 +138,7 @@ func changesIn(events []history.Event) (all []*change) {
 		}
 		next := &change{Event: e, moves: map[Partition]history.Change{}, times: []time.Time{e.At}}
 		for _, c := range e.Changes {
-			if c.Before.Offset != c.After.Offset {
+			if !c.Before.IsSame(c.After) {
 				next.moves[partitionOf(c)] = c
 			}
 		}
