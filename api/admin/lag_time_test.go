@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -124,7 +125,8 @@ func findingsOf(w *harness, s *lagService) string {
 	var lines []string
 	for _, g := range resp.Attention.Worst {
 		for _, f := range g.Group.Findings {
-			lines = append(lines, fmt.Sprintf("%v: %s %s %s", time.Since(time.UnixMilli(f.GetSinceMs())).Truncate(time.Minute), g.Group.Group, f.Text, f.Command))
+			since := time.UnixMilli(cmp.Or(f.GetSinceMs(), time.Now().UnixMilli()))
+			lines = append(lines, fmt.Sprintf("%v: %s %s %s", time.Since(since).Truncate(time.Minute), g.Group.Group, f.Text, f.Command))
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -170,8 +172,8 @@ func TestFindingsAtFirstSight(t *testing.T) {
 		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. kcoord groups history stuck
 2m0s: left has no members, and is 131 records and 2 minutes behind. kcoord groups history left
 0s: wrong one was reset. Its offsets went back by 470 records. kcoord offsets undo 'wrong one'
-4m0s: slow is 4 minutes behind, and reads more slowly than the records have arrived. kcoord offsets history slow
-0s: flaps has rebalanced 10 times in 51 seconds, and client "c" at /10.0.0.7 has caused 10 of these rebalances. The latest cause: a member left. kcoord groups history flaps`
+0s: flaps has rebalanced 10 times in 51 seconds, and client "c" at /10.0.0.7 has caused 10 of these rebalances. The latest cause: a member left. kcoord groups history flaps
+0s: slow could not be judged: it is 4 minutes behind, and kcoord has not seen yet whether it catches up. kcoord groups describe slow`
 		if got := findingsOf(w, s); got != want {
 			w.t.Errorf("%s\nand not\n%s", got, want)
 		}

@@ -98,8 +98,9 @@ type computation struct {
 // log is a partition whose range is known.
 type log struct {
 	Range
-	behind []int64        // the offsets below its end
-	line   *timeline.Line // nil if there are none
+	arrivals arrivals
+	behind   []int64        // the offsets below its end
+	line     *timeline.Line // nil if there are none
 }
 
 func (c *computation) log(topic, partition int64) *log {
@@ -155,6 +156,7 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if previous == nil {
 		previous = &Snapshot{shards: make([]shard, len(c.shards))}
 	}
+	c.followArrivals(previous.arrivals)
 	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i], previous.topics) })
 	if err == nil && investigator != nil {
 		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
@@ -348,14 +350,15 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 				if one.partitions == 0 {
 					continue
 				}
+				if one.records > 0 {
+					one.recordAge = c.noteWait(&g, l, one, l.waitAt(offset, one.age, c.now))
+				}
 				if one.recordAge > 0 {
-					waiting := slowest{topic, partition, offset, one.records, one.age, committed}
+					waiting := slowest{topic, partition, offset, one.records, one.recordAge, committed}
 					if first, isKnown := firstCommits[waiting.position(c.topics)]; isKnown {
 						waiting.committed = min(committed, first)
 					}
 					g.consider(waiting)
-				} else if one.age >= diagnosis.Late.Milliseconds() {
-					g.unreadable++
 				}
 				sum.Add(one)
 				g.Add(one)
@@ -407,6 +410,30 @@ func (c *computation) lagOf(topic, offset int64, l *log, g *Group) (one Total) {
 		}
 	}
 	return one
+}
+
+// noteWait counts a partition with lag in its group, and returns its value for Total.recordAge.
+func (c *computation) noteWait(g *Group, l *log, one Total, w wait) (recordAge int64) {
+	isLate := w.likely >= diagnosis.Late.Milliseconds()
+	mayBeMarker := one.records == 1 && one.recordAge == 0
+	switch {
+	case !c.HasAges:
+	case one.age == unknownAge && (!w.isBounded && !isLate || mayBeMarker && isLate):
+		g.withoutWait++
+	case one.age > 0 && mayBeMarker && isLate:
+		g.unreadable++
+	}
+	if mayBeMarker {
+		return 0
+	}
+	g.waited = max(g.waited, w.seen)
+	if isLate {
+		g.arriving += l.arrivals.perMinute(c.now)
+	}
+	if !c.HasAges { // without reads, aborted records would make the group look stuck
+		return 0
+	}
+	return max(w.likely, 1)
 }
 
 // millis returns 0 for the zero time.

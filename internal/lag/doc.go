@@ -7,8 +7,9 @@
 // Only records that wait count. Deleted ones count as lost, and a topic that the group has left has no lag. A partition
 // whose lag is unknown is counted, and never makes a group's age 0.
 //
-// The lag in seconds comes from package timeline. Trends and stalls come from a comparison with the previous
-// computation, so they are only known while readers keep asking.
+// The lag in seconds comes from package timeline. Trends, stalls and the arrivals of records come from a comparison with
+// the previous computation, so they are only known while readers keep asking. For findings, a timestamp counts only if it agrees with
+// the record's arrival.
 //
 // A Snapshot also has the facts for package diagnosis. An Investigator adds those that only a few groups need, such as
 // their history.

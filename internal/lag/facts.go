@@ -72,7 +72,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
 		Records: g.records, Lost: g.lost, LostSince: timeOf(g.lostSince),
 		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
-		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: g.WithoutAge, Unreadable: int(g.unreadable),
+		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: int(g.withoutWait), Unreadable: int(g.unreadable),
+		Waited: duration(g.waited), Arriving: g.arriving,
 	}
 	if g.IsAtBroker && g.watchProblem != nil {
 		f.Unjudged = g.watchProblem.Error()
@@ -80,6 +81,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		f.Unjudged = e.Failure.Error()
 	}
 	if f.Trend, f.HasTrend = g.Change(); f.HasTrend {
+		f.TrendSince = timeOf(g.older.at)
 		f.TrendPause = float64(g.sample().pause-g.older.pause) / float64(g.now-g.older.at)
 	}
 	offsets, retained := e.OwnRetention, g.retainedSince
@@ -113,11 +115,11 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
 	var unknown diagnosis.Retention
 	for t := range g.allTopics {
-		if !t.IsLate() {
+		if !t.IsLate() || t.age == unknownAge { // the broker deletes records by their timestamps
 			continue
 		}
 		setting := e.RecordRetention[t.Name]
-		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.recordAge), Time: setting.Time, Unknown: setting.Unknown}
+		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.age), Time: setting.Time, Unknown: setting.Unknown}
 		if r.Unknown != "" {
 			unknown = r
 		} else if r.Time > 0 && (first.Time == 0 || r.Since.Add(r.Time).Before(first.Since.Add(first.Time))) {

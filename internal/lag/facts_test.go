@@ -36,7 +36,7 @@ func TestFindingsOverTime(t *testing.T) {
 		"one partition is frozen, and the other catches up": {func(now int64) state { return state{1, longAgo, now, 3500, 3 * now} }, "?...ssss"},
 		"steadily behind":                 {everyFew(7, func(at int64) int64 { return 3300 + at }), "?" + strings.Repeat(".", 40)},
 		"steadily behind, rare commits":   {everyFew(40, func(at int64) int64 { return 3300 + at }), "?" + strings.Repeat(".", 40)},
-		"a third too slow":                {everyFew(7, func(at int64) int64 { return 3300 + at*2/3 }), "?" + strings.Repeat("f", 40)},
+		"a third too slow":                {everyFew(7, func(at int64) int64 { return 3300 + at*2/3 }), "????" + strings.Repeat("f", 40)},
 		"a crash loop":                    {crashLoop(60, 0), "????????snnnsnnnsnnn"},
 		"a slow crash loop":               {crashLoop(150, 0), "?????nnnnn????nnnnnnsnnnnnnnnns"},
 		"a crash loop between two checks": {crashLoop(60, 12), "????????nnnnnnnn"},

@@ -28,7 +28,10 @@ type Group struct {
 	WithoutEnd  int // a broker has not reported their range
 	WithoutAge  int // records wait, but their age is unknown
 
-	unreadable int64 // the number of partitions with a single old offset that kcoord may not read
+	unreadable  int64 // the number of partitions with a single old offset that kcoord may not read
+	withoutWait int64 // the number of partitions in which neither timestamps nor arrivals tell whether a record is late
+	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
+	arriving    int64 // records per minute, in the late partitions
 
 	// Times are in milliseconds since 1970.
 	now          int64
@@ -135,8 +138,8 @@ func (g *Group) follow(previous *Group) {
 	if g.slowest.committed > 0 {
 		g.stillSince = min(max(g.slowest.committed, g.rebalanced), g.now)
 	}
-	if g.WithoutAge+g.BeyondEnd == 0 {
-		g.waitingSince = g.now - g.recordAge
+	if g.withoutWait == 0 && g.BeyondEnd == 0 {
+		g.waitingSince = g.now - max(g.recordAge, g.waited)
 	}
 	if g.lost > 0 && previous.lost > 0 {
 		g.lostSince = cmp.Or(previous.lostSince, previous.now)
@@ -176,6 +179,7 @@ func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
 	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince, g.lostSince)
+	v.add(g.withoutWait, g.waited, g.arriving)
 	for _, s := range [...]sample{g.old, g.older} {
 		v.add(g.now-s.at, s.records-g.records, s.pause)
 	}
@@ -192,6 +196,7 @@ func (s shard) group(p position, names []string) Group {
 	g.activity = readActivity(&r, s.now)
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
 	g.unreadable, g.waitingSince, g.lostSince = r.next(), s.now-r.next(), r.next()
+	g.withoutWait, g.waited, g.arriving = r.next(), r.next(), r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	if g.recordAge > 0 {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // Snapshot is the lag of all groups. It never changes.
@@ -25,6 +27,7 @@ type Snapshot struct {
 	BrokerEndsUnknown error
 
 	evidence Evidence
+	arrivals map[timeline.Partition]arrivals
 	shards   []shard
 	topics   []string
 	work     int // the number of groups, offsets and partitions

@@ -13,6 +13,7 @@ type Total struct {
 	lost       int64 // the sum
 	maybeLost  int64 // the sum
 	// recordAge is like age, but leaves out the partitions in which only a marker may wait. It is 0 if unknown.
+	// In a Snapshot, the observed arrival of a record overrules its timestamp.
 	recordAge int64
 }
 

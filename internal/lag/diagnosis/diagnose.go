@@ -13,8 +13,6 @@ const (
 	// maxAbsence is the time after its last commit or member from which a group counts as abandoned.
 	maxAbsence    = 24 * time.Hour
 	longRebalance = 30 * time.Second
-	// tolerance is the share of the arriving records by which a consumer may seem too slow.
-	tolerance = 0.1
 	// ResetWindow is how long a reset or a deletion of offsets is reported.
 	ResetWindow = time.Hour
 
@@ -90,7 +88,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if since, is := f.desertedSince(now); is {
 		add(NoMembers, since)
 	}
-	if f.Age >= Late && f.Lost == 0 && f.RecordRetention.EndsSoon(now) {
+	if f.Lost == 0 && f.risksExpiry(now) {
 		add(RecordsExpireSoon, f.RecordRetention.soonFrom())
 	}
 	if f.Age >= Late && f.Members == 0 && f.OffsetRetention.EndsSoon(now) {
@@ -100,7 +98,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 		add(WasReset, at)
 	}
 	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
-		add(FallingBehind, later(f.arrival(f.Age, now), f.Rebalanced, f.Past.Reset.At))
+		add(FallingBehind, later(f.arrival(max(f.Age, f.Waited), now), f.Rebalanced, f.Past.Reset.At))
 	}
 	if s := f.storm(now); s.total > 0 {
 		add(RepeatedRebalances, s.since)
@@ -237,23 +235,6 @@ func (r *Retention) EndsSoon(now time.Time) bool {
 
 func (r *Retention) soonFrom() time.Time { return r.Since.Add(r.Time - min(r.Time/4, 24*time.Hour)) }
 
-// fallsBehind reports whether consumers read, are late, and do not catch up.
-func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
-	p := &f.Slowest
-	switch {
-	case !f.isLate(f.Age, now), !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
-		return false, true
-	case f.HasTrend:
-		arriving := float64(f.Records) / f.Age.Minutes()
-		return f.Trend > 0 && float64(f.Trend) > (tolerance+f.TrendPause)*arriving, true
-	case f.Past.Earlier.IsZero() || p.Age < Late:
-		return false, false
-	}
-	// The waiting records have arrived within their age. That is the pace that the consumer needs.
-	pace := float64(p.Offset-f.Past.EarlierOffset) / now.Sub(f.Past.Earlier).Seconds()
-	return pace < (1-tolerance)*float64(p.Records)/p.Age.Seconds(), true
-}
-
 // storm describes repeated rebalances. The zero value means that there are none.
 type storm struct {
 	since    time.Time
@@ -330,13 +311,15 @@ func (f *Facts) doubt(now time.Time) doubt {
 	_, isDeserted := f.desertedSince(now)
 	_, isAbandoned := f.abandonedSince(now)
 	switch _, hasTrend := f.fallsBehind(now); {
-	case isStuck, isDeserted, f.RecordRetention.EndsSoon(now): // the operator must act in any case
+	case isStuck, isDeserted, f.risksExpiry(now): // the operator must act in any case
 		return noDoubt
 	case f.isStanding(now) && (f.Members > 0 || f.haveMembersLeft() && !isAbandoned):
 		return lacksProgress
 	case f.Members == 0 && f.Committed.IsZero() && f.Rebalanced.IsZero():
 		return lacksTimes
-	case !hasTrend:
+	case f.keepsPace(now):
+		return noDoubt
+	case !hasTrend, f.RecordRetention.EndsSoon(now):
 		return lacksTrend
 	case f.RecordRetention.Unknown != "":
 		return lacksRecordRetention

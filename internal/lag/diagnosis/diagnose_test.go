@@ -17,12 +17,18 @@ func ago(d time.Duration) time.Time { return now.Add(-d) }
 func late() *Facts {
 	return &Facts{
 		Group: "a b", Members: 1, Committed: ago(second), Rebalanced: ago(hour), Records: 600, Age: 10 * minute, HasTrend: true,
+		Waited: 2 * minute, TrendSince: ago(40 * second), Arriving: 60,
 		Slowest: Partition{Topic: "t", Number: 2, Offset: 1000, Records: 600, Age: 10 * minute, Committed: ago(second), StillSince: ago(second)},
 	}
 }
 
 func (f *Facts) lastCommit(d time.Duration) {
 	f.Committed, f.Slowest.Committed, f.Slowest.StillSince = ago(d), ago(d), ago(d)
+}
+
+// firstLook leaves only the history, which has the offset of a minute ago.
+func (f *Facts) firstLook(earlier int64) {
+	f.HasTrend, f.Waited, f.Past.Earlier, f.Past.EarlierOffset = false, 0, ago(minute), earlier
 }
 
 // crashLoop gives the group an old offset, and one rebalance a minute up to now. The arguments are the numbers of members.
@@ -51,7 +57,7 @@ func TestDiagnose(t *testing.T) {
 		want, text string // the kinds with their durations, and a part of the first text and its command
 	}{
 		"late, but steady":   {func(*Facts) {}, "", ""},
-		"a second behind":    {func(f *Facts) { f.Age, f.Slowest.Age, f.Trend = second, second, 99; f.lastCommit(hour) }, "", ""},
+		"a second behind":    {func(f *Facts) { f.Age, f.Waited, f.Slowest.Age, f.Trend = second, 0, second, 99; f.lastCommit(hour) }, "", ""},
 		"no commit":          {func(f *Facts) { f.lastCommit(8 * minute); f.Past.Reader = Client{"c", "/h"} }, "stuck 8m0s", `t-2, with a lag of 600 records. The partition belongs to client "c" at /h.`},
 		"idle until lately":  {func(f *Facts) { f.lastCommit(day) }, "stuck 10m0s", "kcoord groups history 'a b'"},
 		"repeats its offset": {func(f *Facts) { f.Past.StillSince, f.Trend = ago(7*minute), 60 }, "stuck 7m0s", ""},
@@ -87,8 +93,9 @@ func TestDiagnose(t *testing.T) {
 		"the lag grows":     {func(f *Facts) { f.Trend = 60 }, "falling-behind 10m0s", "grows by 60 records a minute. kcoord offsets history"},
 		"the lag varies":    {func(f *Facts) { f.Trend = 5 }, "", ""},
 		"before a commit":   {func(f *Facts) { f.Trend, f.TrendPause = 30, 0.5 }, "", ""},
-		"slow, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 970 }, "falling-behind 10m0s", "more slowly"},
-		"fast, by a sample": {func(f *Facts) { f.HasTrend, f.Past.Earlier, f.Past.EarlierOffset = false, ago(minute), 900 }, "", ""},
+		"after a restart":   {func(f *Facts) { f.Trend, f.Rebalanced = 60, ago(10*second) }, "not-judged", "catches up"},
+		"slow, by a sample": {func(f *Facts) { f.firstLook(970) }, "not-judged", "catches up"},
+		"fast, by a sample": {func(f *Facts) { f.firstLook(300); f.RecordRetention = Retention{Since: ago(hour), Time: hour} }, "", ""},
 
 		"lost":           {func(f *Facts) { f.Lost, f.RecordRetention = 3, Retention{Since: ago(hour), Time: hour} }, "lost-records", "3 records"},
 		"many are lost":  {func(f *Facts) { f.Lost = 1234567 }, "lost-records", "1,234,567 records"},

@@ -44,10 +44,7 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 			command = "kcoord offsets undo %s"
 		}
 	case FallingBehind:
-		text, command = "is "+span(f.Age)+" behind, and reads more slowly than the records have arrived", commits
-		if f.HasTrend {
-			text = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(f.Age), records(f.Trend))
-		}
+		text, command = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(max(f.Age, f.Waited)), records(f.Trend)), commits
 	case RepeatedRebalances:
 		text, command = f.storm(now).explain(now), events
 	case LongRebalance:

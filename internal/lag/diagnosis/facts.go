@@ -19,7 +19,8 @@ type Facts struct {
 
 	Records, Lost int64
 	LostSince     time.Time     // the group has had lost records since then, or longer
-	Age           time.Duration // of the oldest record that waits, as far as ages are known
+	Age           time.Duration // the longest wait of a record; its timestamp counts if that agrees with its arrival
+	Waited        time.Duration // the longest time that kcoord has seen a record wait
 	LacksAges     bool          // kcoord does not look for ages
 	// WaitingSince is a time before which no waiting record has arrived. A timestamp may be older than the arrival.
 	WaitingSince time.Time
@@ -28,8 +29,10 @@ type Facts struct {
 	// Unreadable counts the partitions with a single old offset that kcoord may not read. It may be a marker, so Age ignores it.
 	Unreadable int
 
-	Trend    int64 // in records per minute
-	HasTrend bool
+	Trend      int64 // in records per minute
+	HasTrend   bool
+	TrendSince time.Time
+	Arriving   int64 // records per minute, in the late partitions
 	// TrendPause is the growth of the time since the latest commit, as a share of the trend's span.
 	TrendPause float64
 

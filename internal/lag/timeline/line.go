@@ -40,6 +40,16 @@ func (l *Line) MayWait(offset, end int64) bool {
 	return r.next < end || r.untimed > 0
 }
 
+// FirstWaiting returns the lowest offset at which a record may wait, from an offset on. The result isRecord is set if a read has
+// found one there.
+func (l *Line) FirstWaiting(offset int64) (first int64, isRecord bool) {
+	r := l.reading(offset)
+	if r.untimed > 0 { // the reads have passed that record
+		return max(offset, l.log.Start), false
+	}
+	return r.next, r.time != 0
+}
+
 // Lost returns the number of deleted offsets from an offset on, without those that a read has found to be markers or
 // aborted records. The result hasRecord is set if a read has found a waiting record among them.
 func (l *Line) Lost(offset int64) (offsets int64, hasRecord bool) {
