@@ -27,7 +27,7 @@ func DescribeGroup(ctx context.Context, b Brokers, id string) (Description, erro
 	case !p.Exists():
 		return Description{}, kerr.GroupIDNotFound
 	}
-	return p.description(), nil
+	return p.Description(), nil
 }
 
 var errUndescribed = errors.New("the broker has the group, but does not describe it: try again, because its type may just have changed")

@@ -30,7 +30,7 @@ func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Group{Members: p.MemberIDs(), Description: p.description()}
+	g := &Group{Members: p.MemberIDs(), Description: p.Description()}
 	g.Group, g.GroupType = id, p.Type
 	return g, AddOffsets(ctx, b, []*Group{g})
 }
@@ -45,7 +45,7 @@ func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 		}
 		for _, g := range batch {
 			if answer := answers[g.Group]; answer.isShown() {
-				g.Members, g.Description = answer.MemberIDs(), answer.description()
+				g.Members, g.Description = answer.MemberIDs(), answer.Description()
 			}
 		}
 	}

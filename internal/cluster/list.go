@@ -17,18 +17,26 @@ func ListGroups(ctx context.Context, b Brokers) ([]*Group, error) {
 
 // ListGroupsExcept is like ListGroups, but spends no memory on the groups that it skips.
 func ListGroupsExcept(ctx context.Context, b Brokers, isSkipped func(id string) bool) (all []*Group, err error) {
+	err = VisitGroups(ctx, b, func(g Group) {
+		if !isSkipped(g.Group) {
+			all = append(all, new(g))
+		}
+	})
+	return all, err
+}
+
+// VisitGroups is like ListGroups, but keeps nothing.
+func VisitGroups(ctx context.Context, b Brokers, visit func(Group)) error {
 	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
 	for i, r := range responses {
 		resp := r.(*kmsg.ListGroupsResponse)
 		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 		for _, g := range resp.Groups {
-			if !isSkipped(g.Group) {
-				g.GroupType = cmp.Or(g.GroupType, ClassicGroup)
-				all = append(all, &Group{ListGroupsResponseGroup: g, coordinator: i})
-			}
+			g.GroupType = cmp.Or(g.GroupType, ClassicGroup)
+			visit(Group{ListGroupsResponseGroup: g, coordinator: i})
 		}
 	}
-	return all, err
+	return err
 }
 
 // ListTransactions lists the transactional ids that match a request.

@@ -53,7 +53,8 @@ func (p Presence) MemberIDs() (ids []string) {
 	return ids
 }
 
-func (p Presence) description() Description { return Description{Type: p.Type, Group: p.element} }
+// Description has no Group unless the broker has shown the members.
+func (p Presence) Description() Description { return Description{Type: p.Type, Group: p.element} }
 
 // Depth selects the types of groups whose members a look-up must find. Each further type can cost one request.
 type Depth uint8

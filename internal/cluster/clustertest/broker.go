@@ -56,6 +56,7 @@ type Broker struct {
 	Settings map[string]string
 
 	Logs        []Log // the partitions of __consumer_offsets; nil if that topic does not exist
+	LogVersion  byte  // changes the id of that topic
 	LeaderEpoch int32 // of all partitions
 	MaxBatches  int   // in one response; 0: no limit
 	SentBatches int   // counts the batches in all responses
@@ -153,7 +154,7 @@ func codeIf(applies bool, err *kerr.Error) int16 {
 
 func (b *Broker) topic(name string) Topic {
 	if name == entity.Topic(entity.Group) {
-		return Topic{ID: [16]byte{0xff}, Partitions: int32(len(b.Logs))}
+		return Topic{ID: [16]byte{0xff, b.LogVersion}, Partitions: int32(len(b.Logs))}
 	}
 	return b.Topics[name]
 }

@@ -9,14 +9,15 @@ import (
 
 // Log is a partition of __consumer_offsets. The test writes it, and it is independent of the broker's groups.
 type Log struct {
+	Start   int64 // retention has removed the earlier offsets
 	Batches []Batch
 	Epochs  []Epoch // in ascending order; without any, the broker cannot tell where an epoch ends
 }
 
 // Batch is an encoded record batch.
 type Batch struct {
-	Next  int64 // the offset after it
-	Bytes []byte
+	Next  int64  // the offset after it
+	Bytes []byte // nil if the broker hides the batch
 }
 
 // Epoch is a leader epoch with its first offset.
@@ -28,7 +29,7 @@ type Epoch struct {
 // End returns the offset after the last batch.
 func (l Log) End() int64 {
 	if len(l.Batches) == 0 {
-		return 0
+		return l.Start
 	}
 	return l.Batches[len(l.Batches)-1].Next
 }
@@ -58,6 +59,7 @@ func (b *Broker) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 	t := kmsg.ListOffsetsResponseTopic{Topic: req.Topics[0].Topic}
 	for _, asked := range req.Topics[0].Partitions {
 		p := kmsg.ListOffsetsResponseTopicPartition{Partition: asked.Partition, ErrorCode: b.leaderCode(kmsg.ListOffsets, asked.CurrentLeaderEpoch)}
+		p.Offset = b.Logs[p.Partition].Start
 		if asked.Timestamp == latest {
 			p.Offset = b.Logs[p.Partition].End()
 		}
@@ -80,10 +82,10 @@ func (b *Broker) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	t, sent := kmsg.FetchResponseTopic{Topic: req.Topics[0].Topic, TopicID: req.Topics[0].TopicID}, 0
 	for _, asked := range req.Topics[0].Partitions {
 		log := b.Logs[asked.Partition]
-		p := kmsg.FetchResponseTopicPartition{Partition: asked.Partition, HighWatermark: log.End(), PreferredReadReplica: -1}
-		p.ErrorCode = cmp.Or(b.leaderCode(kmsg.Fetch, asked.CurrentLeaderEpoch), codeIf(asked.FetchOffset > log.End(), kerr.OffsetOutOfRange))
+		p := kmsg.FetchResponseTopicPartition{Partition: asked.Partition, LogStartOffset: log.Start, HighWatermark: log.End(), PreferredReadReplica: -1}
+		p.ErrorCode = cmp.Or(b.leaderCode(kmsg.Fetch, asked.CurrentLeaderEpoch), codeIf(asked.FetchOffset < log.Start || asked.FetchOffset > log.End(), kerr.OffsetOutOfRange))
 		for _, batch := range log.Batches {
-			if p.ErrorCode == 0 && batch.Next > asked.FetchOffset && (b.MaxBatches == 0 || sent < b.MaxBatches) {
+			if p.ErrorCode == 0 && batch.Bytes != nil && batch.Next > asked.FetchOffset && (b.MaxBatches == 0 || sent < b.MaxBatches) {
 				p.RecordBatches = append(p.RecordBatches, batch.Bytes...)
 				sent++
 			}

@@ -31,6 +31,8 @@ type Part struct {
 	// IsTruncated means that the leader lacks some records that the caller has read: all from End on, and maybe earlier
 	// ones. There are no batches.
 	IsTruncated bool
+	// IsExhausted means that the leader has sent no batch before End, although the response had room. Redpanda hides some batches.
+	IsExhausted bool
 	Err         error
 
 	leaderEpoch int32 // only the leader of this epoch may answer; -1: any
@@ -54,7 +56,10 @@ func (t Topic) Tail(ctx context.Context, s cluster.Sender, parts []*Part) {
 		}
 	}
 	t.read(ctx, leader, newPacer(), filter(parts, func(p *Part) bool { return p.Err == nil && !p.IsTruncated }))
+	hasRoom := true // the first batch of a response may have any size
 	for _, p := range parts {
+		hasRoom = hasRoom && len(p.Batches) == 0
+		p.IsExhausted = hasRoom && p.Err == nil && !p.IsTruncated && max(p.From, p.Start) < p.End
 		if p.Err != nil {
 			p.Err = explain(t.name, fmt.Errorf("partition %d: %w", p.Partition, p.Err))
 		}
