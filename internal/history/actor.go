@@ -24,6 +24,12 @@ const MayHaveExpired = "or expired"
 // LostAtBroker is the Detail of the change that a truncation of __consumer_offsets makes.
 const LostAtBroker = "the brokers have lost the latest commits"
 
+// NotInLog is the Detail of a change that a broker's coordinator shows, but its log does not.
+const NotInLog = "__consumer_offsets has no record of this change"
+
+// LogDeleted is the Detail of a deletion that the brokers make when they lose their log.
+const LogDeleted = "__consumer_offsets was deleted"
+
 // AnyMember is the MemberID of Event.Presumed if the group had members, but none is known to have had the partitions.
 const AnyMember = "?"
 

@@ -43,6 +43,18 @@ type broker struct {
 
 	recreations byte // of the topic
 
+	// The coordinator has all batches, but the log does not show those before starts, or those that were written during hidesBatches.
+	starts         [partitions]int64
+	logVersion     byte
+	forgotten      map[string]bool        // the coordinator lacks these groups, although the log has them
+	frozen         map[string]brokerGroup // if it is set, the coordinator has not applied the later batches
+	requests       map[kmsg.Key]int
+	fetchedBatches int
+	// around runs before and after each OffsetFetch, without the lock. It may be nil.
+	around func()
+
+	hidesBatches, hidesTopic, isLoading, failsFetches, listsNothing, hasPending bool
+
 	isDown, isDenied, hidesSettings, hidesGroups, timesOut, lacksTopic, lacksEpochs bool
 }
 
@@ -51,6 +63,7 @@ type batch struct {
 	epoch      int32
 	txn        storage.Txn
 	records    []recordbatch.Record
+	isHidden   bool
 }
 
 func must[T any](value T, err error) T {
@@ -77,7 +90,7 @@ func (b *broker) append(group string, txn storage.Txn, records ...recordbatch.Re
 		records[i].Offset, records[i].Timestamp, records[i].Headers = b.ends[p]+int64(i), time.Now().UnixMilli(), []byte{0}
 	}
 	if len(records) > 0 {
-		b.logs[p] = append(b.logs[p], batch{b.ends[p], b.ends[p] + int64(len(records)), b.epoch, txn, records})
+		b.logs[p] = append(b.logs[p], batch{b.ends[p], b.ends[p] + int64(len(records)), b.epoch, txn, records, b.hidesBatches})
 		b.ends[p] += int64(len(records))
 	}
 }
@@ -179,6 +192,19 @@ func (b *broker) backdate(group string) {
 	b.elect(group, 0)
 }
 
+// revert loses the last batches of a group's partition without an election. Commits of another group take their offsets.
+func (b *broker) revert(group, other string, lost int) {
+	b.set(func() {
+		log := b.logs[entity.Partition(group, partitions)]
+		for _, one := range log[len(log)-lost:] {
+			for i := range one.records {
+				filler := offsetRecords(other, map[int32]int64{0: 1}, 0)[0]
+				one.records[i].Key, one.records[i].Value = filler.Key, filler.Value
+			}
+		}
+	})
+}
+
 func (b *broker) set(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -254,7 +280,20 @@ func (b *broker) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Resp
 		time.Sleep(b.latency)
 	}
 	b.mu.Lock()
+	around := b.around
+	b.mu.Unlock()
+	if around != nil && req.Key() == kmsg.OffsetFetch.Int16() {
+		around()
+		defer around()
+	}
+	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.requests != nil {
+		b.requests[kmsg.Key(req.Key())]++
+	}
+	if b.listsNothing && req.Key() == kmsg.ListGroups.Int16() {
+		return req.ResponseKind(), nil
+	}
 	if b.isDown {
 		return nil, errors.New("the broker is down")
 	}
@@ -264,7 +303,10 @@ func (b *broker) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Resp
 	if b.fake == nil {
 		b.fake = b.newFake()
 	}
-	return b.fake.Request(ctx, req)
+	b.fake.SentBatches = 0
+	resp, err := b.fake.Request(ctx, req)
+	b.fetchedBatches += b.fake.SentBatches
+	return resp, err
 }
 
 func (b *broker) newFake() *clustertest.Broker {
@@ -272,7 +314,7 @@ func (b *broker) newFake() *clustertest.Broker {
 	fake.Logs, fake.LeaderEpoch, fake.MaxBatches = b.encodedLogs(), b.epoch, cmp.Or(b.maxBatches, 1000)
 	fake.Settings["offsets.retention.minutes"] = "120"
 	if !b.lacksTopic {
-		fake.Topics[topic] = clustertest.Topic{ID: [16]byte{topicID[0], b.recreations}, Partitions: partitions}
+		fake.Topics[topic] = clustertest.Topic{ID: [16]byte{topicID[0], b.recreations}, Partitions: partitions, IsHidden: b.hidesTopic}
 	}
 	if b.isDenied {
 		fake.Refusals[kmsg.Fetch] = kerr.TopicAuthorizationFailed.Code
@@ -280,8 +322,22 @@ func (b *broker) newFake() *clustertest.Broker {
 	if b.hidesSettings {
 		fake.Refusals[kmsg.DescribeConfigs] = kerr.ClusterAuthorizationFailed.Code
 	}
-	for id, g := range b.groups() {
-		shown := clustertest.Group{Type: cluster.ClassicGroup, ProtocolType: g.ProtocolType, IsDenied: b.hidesGroups}
+	if b.failsFetches {
+		fake.Refusals[kmsg.Fetch] = kerr.KafkaStorageError.Code
+	}
+	if b.isLoading {
+		fake.Refusals[kmsg.OffsetFetch] = kerr.CoordinatorLoadInProgress.Code
+	}
+	fake.LogVersion = b.logVersion
+	groups := b.frozen
+	if groups == nil {
+		groups = b.groups()
+	}
+	for id, g := range groups {
+		if b.forgotten[id] {
+			continue
+		}
+		shown := clustertest.Group{Type: cluster.ClassicGroup, ProtocolType: g.ProtocolType, IsDenied: b.hidesGroups, HasPending: b.hasPending}
 		for _, m := range g.Members {
 			shown.Members = append(shown.Members, clustertest.Member{
 				MemberID: m.MemberID, ClientID: m.ClientID, ClientHost: m.ClientHost, ProtocolMetadata: m.Subscription, MemberAssignment: m.Assignment,
@@ -299,8 +355,13 @@ func (b *broker) newFake() *clustertest.Broker {
 func (b *broker) encodedLogs() []clustertest.Log {
 	logs := make([]clustertest.Log, partitions)
 	for p := range logs {
+		logs[p].Start = b.starts[p]
 		for _, one := range b.logs[p] {
-			logs[p].Batches = append(logs[p].Batches, clustertest.Batch{Next: one.next, Bytes: one.appendTo(nil)})
+			encoded := clustertest.Batch{Next: one.next}
+			if !one.isHidden {
+				encoded.Bytes = one.appendTo(nil)
+			}
+			logs[p].Batches = append(logs[p].Batches, encoded)
 		}
 		if !b.lacksEpochs {
 			logs[p].Epochs = append([]clustertest.Epoch{{}}, b.epochs[p]...)

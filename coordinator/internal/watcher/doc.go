@@ -20,11 +20,25 @@
 // A round stores the other changed groups, and then the positions that the partitions had at its start. The next start reads
 // from there, and skips the records that a group already has. So every failure has the same remedy: load the state again.
 //
+// # The coordinator is the truth
+//
+// The log can lack changes: after retention, a return to a snapshot or a change of its partitions, or in a service that hides
+// batches. So Watcher.compareGroups compares the copy with the coordinator's answer. Verify calls it on demand. The sweeper
+// calls it slowly for all groups, and at once after a start, an election, a failure, a gap or another difference.
+//
+// An answer and the log are never from the same moment. So a difference counts only if two answers show it, and if that part of
+// the copy has not changed from before the first question until a read of the log after the second. An error, a hidden
+// topic or the absence from a list is no difference. The event spans the time since the offset was last known to be right.
+//
+// The watcher polls if a partition keeps disagreeing, or cannot be read while its coordinator answers. See stall.
+//
 // # Gaps
 //
-// Kafka's offsets have no holes unless compaction has removed records. After a hole, or a truncation, the watcher reads the
-// partition again up to its position. An offset whose record is gone is doubted. The next record of a doubted offset ends a
-// history.Gap, and gets an event only if no consumer can have written it. A doubted offset without a next record was deleted.
+// Compaction, retention and hidden batches leave holes in the offsets. A reader that keeps up ignores them. After any other
+// hole, or a truncation, the watcher reads the partition again up to its position, because only the log can tell which groups
+// lack commits. An offset whose record is gone is doubted. The next record of a doubted offset ends a history.Gap, and gets an
+// event only if no consumer can have written it. A doubted offset without a next record was deleted, unless its record was
+// before the start of the log.
 //
 // Compaction leaves one record for each key. So the first record of a key after a hole says nothing about the offset before
 // it, and gets no event. A second record of any key shows that the reader has passed the compacted part.

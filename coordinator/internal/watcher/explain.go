@@ -2,11 +2,8 @@ package watcher
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/history"
@@ -21,15 +18,9 @@ const (
 
 // facts caches the brokers' answers that explain deletions.
 type facts struct {
-	settings *cluster.SettingsCache // nil until the first use
-	topicIDs map[string]topicFact
-}
-
-type topicFact struct {
-	id        [16]byte
-	isMissing bool
-	isDenied  bool
-	at        time.Time
+	settings      *cluster.SettingsCache // nil until the first use
+	topicIDs      map[string]topicFact
+	topicFailedAt time.Time // see findTopicID
 }
 
 // explain gives a draft its author, and tells the causes of a deletion apart. The log has the same tombstones for all of them.
@@ -78,23 +69,6 @@ func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.
 	var none [16]byte
 	fact := s.findTopic(ctx, c.Topic, at)
 	return fact.isMissing || fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
-}
-
-// findTopic describes a topic. It asks the brokers again unless their last answer came after the given time.
-func (s *session) findTopic(ctx context.Context, name string, at time.Time) topicFact {
-	const mostTopics = 1 << 12
-	fact := s.topicIDs[name]
-	if !fact.at.After(at) {
-		ctx, cancel := context.WithTimeout(ctx, factTimeout)
-		defer cancel()
-		t, _, err := s.o.Brokers.Topic(ctx, name)
-		if s.topicIDs == nil || len(s.topicIDs) >= mostTopics {
-			s.topicIDs = map[string]topicFact{}
-		}
-		fact = topicFact{t.TopicID, errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed), time.Now().Add(time.Millisecond)}
-		s.topicIDs[name] = fact
-	}
-	return fact
 }
 
 // findRetention returns the last known offsets.retention.minutes of a broker, or 0.

@@ -26,7 +26,8 @@ type follower struct {
 	partitions []*partition
 	refreshAt  time.Time
 	scanner    recordbatch.Scanner
-	now        millis // while records are applied
+	receivedAt time.Time // of the latest response
+	now        millis    // while records are applied
 
 	results chan fetched
 	busy    map[int32]bool // the leaders that owe a response
@@ -51,11 +52,15 @@ type partition struct {
 	furthest topiclog.Position
 	verified int32 // the latest leader epoch whose log is known to continue furthest
 	from     int64 // the position at which the first read began, or the start of the log
+	start    int64 // of the log
 	end      int64 // -1: unknown
 	pending  map[int64][]*group
 	gap      *gap // may be nil
 
+	health
+
 	isBusy    bool
+	isStarved bool // the latest response had no batch, although the log goes on
 	dueAt     time.Time
 	err       error
 	ticket    uint64    // all was read for the waiters up to this one
@@ -82,19 +87,31 @@ type fetched struct {
 	ticket     uint64
 }
 
-func (s *session) partitionOf(group string) *partition {
-	return s.partitions[entity.Partition(group, len(s.partitions))]
+// partitionOf returns the partition that has a group's records. If the topic gets more partitions, the brokers keep using
+// the former one until they restart.
+func (s *session) partitionOf(id string) *partition {
+	if g := s.find(id); g != nil && g.partition != polled && g.exists() {
+		return s.partitions[g.partition]
+	}
+	return s.partitions[entity.Partition(id, len(s.partitions))]
+}
+
+// reads reports whether a partition still belongs to the source.
+func (s *session) reads(p *partition) bool {
+	return int(p.number) < len(s.partitions) && s.partitions[p.number] == p
 }
 
 var errNoLeader = errors.New("a partition of __consumer_offsets has no leader")
 
-// dispatch sends a request to each idle leader that has a partition that is due. The partitions of waiters come first.
+// dispatch sends a request to each idle leader that has a partition that is due.
 func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 	waiters, ticket := s.waiting()
 	isWanted, began := map[*partition]bool{}, time.Now()
 	for _, one := range waiters {
-		if p := s.partitionOf(one.group); !one.isForAll && p.ticket < one.ticket {
-			isWanted[p] = true
+		for _, id := range one.groups {
+			if p := s.partitionOf(id); p.ticket < one.ticket {
+				isWanted[p] = true
+			}
 		}
 	}
 	byLeader, isDue := map[int32][]*partition{}, map[int32]bool{}
@@ -109,20 +126,29 @@ func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 			if byLeader[leader] == nil {
 				leaders = append(leaders, leader)
 			}
-			if isWanted[p] {
-				byLeader[leader] = slices.Insert(byLeader[leader], 0, p)
-			} else {
-				byLeader[leader] = append(byLeader[leader], p)
-			}
+			byLeader[leader] = append(byLeader[leader], p)
 			isDue[leader] = isDue[leader] || !began.Before(p.dueAt) || p.err == nil && p.ticket < ticket && p.Offset >= p.end
 		}
 	}
 	for _, leader := range leaders {
 		if isDue[leader] && len(s.busy) < maxFetches {
+			slices.SortStableFunc(byLeader[leader], func(a, b *partition) int { return b.priority(isWanted[b]) - a.priority(isWanted[a]) })
 			f := s.newFetch(leader, byLeader[leader], ticket)
 			fetches.Go(func() { s.results <- s.fetch(ctx, f) })
 		}
 	}
+}
+
+// priority orders the partitions of a request. Those of waiters come first. A starved partition must precede the busy ones,
+// because only then does an empty answer prove that the log shows no more.
+func (p *partition) priority(isWanted bool) (n int) {
+	if isWanted {
+		n += 2
+	}
+	if p.isStarved {
+		n++
+	}
+	return n
 }
 
 func (s *session) newFetch(leader int32, partitions []*partition, ticket uint64) fetched {
@@ -154,6 +180,9 @@ func (w *Watcher) fetch(ctx context.Context, f fetched) fetched {
 //
 // REQUIRES: mu held.
 func (s *session) fail(p *partition, err error) {
+	if p.err == nil {
+		p.failingSince, p.isSuspect = time.Now(), true
+	}
 	p.err, p.dueAt = err, time.Now().Add(tick/2)
 	if p.dueAt.Before(s.refreshAt) {
 		s.refreshAt = p.dueAt
@@ -163,11 +192,12 @@ func (s *session) fail(p *partition, err error) {
 // receive applies a response, and makes its events durable.
 func (s *session) receive(ctx context.Context, f fetched) error {
 	delete(s.busy, f.leader)
+	s.receivedAt = time.Now()
 	var current []*partition
 	for i, part := range f.parts {
 		p := f.partitions[i]
 		p.isBusy = false
-		if int(p.number) >= len(s.partitions) || s.partitions[p.number] != p || f.topic.ID() != s.topic.ID() || s.isBlocked {
+		if !s.reads(p) || f.topic.ID() != s.topic.ID() || s.isBlocked {
 			continue // the source has changed meanwhile
 		}
 		before, err := p.Offset, part.Err
@@ -182,7 +212,11 @@ func (s *session) receive(ctx context.Context, f fetched) error {
 				s.fail(p, err)
 				return
 			}
-			p.err, p.verified, p.dueAt = nil, f.topic.Leader(p.number).Epoch, f.began.Add(tick/2)
+			epoch := f.topic.Leader(p.number).Epoch
+			isElected := p.verified >= 0 && p.verified != epoch // the coordinator has loaded its groups again
+			p.isSuspect = p.isSuspect || isElected || part.IsExhausted && !p.isStarved
+			p.isStarved = p.Offset == before && p.Offset < part.End
+			p.err, p.verified, p.dueAt = nil, epoch, f.began.Add(tick/2)
 			if part.IsTruncated || p.Offset < p.end && p.Offset > before {
 				p.dueAt = time.Time{}
 			} else if p.Offset >= p.end {
@@ -204,7 +238,10 @@ func (s *session) receive(ctx context.Context, f fetched) error {
 	}
 	return s.release(ctx, func(one *waiter) bool {
 		isBehind := func(p *partition) bool { return p.ticket < one.ticket }
-		return one.isForAll && !slices.ContainsFunc(s.partitions, isBehind) || !one.isForAll && !isBehind(s.partitionOf(one.group))
+		if one.isForAll {
+			return !slices.ContainsFunc(s.partitions, isBehind)
+		}
+		return !slices.ContainsFunc(one.groups, func(id string) bool { return isBehind(s.partitionOf(id)) })
 	})
 }
 
@@ -212,11 +249,14 @@ var errHole = errors.New("compaction has removed records")
 
 // consume applies the batches of a partition.
 func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part) (err error) {
+	p.start = max(p.start, part.Start)
 	if part.IsTruncated {
 		return s.reread(ctx, p, part.End, true)
 	}
+	// A hole hides only a few seconds from a reader that keeps up. Compaction keeps tombstones and markers much longer.
+	isKeepingUp := p.gap == nil && p.Offset >= part.Start && time.Since(p.currentAt) < recent
 	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
-		if b.Next-p.Offset != int64(len(b.Records)) {
+		if b.Next-p.Offset != int64(len(b.Records)) && !isKeepingUp {
 			if p.gap == nil && p.furthest.Offset > 0 {
 				return errHole
 			}
@@ -227,6 +267,7 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 		return s.fatal
 	})
 	s.decoder.begin = func(id []byte, r *recordbatch.Record) step { return s.beginRecord(p, id, r) }
+	s.decoder.prepare = func(st *step) { s.identifyTopics(ctx, st, s.receivedAt) }
 	s.locked(func() {
 		s.now, p.from, p.end = now(), max(p.from, part.Start), part.End
 		_, err = apply(part.Batches, p.Offset)
@@ -236,8 +277,11 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 				p.Offset, p.gap, err = part.Start, cmp.Or(p.gap, new(gap)), nil
 			}
 		}
+		if part.IsExhausted { // the position stays, in case the records appear later
+			p.end = p.Offset
+		}
 		if err == nil && p.gap != nil && p.Offset >= p.end {
-			s.endGap(p)
+			s.endGap(p, !part.IsExhausted)
 		}
 	})
 	if errors.Is(err, errHole) {

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/history"
@@ -49,7 +50,12 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 	}
 	s.locked(func() {
 		s.now, p.gap, p.pending = now(), &gap{until: p.at}, map[int64][]*group{}
+		p.isSuspect = true
 		if isTruncated {
+			p.gap.until = s.now
+			if p.at < end.nextAt { // the loss came before the new leader's first record
+				p.gap.until = min(end.nextAt-1, s.now)
+			}
 			s.warnOfTruncation(p, cut)
 			p.furthest = end.Position // the cut may be within a batch of the new log
 			if p.Offset >= end.Offset {
@@ -82,8 +88,14 @@ func (s *session) warnOfTruncation(p *partition, cut int64) {
 	line.Msg("the leader of a partition of __consumer_offsets may have other records than kcoord has read: the history shows each offset that differs")
 }
 
+// survivorsEnd is the position at which readSurvivors has stopped.
+type survivorsEnd struct {
+	topiclog.Position
+	nextAt millis // the time of the next record, or 0
+}
+
 // readSurvivors returns the groups as the log has them now, each up to its limit. It also returns the position at which it ends.
-func (s *session) readSurvivors(ctx context.Context, number int32, until int64, limit func(id string) int64) (map[string]*group, position, error) {
+func (s *session) readSurvivors(ctx context.Context, number int32, until int64, limit func(id string) int64) (map[string]*group, survivorsEnd, error) {
 	groups, p := map[string]*group{}, newPartition(int(number), position{Position: topiclog.Position{Epoch: -1}})
 	d := decoder{finish: func(*step) {}, begin: func(id []byte, r *recordbatch.Record) step {
 		name := string(id)
@@ -95,19 +107,23 @@ func (s *session) readSurvivors(ctx context.Context, number int32, until int64, 
 		}
 		return step{g: groups[name], at: millis(r.Timestamp), topics: s.o.Catalog(), isQuiet: true}
 	}}
+	var nextAt millis
 	var scanner recordbatch.Scanner
 	err := s.topic.Reader(number).CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
 		if b.Next > until {
+			if len(b.Records) > 0 {
+				nextAt = millis(b.Records[0].Timestamp)
+			}
 			return errEnough
 		}
 		d.batch(p, b)
 		p.advance(b)
 		return nil
 	}))
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errEnough) || errors.Is(err, kerr.OffsetNotAvailable) && p.Offset >= until { // the log may end with hidden batches
 		err = nil
 	}
-	return groups, p.position, err
+	return groups, survivorsEnd{p.Position, nextAt}, err
 }
 
 // compare doubts the offsets of a group whose records are gone. After a truncation, the group first goes back to the
@@ -122,17 +138,26 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 		s.goBack(p, g, survivor)
 	}
 	for t, o := range g.all {
-		if _, kept := survivor.find(t.name, o.partition); kept == nil || kept.at != o.at {
-			o.isDoubted = true
-			if g.lostSince == 0 {
-				g.lostSince = max(g.latest, p.at)
-			}
-			if o.at >= p.furthest.Offset { // it must not win over a transaction that the log still has
-				o.at = -1
-			}
+		_, kept := survivor.find(t.name, o.partition)
+		if kept != nil && kept.at == o.at {
+			continue
+		}
+		o.isDoubted = true
+		if g.lostSince == 0 {
+			g.lostSince = max(g.latest, p.at)
+		}
+		switch {
+		case o.at >= p.furthest.Offset: // it must not win over a transaction that the log still has
+			o.at = -1
+		case kept != nil, 0 <= o.at && o.at < p.start: // no tombstone has removed its record
+			o.at = notInLog
 		}
 	}
-	g.membership, g.pending = survivor.membership, survivor.pending
+	if survivor.kind != noKind || p.start == 0 { // retention also removes the records of groups that still have members
+		g.membership = survivor.membership
+	}
+	g.pending = survivor.pending
+	g.revision++
 	s.noteMembers(g)
 	g.isStale = true
 	for _, pending := range g.pending {
@@ -157,10 +182,9 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 	if len(e.Changes) == 0 {
 		return
 	}
-	if !slices.ContainsFunc(e.Changes, func(c history.Change) bool { return c.After.Offset > c.Before.Offset }) {
-		e.Kind = history.Rewind
-	}
-	if st := s.begin(g.id, g, p.number, max(g.latest, p.at)+1); st.g != nil {
+	since := max(g.latest, p.at)
+	e.Since = since.time()
+	if st := s.begin(g.id, g, p.number, max(p.gap.until, since+1)); st.g != nil {
 		st.emit(e)
 		st.apply()
 		s.finish(&st)
@@ -168,9 +192,10 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 }
 
 // endGap writes the events of a gap. The offsets that are still doubted were deleted, and so were their tombstones.
+// If the log cannot prove that, a comparison decides.
 //
 // REQUIRES: mu held.
-func (s *session) endGap(p *partition) {
+func (s *session) endGap(p *partition, hasReadAll bool) {
 	for _, g := range s.groupsOf(p) {
 		if g.lostSince == 0 {
 			continue
@@ -181,8 +206,10 @@ func (s *session) endGap(p *partition) {
 		}
 		var gone []entry
 		for t, o := range g.all {
-			if o.isDoubted {
+			if o.isDoubted && hasReadAll && o.at != notInLog {
 				gone = append(gone, entry{topic: t.name, offset: *o})
+			} else {
+				o.isDoubted = false
 			}
 		}
 		for _, e := range gone {
@@ -191,8 +218,11 @@ func (s *session) endGap(p *partition) {
 		if g.lostUntil > 0 {
 			st.emit(history.Event{Kind: history.Gap, Since: g.lostSince.time()}).At = g.lostUntil.time()
 		}
-		g.lostSince, g.lostUntil = 0, 0
 		st.apply()
+		for i := range st.events {
+			st.events[i].Since = g.lostSince.time()
+		}
+		g.lostSince, g.lostUntil = 0, 0
 		s.finish(&st)
 	}
 	p.gap = nil

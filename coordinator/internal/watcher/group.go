@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/history"
 )
@@ -43,12 +42,14 @@ type group struct {
 	through   topiclog.Position // the stored state has all records before it
 
 	latest, sampled millis // the times of the latest change and the latest sample
-	quietUntil      millis // records up to this time are the mirror's
+	quietUntil      millis // records up to this time are the mirror's, or a comparison has already found their changes
 	handedOver      millis // when the watcher has read the mirror's last record during a give-back; not stored
-	askedAt         millis // the start of the latest poll that has got its offsets; not stored
+	askedAt         millis // the start of the latest poll or comparison that has got its offsets; not stored
+	refusedAt       millis // see wasRefused; not stored
 	// The history lacks this range. It has an end once a doubted offset has got its next record.
 	lostSince, lostUntil millis
-	streaks              uint8 // the number of the latest streak: see step.streak
+	revision             uint32 // grows when members change or offsets are deleted; not stored
+	streaks              uint8  // the number of the latest streak: see step.streak
 
 	wasOwn   bool // kcoord had the group at its latest record
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
@@ -60,9 +61,10 @@ type topicOffsets struct {
 	name    string
 	id      [16]byte // zero: unknown
 	offsets []offset // sorted by partition
-	// isGuessed means that the id is from the catalog, which may not have known yet that the topic was created again. It is not stored.
-	isGuessed bool
 }
+
+// notInLog is the value of offset.at if the log has no record of the offset, although the coordinator may have it.
+const notInLog = -2
 
 // offset is a committed offset.
 type offset struct {
@@ -166,31 +168,13 @@ func (g *group) remove(topic string, partition int32) (c history.Change, had boo
 	return c, true
 }
 
-// addTopicIDs completes the ids of a group that is current. The broker deletes the offsets of a deleted topic, so they belong
-// to the topics that exist now.
-func (g *group) addTopicIDs(topics *kgroup.Catalog) {
-	for i := range g.topics {
-		if t := &g.topics[i]; t.id == [16]byte{} {
-			known, _ := topics.ByName(t.name)
-			t.id, g.isDirty = known.ID, g.isDirty || known.ID != t.id
+func (g *group) hasLoggedOffset() bool {
+	for _, o := range g.all {
+		if o.at >= 0 {
+			return true
 		}
 	}
-}
-
-// correctTopicIDs replaces a guessed id if two catalogs have another one. The broker deletes the offsets of a deleted topic, so
-// offsets that outlast the earlier catalog belong to the new topic. The caller allows time for those tombstones.
-func (g *group) correctTopicIDs(earlier, current *kgroup.Catalog) {
-	for i := range g.topics {
-		t := &g.topics[i]
-		if !t.isGuessed {
-			continue
-		}
-		if was, _ := earlier.ByName(t.name); was.ID != t.id && was.ID != [16]byte{} {
-			if is, _ := current.ByName(t.name); is.ID == was.ID {
-				t.id, g.isDirty, g.sampled = is.ID, true, min(g.sampled, g.latest-1)
-			}
-		}
-	}
+	return false
 }
 
 // all iterates over the committed offsets in their order.

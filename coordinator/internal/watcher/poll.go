@@ -8,9 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -27,6 +24,8 @@ const (
 	cheapPoll = 200 * time.Millisecond
 	// groupsPerPoll limits the answers in memory.
 	groupsPerPoll = 1000
+	// testGroup is a name for questions whose answer only shows whether the brokers give one.
+	testGroup = "kcoord-access-test"
 )
 
 // poller is the part of a session that asks the coordinators.
@@ -94,8 +93,20 @@ func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	waiters, _ := s.waiting()
 	isDone := map[*waiter]bool{}
 	for _, one := range waiters {
-		if one.ticket <= ticket && !s.polledAt.IsZero() {
-			isDone[one] = one.isForAll && s.failure == nil || !one.isForAll && s.pollOne(ctx, one.group) == nil
+		switch {
+		case one.ticket > ticket || s.polledAt.IsZero():
+		case one.isForAll:
+			isDone[one] = s.failure == nil
+		default:
+			var left []string
+			for id, err := range s.pollByName(ctx, one.groups) {
+				if isRefusal(err) || errors.Is(err, errHiddenTopic) {
+					one.err = fmt.Errorf("polling group %q: %w", id, err)
+				} else {
+					left = append(left, id)
+				}
+			}
+			one.groups, isDone[one] = left, len(left) == 0
 		}
 	}
 	return s.release(ctx, func(one *waiter) bool { return isDone[one] })
@@ -123,12 +134,16 @@ func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error
 			return err
 		}
 	}
+	var unlisted []string
 	for _, shard := range s.groups {
 		for id, g := range shard {
 			if l.err == nil && !isListed[id] && g.exists() { // a list can miss a group whose coordinator moves
-				failure = cmp.Or(failure, s.pollOne(ctx, id))
+				unlisted = append(unlisted, id)
 			}
 		}
+	}
+	for _, err := range s.pollByName(ctx, unlisted) {
+		failure = cmp.Or(failure, err)
 	}
 	if err := cmp.Or(s.fatal, s.flush(ctx)); err != nil {
 		return err
@@ -163,39 +178,59 @@ func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error
 	s.locked(func() {
 		for _, g := range groups {
 			if g.OffsetsErr == nil {
-				s.applyPoll(g, true, began)
+				s.applyPoll(ctx, g, true, began)
 			}
 		}
 	})
 	return err
 }
 
-func (s *session) pollOne(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	began := time.Now()
-	d, err := cluster.DescribeGroup(ctx, s.o.Brokers, id)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) || d.Type == "share" {
+// pollByName polls groups that may not exist, and returns the failures by group.
+func (s *session) pollByName(ctx context.Context, ids []string) map[string]error {
+	failures := map[string]error{}
+	for some := range slices.Chunk(ids, groupsPerPoll) {
+		began := time.Now()
+		for i, a := range s.ask(ctx, question{ids: some, needsMembers: func(int, []cluster.Offset) bool { return true }}) {
+			if err := s.applyAnswer(ctx, some[i], a, began); err != nil {
+				failures[some[i]] = err
+			}
+		}
+	}
+	return failures
+}
+
+var errChanging = errors.New("a group has changed its type between two requests")
+
+func (s *session) applyAnswer(ctx context.Context, id string, a answer, asked time.Time) error {
+	if a.err != nil || a.presence.Type == cluster.ShareGroup {
+		return a.err
+	}
+	g, exists := a.asPolled(id), a.presence.Exists()
+	if a.presence.Type == cluster.OtherGroup {
+		return errChanging
+	}
+	if err := s.checkNoneHidden(ctx, g, asked); err != nil && exists {
 		return err
 	}
-	g := &cluster.Group{ListGroupsResponseGroup: kmsg.ListGroupsResponseGroup{Group: id, GroupType: d.Type, GroupState: "Empty"}, Description: d}
-	if err := cluster.AddOffsets(ctx, s.o.Brokers, []*cluster.Group{g}); err != nil {
-		return err
-	}
-	if err := s.checkNoneHidden(ctx, g, time.Now()); err != nil && d.Type != "" {
-		return err
-	}
-	s.locked(func() { s.applyPoll(g, d.Type != "", began) })
+	s.locked(func() { s.applyPoll(ctx, g, exists, asked) })
 	return nil
 }
+
+var errHiddenTopic = errors.New("the account may not describe the topic")
 
 // checkNoneHidden fails if an answer lacks a topic that the account may no longer describe. The broker hides such offsets
 // without an error, as if they were deleted.
 func (s *session) checkNoneHidden(ctx context.Context, answer *cluster.Group, asked time.Time) error {
 	for _, known := range cmp.Or(s.find(answer.Group), new(group)).topics {
 		isShown := slices.ContainsFunc(answer.Offsets, func(o cluster.Offset) bool { return o.Topic == known.name })
-		if !isShown && s.findTopic(ctx, known.name, asked).isDenied {
-			return fmt.Errorf("the account may not describe the topic %s: give it the right Describe", known.name)
+		if isShown {
+			continue
+		}
+		switch fact := s.findTopic(ctx, known.name, asked); {
+		case fact.isDenied:
+			return fmt.Errorf("%w %s: give it the right Describe", errHiddenTopic, known.name)
+		case fact.err != nil:
+			return fact.err
 		}
 	}
 	return nil
@@ -207,9 +242,8 @@ var errSeesNoGroups = errors.New("the account may not read __consumer_offsets, a
 func (s *session) checkSeesGroups(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	const id = "kcoord-access-test"
-	found, err := cluster.LookUp(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker), entity.Group, []string{id})
-	if err == nil && found[id].IsDenied() {
+	found, err := cluster.LookUp(ctx, cluster.Broker(s.o.Brokers, cluster.AnyBroker), entity.Group, []string{testGroup})
+	if err == nil && found[testGroup].IsDenied() {
 		return errSeesNoGroups
 	}
 	return nil
@@ -218,7 +252,7 @@ func (s *session) checkSeesGroups(ctx context.Context) error {
 // applyPoll changes a group to the broker's answer. The argument asked is the start of the request.
 //
 // REQUIRES: mu held.
-func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time) {
+func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists bool, asked time.Time) {
 	g := s.find(answer.Group)
 	if g == nil && !exists {
 		return
@@ -250,6 +284,9 @@ func (s *session) applyPoll(answer *cluster.Group, exists bool, asked time.Time)
 		if _, o := g.find(p.Topic, p.Partition); o == nil || o.offset != p.Offset {
 			st.entries = append(st.entries, e)
 		}
+	}
+	if !isFirstSight { // otherwise the next round adds the ids, at its own pace
+		s.identifyTopics(ctx, &st, asked)
 	}
 	var gone []entry
 	for t, o := range g.all {

@@ -161,6 +161,7 @@ func TestRestoresSkipNothing(t *testing.T) {
 				case 0, 1:
 					disturb(t, w)
 				case 2:
+					time.Sleep(time.Second) // Kafka does not compact the active segment, so a reader that keeps up misses nothing
 					w.broker.compact(false)
 				}
 			}

@@ -19,6 +19,8 @@ import (
 type decoder struct {
 	// begin returns the step of a group for a record, or the zero step to skip the record.
 	begin func(id []byte, r *recordbatch.Record) step
+	// prepare is called before a step applies its entries. It may be nil.
+	prepare func(*step)
 	// finish is called after a step has changed its group.
 	finish func(*step)
 
@@ -54,6 +56,9 @@ func (d *decoder) batch(p *partition, b *recordbatch.Scanned) {
 func (d *decoder) end() {
 	if d.step.g != nil {
 		d.step.entries = d.entries
+		if d.prepare != nil {
+			d.prepare(&d.step)
+		}
 		d.step.apply()
 		d.finish(&d.step)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/groupmeta"
@@ -31,9 +32,12 @@ import (
 //	convert G P=OFFSET...  a batch that begins with a tombstone
 //	recreate               the topic gets a new id; refresh tells the catalog
 //	crowd N                commits of N other groups
+//	revert G OTHER LOST    the broker returns to a snapshot; forget G removes a group only from the coordinator
+//	retention, new-log     the log loses all records; with new-log, the coordinator loses them too
+//	busy G                 a consumer commits just before and after each OffsetFetch
 //	compact [tombstones], elect G LOST, backdate G, damage G, broker FLAG..., disk short|ample, sleep DURATION
 //
-//	start [watch-only|no-history|no-watch], stop, kill, sync
+//	start [watch-only|no-history|no-watch], stop, kill, sync, verify G..., requests (since the previous call)
 //	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there, and taken ends its take
 //	announce G CLIENT accepted|refused|plan P=OFFSET...
 //	history G, samples G, undo G, at G TIME, deleted, offsets, status
@@ -87,6 +91,14 @@ func (s *script) run(args []string) string {
 		if err := s.sync(); err != nil {
 			return err.Error() + "\n"
 		}
+	case "verify":
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		if err := s.Watcher().Verify(ctx, args[1:]...); err != nil {
+			return err.Error() + "\n"
+		}
+	case "requests":
+		return s.countRequests()
 	case "stop":
 		s.stop()
 	case "kill":
@@ -131,6 +143,17 @@ func (s *script) run(args []string) string {
 	return ""
 }
 
+func (s *script) countRequests() (out string) {
+	b := s.broker
+	b.set(func() {
+		if b.requests != nil {
+			out = fmt.Sprintf("ListGroups=%d OffsetFetch=%d batches=%d\n", b.requests[kmsg.ListGroups], b.requests[kmsg.OffsetFetch], b.fetchedBatches)
+		}
+		b.requests, b.fetchedBatches = map[kmsg.Key]int{}, 0
+	})
+	return out
+}
+
 func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 	const producer = 7
 	b := s.broker
@@ -163,6 +186,19 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 			offsetRecords(args[0], parseOffsets(args[1:]), 0)...)...)
 	case "recreate":
 		b.set(func() { b.recreations++ })
+	case "revert":
+		b.revert(args[0], args[1], must(strconv.Atoi(args[2])))
+	case "forget":
+		b.set(func() { b.forgotten = map[string]bool{args[0]: true} })
+	case "retention":
+		b.set(func() { b.starts = b.ends })
+	case "new-log":
+		b.set(func() { b.logs, b.ends, b.logVersion = [partitions][]batch{}, [partitions]int64{}, b.logVersion+1 })
+	case "busy":
+		commit := func() {
+			b.append(args[0], storage.Txn{}, offsetRecords(args[0], map[int32]int64{0: b.group(args[0]).offsets[0] + 1}, 0)...)
+		}
+		b.set(func() { b.around = commit })
 	case "compact":
 		b.compact(len(args) > 0)
 	case "elect":
@@ -176,6 +212,13 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 		b.set(func() {
 			b.isDown, b.isDenied = slices.Contains(args, "down"), slices.Contains(args, "denies")
 			b.hidesGroups, b.lacksEpochs = slices.Contains(args, "hides-groups"), slices.Contains(args, "lacks-epochs")
+			b.hidesBatches, b.hidesTopic = slices.Contains(args, "hides-batches"), slices.Contains(args, "hides-topic")
+			b.isLoading, b.failsFetches = slices.Contains(args, "loads"), slices.Contains(args, "fails-fetches")
+			b.listsNothing, b.hasPending = slices.Contains(args, "lists-nothing"), slices.Contains(args, "has-pending")
+			b.frozen = nil
+			if slices.Contains(args, "frozen") {
+				b.frozen = b.groups()
+			}
 			b.timesOut = slices.Contains(args, "times-out")
 			b.hidesSettings, b.lacksTopic = slices.Contains(args, "hides-settings"), slices.Contains(args, "lacks-topic")
 		})

@@ -9,7 +9,9 @@ import (
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -40,8 +42,8 @@ type session struct {
 	round   round
 	written recentWrites
 
-	earlierTopics   *kgroup.Catalog // see correctTopicIDs; nil at first
-	earlierTopicsAt time.Time
+	catalog *kgroup.Catalog // see followCatalog
+	stall   stall
 
 	follower
 	poller
@@ -67,6 +69,12 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	var fetches sync.WaitGroup
 	defer fetches.Wait()
 	defer cancel()
+	swept := make(chan error, 1)
+	fetches.Go(func() {
+		if err := panics.Catch(func() { (&sweeper{s: s}).run(fetching) }); err != nil {
+			swept <- err
+		}
+	})
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for {
@@ -77,6 +85,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 				err = s.receive(ctx, f)
 			case all := <-s.descriptions:
 				s.applyDescriptions(all)
+			case err = <-swept:
 			case <-w.wake:
 			case <-ticker.C:
 				s.authors.prune(s.currentAt())
@@ -104,11 +113,18 @@ func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
 			return err
 		}
 	}
+	if err := s.pollIfStalled(ctx); err != nil {
+		return err
+	}
+	s.followCatalog()
 	switch {
 	case !s.isDecided:
 		return nil
 	case s.progress.source == history.BrokerPoll:
 		return s.pollIfDue(ctx)
+	}
+	if err := s.release(ctx, func(one *waiter) bool { return !one.needsRead() }); err != nil {
+		return err
 	}
 	s.dispatch(ctx, fetches)
 	s.describeIfDue(ctx, fetches)
@@ -125,6 +141,9 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 	g := s.find(name)
 	if g != nil && g.partition == p.number && r.Offset < g.through.Offset || g == nil && r.Value == nil {
 		return step{}
+	}
+	if g != nil && g.partition != p.number && g.partition == entity.Partition(name, len(s.partitions)) && g.hasLoggedOffset() {
+		return step{} // the topic has got more partitions, and clients no longer reach the group in its former one
 	}
 	st := s.begin(name, g, p.number, millis(r.Timestamp))
 	st.mayLackPast = p.gap != nil && !p.gap.isPassed
@@ -153,6 +172,9 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 	if g.partition != partition {
 		g.partition, g.through = partition, topiclog.Position{}
+		for _, o := range g.all {
+			o.at = notInLog
+		}
 	}
 	if g.wasOwn && !isOwn {
 		g.setEnd(s.lastEnd(g))
@@ -203,6 +225,9 @@ func (s *session) finish(st *step) {
 	g := st.g
 	if st.isChanged {
 		s.noteMembers(g)
+	}
+	if st.isChanged || len(st.deleted) > 0 {
+		g.revision++
 	}
 	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
 		s.partitions[g.partition].gap.isPassed = true

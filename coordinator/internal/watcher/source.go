@@ -32,7 +32,7 @@ var errNoRecords = errors.New("the brokers have no records in __consumer_offsets
 func isLasting(err error) bool {
 	e, isKafkas := errors.AsType[*kerr.Error](err)
 	return isKafkas && !e.Retriable && e != kerr.OffsetOutOfRange && e != kerr.UnknownServerError ||
-		errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, errNoRecords)
+		errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, errNoRecords) || errors.Is(err, errStalled)
 }
 
 // refresh finds the leaders, and chooses the source.
@@ -61,6 +61,9 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	topic, err := topiclog.Open(ctx, s.o.Brokers, entity.Topic(entity.Group))
+	if err == nil && s.stall.reason != nil && !s.stall.isOver(ctx, s.o.Brokers, topic) {
+		return topic, s.stall.reason
+	}
 	isRefused := slices.ContainsFunc(s.partitions, func(p *partition) bool { return isLasting(p.err) })
 	if err != nil || topic.Partitions > 0 && s.progress.source == sourceLog && !isRefused {
 		return topic, err
@@ -89,6 +92,16 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 }
 
 func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
+	var none [16]byte
+	if id := s.progress.topicID; id != topic.ID() && id != none && topic.ID() != none || len(s.partitions) > topic.Partitions {
+		if err := s.leaveDeletedLog(ctx); err != nil {
+			return err
+		}
+	}
+	if s.stall.reason != nil {
+		s.stall.reason = nil
+		s.o.Log.Info().Msg("kcoord stops polling the broker's groups, and reads __consumer_offsets again")
+	}
 	was := s.progress
 	s.locked(func() {
 		s.topic, s.isDecided, s.reason, s.failure = topic, true, nil, nil
@@ -103,15 +116,20 @@ func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
 			s.partitions, s.progress.positions = append(s.partitions, newPartition(len(s.partitions), at)), append(s.progress.positions, at)
 		}
 	})
-	var none [16]byte
-	if was.topicID != topic.ID() && was.topicID != none && topic.ID() != none || len(s.partitions) > topic.Partitions {
-		s.o.Log.Warn().Msg("__consumer_offsets is another topic than before, so kcoord reads it from its start")
-		s.locked(func() { s.leaveLog() })
-		return cmp.Or(s.storeProgress(ctx), s.useLog(ctx, topic))
-	}
 	if was.source == sourceLog && len(was.positions) == topic.Partitions {
 		return nil
 	}
+	return s.storeProgress(ctx)
+}
+
+// leaveDeletedLog records the loss of all groups.
+func (s *session) leaveDeletedLog(ctx context.Context) error {
+	s.o.Log.Warn().Msg("__consumer_offsets is another topic than before, so the brokers have lost their groups: see kcoord groups deleted")
+	s.locked(s.loseAll)
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	s.locked(s.leaveLog)
 	return s.storeProgress(ctx)
 }
 
@@ -121,7 +139,7 @@ func (s *session) forgetPolled() {
 		for _, g := range shard {
 			if g.partition == polled {
 				g.forget()
-				g.latest, g.wasOwn = 0, true
+				g.latest, g.askedAt, g.wasOwn = 0, 0, true
 			}
 		}
 	}

@@ -18,7 +18,7 @@ type step struct {
 	previous millis
 	topics   *kgroup.Catalog
 	authors  *authors // may be nil
-	// isRecent means that the step is new enough to get its topic ids from the catalog.
+	// isRecent means that the step is new enough to get its topic ids from the brokers.
 	isRecent bool
 	// isQuiet means that the step has no events.
 	isQuiet bool
@@ -167,20 +167,12 @@ func (s *step) commit() {
 	}
 }
 
-// addTopicIDs completes the entries, so that a restore can recognize a topic that was created again. Brokers before Kafka 4.2
-// store no ids.
+// addTopicIDs lets the entries and the group complete each other's topic ids. See also session.identifyTopics.
 func (s *step) addTopicIDs() {
 	for i := range s.entries {
-		switch e := &s.entries[i]; {
-		case e.topicID != [16]byte{}:
-		case i > 0 && s.entries[i-1].topic == e.topic:
-			e.topicID = s.entries[i-1].topicID
-		default:
-			t, _ := s.g.find(e.topic, e.partition)
-			if s.isRecent {
-				known, _ := s.topics.ByName(e.topic)
-				e.topicID, t.isGuessed = known.ID, true
-			}
+		e := &s.entries[i]
+		n, _ := s.g.searchTopic(e.topic)
+		if t := &s.g.topics[n]; t.id != e.topicID {
 			e.topicID, t.id = cmp.Or(e.topicID, t.id), cmp.Or(t.id, e.topicID)
 		}
 	}

@@ -206,6 +206,7 @@ func (s *session) load(ctx context.Context) error {
 	}
 	for i, at := range s.progress.positions {
 		s.partitions = append(s.partitions, newPartition(i, at))
+		s.partitions[i].isSuspect = true // the brokers may have another log by now
 	}
 	for _, shard := range s.groups {
 		for _, g := range shard {
@@ -285,19 +286,12 @@ func (s *session) beginRound() {
 	for _, p := range s.partitions {
 		s.round.positions = append(s.round.positions, p.position)
 	}
-	earlier, current := s.earlierTopics, s.o.Catalog()
-	isSettled := s.currentAt().Sub(s.earlierTopicsAt) >= recent
-	if isSettled {
-		s.earlierTopics, s.earlierTopicsAt = current, time.Now()
-	}
 	for _, shard := range s.groups {
 		for _, g := range shard {
 			if isOwn, isMoving, _ := s.o.Owner(g.id); isOwn && !isMoving && g.exists() {
 				s.locked(g.leaveToKcoord)
-			} else if isSettled && earlier != nil {
-				s.locked(func() { g.correctTopicIDs(earlier, current) })
 			}
-			if g.isDirty || g.sampled < g.latest || !g.exists() {
+			if g.isDirty || g.sampled < g.latest || !g.exists() || s.lacksTopicIDs(g) {
 				s.round.groups = append(s.round.groups, g)
 			}
 		}
@@ -319,7 +313,7 @@ func (s *session) continueRound(ctx context.Context, most int, withSamples bool)
 			continue
 		}
 		if g.partition == polled || s.partitions[g.partition].isCurrent() {
-			s.locked(func() { g.addTopicIDs(s.o.Catalog()) })
+			s.locked(func() { s.addTopicIDs(ctx, g) })
 		}
 		if withSamples && (g.partition == polled || s.partitions[g.partition].gap == nil) {
 			s.sample(g)

@@ -1,14 +1,99 @@
 package watcher
 
-import "context"
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// confirmPause is the time between the two answers that prove a difference. Before Kafka 4, a coordinator changes its memory
+// shortly before or after it writes its log.
+const confirmPause = time.Second
 
 // Verify waits until the watcher's copy of some groups is at least as new as their coordinators' state at the time of the
-// call, and until the events of all differences are stored.
+// call, and until the events of all differences are stored. It takes a few requests for a thousand groups, and one more
+// second if it finds a difference. It retries until the context ends.
+//
+// If the account may read the log, but may not describe a group or a topic, Verify relies on the log for those offsets.
 func (w *Watcher) Verify(ctx context.Context, ids ...string) error {
-	for _, id := range ids {
-		if err := w.Sync(ctx, id); err != nil {
-			return err
+	if w == nil {
+		return nil
+	}
+	for backoff := (wait.Backoff{Pause: tick / 2, Max: 2 * time.Second}); ; {
+		var left []string
+		var failure error
+		for some := range slices.Chunk(ids, groupsPerPoll) {
+			failed, err := w.compareGroups(ctx, some, onlyOffsets)
+			if err != nil {
+				return err
+			}
+			for _, c := range failed {
+				left, failure = append(left, c.id), fmt.Errorf("asking the coordinator of group %q: %w", c.id, c.err)
+			}
+		}
+		if failure == nil || backoff.Sleep(ctx) != nil {
+			return failure
+		}
+		ids = left
+	}
+}
+
+// scope says for which groups a comparison asks for the members.
+type scope bool
+
+const (
+	onlyOffsets scope = false // for those whose offsets differ or are missing
+	withMembers scope = true  // for all
+)
+
+// compareGroups corrects the copies of some groups, and returns the comparisons that have no result. It runs beside the
+// session, so that a slow coordinator does not delay the log. While the watcher polls, its first wait does all the work.
+func (w *Watcher) compareGroups(ctx context.Context, ids []string, sc scope) (failed []*comparison, err error) {
+	var all []*comparison
+	if err := w.afterSync(ctx, ids, func(s *session) { all = s.beginComparisons(ids) }); err != nil || len(all) == 0 {
+		return nil, err
+	}
+	w.askAbout(ctx, all, cluster.IgnorePending, sc)
+	var suspects []*comparison
+	if err := w.afterSync(ctx, differing(all), func(s *session) { suspects = s.keepUnexplained(all) }); err != nil {
+		return nil, err
+	}
+	if len(suspects) > 0 {
+		if err := w.confirm(ctx, suspects); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return slices.DeleteFunc(all, func(c *comparison) bool { return c.err == nil }), nil
+}
+
+// confirm asks again, and corrects the differences that remain. It needs stable offsets, because a coordinator can apply a
+// transaction's marker long after the log has it.
+func (w *Watcher) confirm(ctx context.Context, suspects []*comparison) error {
+	if err := wait.Sleep(ctx, confirmPause); err != nil {
+		return fmt.Errorf("the coordinator of group %q may differ from __consumer_offsets: %w", suspects[0].id, err)
+	}
+	w.askAbout(ctx, suspects, cluster.RequireStable, withMembers)
+	return w.afterSync(ctx, differing(suspects), func(s *session) {
+		for _, c := range s.keepUnexplained(suspects) {
+			s.correct(ctx, c)
+		}
+	})
+}
+
+// afterSync is Sync for several groups. See waiter.then. After an error, the function may still run.
+func (w *Watcher) afterSync(ctx context.Context, ids []string, then func(*session)) error {
+	return w.await(ctx, &waiter{groups: ids, then: then})
+}
+
+func differing(all []*comparison) (ids []string) {
+	for _, c := range all {
+		if c.err == nil && c.differs() {
+			ids = append(ids, c.id)
+		}
+	}
+	return ids
 }

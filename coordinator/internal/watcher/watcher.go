@@ -1,6 +1,7 @@
 package watcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/historystore"
@@ -24,6 +26,7 @@ import (
 type Brokers interface {
 	cluster.Brokers
 	topiclog.Brokers
+	Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
 }
 
 // Options are the parts of the node that a Watcher uses.
@@ -48,7 +51,7 @@ type Watcher struct {
 	stop    context.CancelFunc
 	done    chan struct{}
 
-	// Only the watcher's own goroutine changes the session, so it reads it without the lock.
+	// Only the watcher's own goroutine changes the session, so it reads it without the lock. The exception is health.
 	mu      sync.RWMutex
 	session *session // nil while the state is loaded
 	problem error    // why there is no session
@@ -58,13 +61,17 @@ type Watcher struct {
 
 // waiter waits until the watcher has read all that the broker had acknowledged when the ticket was drawn.
 type waiter struct {
-	group      string
-	isForAll   bool
-	isHandover bool
-	isTaken    bool
-	ticket     uint64
-	done       chan struct{}
+	groups   []string // polls remove those that they have got
+	isForAll bool
+	// then runs at the end of the wait, on the session's goroutine and under the lock. Its changes are durable before the
+	// wait ends. It may be nil.
+	then   func(*session)
+	ticket uint64
+	err    error // the brokers refuse a poll
+	done   chan struct{}
 }
+
+func (w *waiter) needsRead() bool { return w.isForAll || len(w.groups) > 0 }
 
 // Start starts a watcher.
 func Start(o Options) *Watcher {
@@ -126,7 +133,7 @@ func (w *Watcher) Announce(group string, p *history.Passage) {
 // Sync waits until the history of a group has all that the broker had acknowledged before the call. If the context ends first,
 // the error says what the watcher is doing.
 func (w *Watcher) Sync(ctx context.Context, group string) error {
-	return w.await(ctx, &waiter{group: group})
+	return w.afterSync(ctx, []string{group}, nil)
 }
 
 // SyncAll is Sync for all groups. It does not wait for a poll of many groups.
@@ -134,12 +141,23 @@ func (w *Watcher) SyncAll(ctx context.Context) error { return w.await(ctx, &wait
 
 // Handover is Sync for a group that kcoord has just written to the broker for the last time. All later records are those of clients.
 func (w *Watcher) Handover(ctx context.Context, group string) error {
-	return w.await(ctx, &waiter{group: group, isHandover: true})
+	return w.afterSync(ctx, []string{group}, func(s *session) {
+		if g := s.find(group); g != nil {
+			g.wasOwn, g.isCopy, g.quietUntil, g.latest, g.handedOver = false, false, 0, now(), now()
+			g.sampled = g.latest
+			s.out.save(g)
+		}
+	})
 }
 
 // Taken is Sync for a group that kcoord now has for good. The watcher forgets it, even if the broker writes no further record.
 func (w *Watcher) Taken(ctx context.Context, group string) error {
-	return w.await(ctx, &waiter{group: group, isTaken: true})
+	return w.afterSync(ctx, []string{group}, func(s *session) {
+		if g := s.find(group); g != nil {
+			g.leaveToKcoord()
+			s.out.save(g)
+		}
+	})
 }
 
 func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
@@ -147,14 +165,16 @@ func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
 		return nil
 	}
 	w.locked(func() {
-		w.ticket++
+		if wanted.needsRead() {
+			w.ticket++
+		}
 		wanted.ticket, wanted.done, w.waiters[wanted] = w.ticket, make(chan struct{}), struct{}{}
 	})
 	defer w.locked(func() { delete(w.waiters, wanted) })
 	wait.Signal(w.wake)
 	select {
 	case <-wanted.done:
-		return nil
+		return wanted.err
 	case <-w.done:
 	case <-ctx.Done():
 	}
@@ -183,17 +203,11 @@ func (s *session) release(ctx context.Context, isDone func(*waiter) bool) error 
 			continue
 		}
 		done = append(done, one)
-		switch g := s.find(one.group); {
-		case g != nil && one.isTaken:
-			s.locked(g.leaveToKcoord)
-			s.out.save(g)
-		case g != nil && one.isHandover:
-			s.locked(func() { g.wasOwn, g.isCopy, g.quietUntil, g.latest, g.handedOver = false, false, 0, now(), now() })
-			g.sampled = g.latest
-			s.out.save(g)
+		if one.then != nil && one.err == nil {
+			s.locked(func() { one.then(s) })
 		}
 	}
-	if err := s.flush(ctx); err != nil {
+	if err := cmp.Or(s.fatal, s.flush(ctx)); err != nil {
 		return err
 	}
 	s.locked(func() {

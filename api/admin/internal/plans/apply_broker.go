@@ -38,8 +38,8 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 		} else if before.Owner != ownership.Broker {
 			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
 		}
-		// Otherwise the history could take an earlier commit of the same offsets for this one.
-		_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
+		// Otherwise the history could take an earlier commit of the same offsets for this one, or record wrong offsets before it.
+		_ = inspect.VerifyWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
 	}
 	s.atBroker = inspect.GroupAtBroker(ctx, b, s.Group)
 	if err := pl.Inspector.AddOffsets(ctx, s.atBroker); err != nil {

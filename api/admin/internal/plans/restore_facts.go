@@ -66,7 +66,7 @@ func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan,
 	if g.IsAtBroker {
 		patience = planPatience
 	}
-	syncErr := inspect.SyncWatcher(ctx, n, id, patience)
+	syncErr := inspect.VerifyWatcher(ctx, n, id, patience)
 	if err := pl.addEvents(ctx, req, &f); err != nil {
 		return nil, err
 	}

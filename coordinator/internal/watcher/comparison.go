@@ -1,0 +1,220 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// comparison compares the copy of a group, as it was before the first question, with its coordinator's answers.
+type comparison struct {
+	id        string
+	partition *partition
+
+	// These fields describe the copy.
+	takenAt    millis
+	entries    []entry  // sorted; without negative offsets
+	memberIDs  []string // sorted
+	hasRecords bool     // other than committed offsets
+	revision   uint32
+
+	answer         // the latest one
+	askedAt millis // the start of its request; 0 before the first one
+
+	// These are the differences that each answer has shown, and that the log has not explained.
+	differences   []difference // sorted
+	membersDiffer bool
+}
+
+// difference has two offsets of one partition. Either may be history.None.
+type difference struct{ copied, actual entry }
+
+func (c *comparison) differs() bool { return len(c.differences) > 0 || c.membersDiffer }
+
+// beginComparisons copies the broker's groups among some ids. The watcher need not know them.
+func (s *session) beginComparisons(ids []string) (all []*comparison) {
+	if s.progress.source != sourceLog {
+		return nil
+	}
+	for _, id := range ids {
+		if s.isKcoords(id) {
+			continue
+		}
+		c := &comparison{id: id, partition: s.partitionOf(id), takenAt: now()}
+		if g := s.find(id); g != nil {
+			c.copyGroup(g)
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// isKcoords reports whether kcoord has a group, or whether the broker has at most the mirror's copy of a deleted one.
+func (s *session) isKcoords(id string) bool {
+	isOwn, _, err := s.o.Owner(id)
+	if isOwn || err != nil {
+		s.fatal = cmp.Or(s.fatal, err)
+		return true
+	}
+	if g := s.find(id); g != nil && g.isListed() {
+		return false
+	}
+	end := s.lastEnd(&group{id: id})
+	return end.Kind != 0 && end.Kind != history.GivenBack
+}
+
+func (c *comparison) copyGroup(g *group) {
+	c.hasRecords, c.revision = g.kind != noKind || len(g.pending) > 0, g.revision
+	for t, o := range g.all {
+		if o.offset >= 0 {
+			c.entries = append(c.entries, entry{topic: t.name, offset: *o})
+		}
+	}
+	for _, m := range g.members {
+		c.memberIDs = append(c.memberIDs, m.id)
+	}
+}
+
+// askAbout gives each comparison its next answer.
+func (w *Watcher) askAbout(ctx context.Context, all []*comparison, stability cluster.Stability, sc scope) {
+	q := question{stability: stability, needsMembers: func(i int, offsets []cluster.Offset) bool {
+		return sc == withMembers || len(offsets) == 0 || len(findDifferences(all[i].entries, offsets)) > 0
+	}}
+	for _, c := range all {
+		q.ids = append(q.ids, c.id)
+	}
+	askedAt, topics := now(), map[string]topicFact{}
+	for i, a := range w.ask(ctx, q) {
+		all[i].addAnswer(a, askedAt)
+		if a.err == nil {
+			w.dropHidden(ctx, all[i], topics)
+		}
+	}
+}
+
+func (c *comparison) addAnswer(a answer, askedAt millis) {
+	found, membersDiffer := findDifferences(c.entries, a.offsets), c.hasOtherMembers(a.presence)
+	if c.askedAt > 0 {
+		membersDiffer = membersDiffer && c.membersDiffer
+		found = slices.DeleteFunc(found, func(d difference) bool {
+			_, wasFound := slices.BinarySearchFunc(c.differences, d, func(a, b difference) int { return compareEntries(a.copied, b.copied) })
+			return !wasFound
+		})
+	}
+	c.answer, c.askedAt, c.differences, c.membersDiffer = a, askedAt, found, membersDiffer
+}
+
+// findDifferences compares two sorted lists. Old brokers do not show leader epochs.
+func findDifferences(copied []entry, actual []cluster.Offset) (all []difference) {
+	for _, o := range actual {
+		if o.Offset < 0 {
+			continue
+		}
+		is := entry{topic: o.Topic, offset: offset{partition: o.Partition, offset: o.Offset, leaderEpoch: o.LeaderEpoch, metadata: o.Metadata, at: notInLog}}
+		for ; len(copied) > 0 && compareEntries(copied[0], is) < 0; copied = copied[1:] {
+			all = append(all, difference{copied[0], copied[0].withoutOffset()})
+		}
+		was := is.withoutOffset()
+		if len(copied) > 0 && compareEntries(copied[0], is) == 0 {
+			was, copied = copied[0], copied[1:]
+		}
+		if was.offset.offset != o.Offset || was.metadata != o.Metadata || o.LeaderEpoch >= 0 && was.leaderEpoch != o.LeaderEpoch {
+			all = append(all, difference{was, is})
+		}
+	}
+	for _, was := range copied {
+		all = append(all, difference{was, was.withoutOffset()})
+	}
+	return all
+}
+
+func (e entry) withoutOffset() entry {
+	return entry{topic: e.topic, offset: offset{partition: e.partition, offset: history.None}}
+}
+
+func (e entry) hasOffset() bool { return e.offset.offset >= 0 }
+
+// hasOtherMembers ignores a group that rebalances, because the log gets the members of a classic group only afterwards.
+func (c *comparison) hasOtherMembers(p *cluster.Presence) bool {
+	switch {
+	case p == nil, p.Type == cluster.ShareGroup:
+		return false
+	case !p.Exists():
+		return c.hasRecords
+	case p.State != "Stable" && p.State != "Empty":
+		return false
+	}
+	return !slices.Equal(c.memberIDs, slices.Sorted(slices.Values(p.MemberIDs())))
+}
+
+// dropHidden drops the differences in topics that the account may not describe. The broker omits their offsets without an error.
+func (w *Watcher) dropHidden(ctx context.Context, c *comparison, topics map[string]topicFact) {
+	if c.presence != nil && !c.presence.Exists() {
+		return
+	}
+	c.differences = slices.DeleteFunc(c.differences, func(d difference) bool {
+		name := d.copied.topic
+		_, isShown := slices.BinarySearchFunc(c.offsets, name, func(o cluster.Offset, name string) int { return strings.Compare(o.Topic, name) })
+		if isShown {
+			return false
+		}
+		if _, isKnown := topics[name]; !isKnown {
+			topics[name] = w.askTopic(ctx, name)
+		}
+		c.err = cmp.Or(c.err, topics[name].err)
+		return topics[name].isDenied
+	})
+}
+
+var errOtherSource = errors.New("kcoord has begun to read the broker's groups anew")
+
+// keepUnexplained returns the comparisons that still differ. The session must have read the log since their answers.
+//
+// REQUIRES: mu held.
+func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
+	for _, c := range all {
+		g := s.find(c.id)
+		if g == nil {
+			g = new(group)
+		}
+		switch {
+		case !s.reads(c.partition):
+			c.err = errOtherSource
+		case isRefusal(c.err):
+			c.err, g.refusedAt = nil, c.askedAt
+		case c.err != nil:
+		case c.differs() && s.isKcoords(c.id):
+		default:
+			c.dropChanged(g)
+			if c.differs() {
+				suspects = append(suspects, c)
+				c.partition.isSuspect = true // other groups may differ too, and the caller may not wait for the proof
+			} else {
+				g.askedAt = max(g.askedAt, c.takenAt)
+			}
+		}
+	}
+	return suspects
+}
+
+// dropChanged drops the differences whose part of the copy has changed meanwhile. The log then is at least as new as the answer.
+func (c *comparison) dropChanged(g *group) {
+	isRevised := g.revision != c.revision
+	c.membersDiffer = c.membersDiffer && !isRevised
+	c.differences = slices.DeleteFunc(c.differences, func(d difference) bool {
+		_, o := g.find(d.copied.topic, d.copied.partition)
+		if !d.copied.hasOffset() {
+			return isRevised || o != nil && o.offset >= 0 // it may have come and gone
+		}
+		return o == nil || o.at != d.copied.at || o.offset != d.copied.offset.offset || o.committed != d.copied.committed
+	})
+}
+
+// wasRefused reports whether the brokers have lately refused to show a group. They log each refusal.
+func (g *group) wasRefused() bool { return now().since(g.refusedAt) < time.Hour }

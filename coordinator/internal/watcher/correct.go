@@ -1,0 +1,134 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// correct changes the copy of a group to its coordinator's answer, with events for the differences.
+//
+// REQUIRES: mu held.
+func (s *session) correct(ctx context.Context, c *comparison) {
+	s.now = now()
+	st := s.begin(c.id, s.find(c.id), s.partitionOf(c.id).number, s.now)
+	g := st.g
+	if g == nil {
+		return
+	}
+	since := cmp.Or(c.heldAt(g), st.previous)
+	wasPolled := !s.polledAt.IsZero() && !since.time().After(s.polledAt) // the polls have recorded all changes of that time
+	st.isQuiet = st.isQuiet || wasPolled || len(c.differences) == 0
+	st.mayLackPast = true // an unknown offset may be older than the log
+
+	goesBack := s.addDifferences(ctx, &st, c)
+	if c.membersDiffer {
+		st.setDescription(c.asPolled(c.id), c.presence.Exists())
+		if !c.presence.Exists() {
+			g.pending = nil
+		}
+	}
+	if goesBack {
+		st.resetToEntries()
+	}
+	st.apply()
+	for i := range st.events {
+		e := &st.events[i]
+		e.Since, e.note = since.time(), nil
+		if e.IsCommit {
+			e.Source = sourcePoll
+		} else {
+			e.Detail = history.NotInLog
+		}
+	}
+	s.finish(&st)
+	s.out.save(g)
+	if len(c.differences) > 0 {
+		s.noteDisagreement(c, g)
+		g.quietUntil = max(g.quietUntil, c.askedAt) // a log that was stalled must not repeat these changes
+	}
+	g.askedAt = c.askedAt
+}
+
+// heldAt returns the latest time up to which each differing offset is known to have been right, or 0.
+func (c *comparison) heldAt(g *group) (at millis) {
+	for _, d := range c.differences {
+		if held := max(d.copied.committed, g.askedAt); d.copied.hasOffset() && held > 0 {
+			at = min(cmp.Or(at, held), held)
+		}
+	}
+	return min(at, c.takenAt) // clients can choose the time of a commit
+}
+
+// addDifferences adds the coordinator's offsets to a step, and deletes those that it lacks.
+//
+// REQUIRES: mu held.
+func (s *session) addDifferences(ctx context.Context, st *step, c *comparison) (goesBack bool) {
+	for _, d := range c.differences {
+		if e := d.actual; e.hasOffset() {
+			e.topic = s.decoder.intern([]byte(e.topic))
+			if d.copied.hasOffset() {
+				e.committed = st.at
+			}
+			st.entries, goesBack = append(st.entries, e), goesBack || e.offset.offset < d.copied.offset.offset
+		}
+	}
+	s.identifyTopics(ctx, st, c.askedAt.time())
+	for _, d := range c.differences {
+		if !d.actual.hasOffset() {
+			st.remove(d.copied.topic, d.copied.partition)
+		}
+	}
+	return goesBack
+}
+
+// resetToEntries applies the entries that replace an offset as one reset, and not as a client's commit.
+func (s *step) resetToEntries() {
+	var changes []history.Change
+	s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {
+		t, o := s.g.find(e.topic, e.partition)
+		if o == nil {
+			return false
+		}
+		changes = append(changes, history.Change{Topic: t.name, Partition: o.partition, Before: o.position(t.id), After: e.position(cmp.Or(e.topicID, t.id))})
+		*o = e.offset
+		return true
+	})
+	for _, c := range changes {
+		t, _ := s.g.find(c.Topic, c.Partition)
+		t.id = c.After.TopicID
+	}
+	s.g.isStale = true
+	s.emit(history.Event{Kind: history.Reset, Changes: changes})
+}
+
+// loseAll deletes all groups, because the brokers have deleted their log. A comparison would miss the loss in each group
+// whose consumers commit first.
+//
+// REQUIRES: mu held.
+func (s *session) loseAll() {
+	s.now = now()
+	for _, shard := range s.groups {
+		for id, g := range shard {
+			if len(g.topics) == 0 {
+				continue
+			}
+			st := s.begin(id, g, g.partition, s.now)
+			if st.g == nil {
+				continue
+			}
+			for _, c := range slices.Backward(g.appendPositions(nil)) {
+				st.remove(c.Topic, c.Partition)
+			}
+			g.membership, g.pending = membership{}, nil
+			st.apply()
+			for i := range st.events {
+				e := &st.events[i]
+				e.Since, e.Detail, e.idleSince, e.note = max(st.previous, g.askedAt).time(), history.LogDeleted, 0, nil
+			}
+			s.finish(&st)
+		}
+	}
+}

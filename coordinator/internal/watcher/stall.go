@@ -1,0 +1,139 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+const (
+	// The watcher polls after maxDisagreements of a partition, if each follows the previous one within disagreementMemory.
+	maxDisagreements   = 3
+	disagreementMemory = 10 * time.Minute
+	// A return to the log reads all of it. So the time before the next attempt doubles with each stall, within these limits.
+	minStall, maxStall = 30 * time.Second, time.Hour
+)
+
+var (
+	errStalled   = errors.New("kcoord cannot follow __consumer_offsets")
+	errDisagrees = errors.New("it keeps lacking changes that the coordinators have")
+)
+
+// health has the signs that a partition does not show its coordinator's state. All goroutines need the lock for it.
+type health struct {
+	isSuspect     bool // its groups are compared soon
+	failingSince  time.Time
+	answeredAt    time.Time // when its coordinator first answered during the failure
+	disagreements int
+	disagreedAt   millis
+	stalled       error // why the watcher must poll
+}
+
+// stall is the latest reason to leave a log that the account may read.
+type stall struct {
+	reason    error // nil after the return to the log
+	topicID   [16]byte
+	partition int32
+	offset    int64
+	began     time.Time
+	pause     time.Duration
+}
+
+// noteDisagreement counts a correction if its difference is newer than the previous one. So one loss counts once, however
+// many groups it affects.
+//
+// REQUIRES: mu held.
+func (s *session) noteDisagreement(c *comparison, g *group) {
+	p := c.partition
+	switch {
+	case s.now.since(p.disagreedAt) > disagreementMemory:
+		p.disagreements = 0
+		s.o.Log.Warn().Int32("partition", p.number).Str("group", g.id).
+			Msg("a coordinator has other offsets than kcoord has read in __consumer_offsets, so kcoord takes the coordinator's")
+	case g.askedAt < p.disagreedAt:
+		return
+	}
+	p.disagreements, p.disagreedAt = p.disagreements+1, c.askedAt
+	if p.disagreements >= maxDisagreements {
+		p.stalled = errDisagrees
+	}
+}
+
+// findStall looks for a partition that cannot be read although its coordinator answers. Polls would not help during an outage.
+// It runs on the sweeper's goroutine.
+func (s *session) findStall(ctx context.Context) {
+	var failing []*partition
+	q := question{needsMembers: func(int, []cluster.Offset) bool { return false }}
+	s.locked(func() {
+		for _, p := range s.partitions {
+			if p.err != nil && time.Since(p.failingSince) >= maxAge {
+				failing, q.ids = append(failing, p), append(q.ids, nameIn(p.number, len(s.partitions)))
+			}
+		}
+	})
+	if len(failing) == 0 {
+		return
+	}
+	for i, a := range s.ask(ctx, q) {
+		p := failing[i]
+		s.locked(func() {
+			switch {
+			case a.err != nil || p.err == nil:
+				p.failingSince = time.Now()
+			case p.answeredAt.Before(p.failingSince): // an outage may just have ended, so the log gets one more request
+				p.answeredAt = time.Now()
+			case time.Since(p.answeredAt) > requestTimeout:
+				p.stalled = p.err
+			}
+		})
+	}
+}
+
+// nameIn returns a group id that belongs to a partition.
+func nameIn(partition int32, partitions int) string {
+	for i := 0; ; i++ {
+		if id := fmt.Sprint(testGroup, "-", i); entity.Partition(id, partitions) == partition {
+			return id
+		}
+	}
+}
+
+// pollIfStalled leaves the log if a partition has stalled.
+func (s *session) pollIfStalled(ctx context.Context) error {
+	found := stall{topicID: s.progress.topicID, began: time.Now(), pause: minStall}
+	s.mu.RLock()
+	for _, p := range s.partitions {
+		if p.stalled != nil {
+			found.reason, found.partition, found.offset = fmt.Errorf("%w: %w", errStalled, p.stalled), p.number, p.Offset
+		}
+	}
+	s.mu.RUnlock()
+	if found.reason == nil {
+		return nil
+	}
+	if time.Since(s.stall.began) < 2*maxStall {
+		found.pause = min(2*s.stall.pause, maxStall)
+	}
+	s.stall = found
+	return s.usePolls(ctx, found.reason)
+}
+
+// isOver reports whether the log is worth another attempt: it must get past the place of the stall.
+func (t stall) isOver(ctx context.Context, b Brokers, topic topiclog.Topic) bool {
+	switch {
+	case time.Since(t.began) < t.pause, topic.Partitions == 0:
+		return false
+	case topic.ID() != t.topicID, int(t.partition) >= topic.Partitions:
+		return true
+	case topic.Leader(t.partition).Node < 0:
+		return false
+	}
+	part := &topiclog.Part{Partition: t.partition, From: t.offset}
+	topic.Tail(ctx, b, []*topiclog.Part{part})
+	return part.Err == nil && (len(part.Batches) > 0 || part.IsTruncated || !errors.Is(t.reason, errDisagrees))
+}

@@ -1,0 +1,129 @@
+package watcher
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// A sweep compares groupsPerTurn groups in each turn. It begins at most once in sweepInterval.
+	sweepTurn     = 2 * time.Second
+	groupsPerTurn = 200
+	sweepInterval = 30 * time.Second
+	// Lists of all groups are pollInterval apart, or listPause for each listed group if that is longer.
+	listPause = 300 * time.Microsecond
+)
+
+// sweeper compares all groups with their coordinators while the watcher reads the log. It has its own goroutine, and reads
+// the session only under the lock.
+type sweeper struct {
+	s *session
+	// urgent has the groups of suspect partitions, and those that only the list or only the copy has.
+	urgent, ordinary []string
+	sweepAt, listAt  time.Time // the earliest times of the next ones
+}
+
+func (w *sweeper) run(ctx context.Context) {
+	for wait.Sleep(ctx, sweepTurn) == nil {
+		w.s.findStall(ctx)
+		if w.isListDue() {
+			w.plan(ctx)
+		}
+		for some := range slices.Chunk(w.urgent, groupsPerPoll) {
+			w.compare(ctx, some)
+		}
+		n := min(len(w.ordinary), groupsPerTurn)
+		w.compare(ctx, w.ordinary[:n])
+		w.urgent, w.ordinary = nil, w.ordinary[n:]
+	}
+}
+
+// isComparable reports whether a comparison would not have to wait for the log.
+func (p *partition) isComparable() bool { return p.err == nil && p.isCurrent() }
+
+func (w *sweeper) isSweepDue() bool { return len(w.ordinary) == 0 && !time.Now().Before(w.sweepAt) }
+
+func (w *sweeper) isListDue() bool {
+	w.s.mu.RLock()
+	defer w.s.mu.RUnlock()
+	isInFirstRead := func(p *partition) bool { return p.currentAt.IsZero() && p.err == nil }
+	if time.Now().Before(w.listAt) || slices.ContainsFunc(w.s.partitions, isInFirstRead) {
+		return false
+	}
+	return slices.ContainsFunc(w.s.partitions, func(p *partition) bool { return p.isComparable() && (p.isSuspect || w.isSweepDue()) })
+}
+
+// plan fills the queues. The list only selects groups, so an incomplete one causes no event.
+func (w *sweeper) plan(ctx context.Context) {
+	unmatched, total, err := w.list(ctx)
+	w.listAt = time.Now().Add(max(pollInterval, time.Duration(total)*listPause))
+	s, beginsSweep := w.s, w.isSweepDue()
+	if beginsSweep {
+		w.ordinary, w.sweepAt = nil, time.Now().Add(max(sweepInterval, time.Duration(total/groupsPerTurn)*sweepTurn))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, shard := range s.groups {
+		for id, g := range shard {
+			if !g.exists() || g.partition == polled {
+				continue
+			}
+			switch {
+			case g.wasRefused():
+			case s.partitions[g.partition].isSuspect, err == nil && !unmatched[id]:
+				w.urgent = append(w.urgent, id)
+			case beginsSweep:
+				w.ordinary = append(w.ordinary, id)
+			}
+			delete(unmatched, id)
+		}
+	}
+	for id := range unmatched {
+		w.urgent = append(w.urgent, id)
+	}
+	for _, p := range s.partitions {
+		p.isSuspect = !p.isComparable()
+	}
+}
+
+// list returns the ids of the broker's groups that can have offsets. The total includes the mirror's copies.
+func (w *sweeper) list(ctx context.Context) (ids map[string]bool, total int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	ids = map[string]bool{}
+	err = cluster.VisitGroups(ctx, w.s.o.Brokers, func(g cluster.Group) {
+		total++
+		if isOwn, _, _ := w.s.o.Owner(g.Group); !isOwn && g.GroupType != cluster.ShareGroup {
+			ids[g.Group] = true
+		}
+	})
+	return ids, total, err
+}
+
+// compare skips the groups whose partitions cannot be read. After a failure, a partition is suspect, so a later turn tries again.
+func (w *sweeper) compare(ctx context.Context, ids []string) {
+	s := w.s
+	s.locked(func() {
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return len(s.partitions) == 0 || !s.partitionOf(id).isComparable() })
+	})
+	if len(ids) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
+	defer cancel()
+	failed, err := s.compareGroups(ctx, ids, withMembers)
+	s.locked(func() {
+		for _, c := range failed {
+			c.partition.isSuspect = true
+		}
+		if err != nil && len(s.partitions) > 0 {
+			for _, id := range ids {
+				s.partitionOf(id).isSuspect = true
+			}
+		}
+	})
+}

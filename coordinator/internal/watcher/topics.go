@@ -1,0 +1,140 @@
+package watcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Brokers before Kafka 4.2 store no topic ids with offsets. They delete the offsets of a deleted topic, so a current offset
+// belongs to the topic that exists now. The catalog may be some seconds old, so a group gets an id only from a new answer.
+
+// topicFact is the brokers' answer about a topic.
+type topicFact struct {
+	id        [16]byte
+	isMissing bool
+	isDenied  bool
+	err       error // any other failure
+	at        time.Time
+}
+
+func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
+	ctx, cancel := context.WithTimeout(ctx, factTimeout)
+	defer cancel()
+	t, _, err := w.o.Brokers.Topic(ctx, name)
+	fact := topicFact{id: t.TopicID, at: time.Now().Add(time.Millisecond)}
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		fact.isMissing = true
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		fact.isDenied = true
+	default:
+		fact.err = err
+	}
+	return fact
+}
+
+// findTopic describes a topic. It asks the brokers again unless their last answer came after the given time.
+func (s *session) findTopic(ctx context.Context, name string, at time.Time) topicFact {
+	const mostTopics = 1 << 14
+	fact := s.topicIDs[name]
+	if !fact.at.After(at) {
+		if s.topicIDs == nil || len(s.topicIDs) >= mostTopics {
+			s.topicIDs = map[string]topicFact{}
+		}
+		fact = s.askTopic(ctx, name)
+		s.topicIDs[name] = fact
+	}
+	return fact
+}
+
+// findTopicID returns the id that a topic has had after a time, or zero.
+//
+// REQUIRES: mu held. It releases the lock while it asks the brokers.
+func (s *session) findTopicID(ctx context.Context, name string, at time.Time) (id [16]byte) {
+	const hiddenPause = 10 * time.Minute // brokers log each denial
+	fact := s.topicIDs[name]
+	listed, _ := s.o.Catalog().ByName(name)
+	isHidden := fact.id == id && listed.ID == id && !fact.isMissing && fact.err == nil
+	switch {
+	case fact.at.After(at):
+		return fact.id
+	case isHidden && time.Since(fact.at) < hiddenPause, time.Since(s.topicFailedAt) < recent: // a hanging broker must not delay each commit
+		return id
+	}
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	if fact = s.findTopic(ctx, name, at); fact.err != nil && ctx.Err() == nil {
+		s.topicFailedAt = time.Now()
+	}
+	return fact.id
+}
+
+// identifyTopics adds the topic ids to the entries of a recent step, which the watcher has got at a time. It asks the brokers
+// only if the group has no id for the topic, or another one than the catalog.
+//
+// REQUIRES: mu held. See findTopicID.
+func (s *session) identifyTopics(ctx context.Context, st *step, at time.Time) {
+	var none, id [16]byte
+	var name string
+	for i := range st.entries {
+		e := &st.entries[i]
+		if !st.isRecent || e.topicID != none {
+			continue
+		}
+		if e.topic != name {
+			name, id = e.topic, none
+			if n, has := st.g.searchTopic(name); has {
+				id = st.g.topics[n].id
+			}
+			if listed, _ := st.topics.ByName(name); id == none || listed.ID != none && listed.ID != id {
+				id = cmp.Or(s.findTopicID(ctx, name, at), id)
+			}
+		}
+		e.topicID = id
+	}
+}
+
+// lacksID reports whether the brokers show an id that a group's topic does not have.
+func (s *session) lacksID(t topicOffsets) bool {
+	if t.id != [16]byte{} {
+		return false
+	}
+	listed, _ := s.o.Catalog().ByName(t.name)
+	return listed.ID != t.id
+}
+
+func (s *session) lacksTopicIDs(g *group) bool { return slices.ContainsFunc(g.topics, s.lacksID) }
+
+// addTopicIDs completes the ids of a group that is current.
+//
+// REQUIRES: mu held. See findTopicID.
+func (s *session) addTopicIDs(ctx context.Context, g *group) {
+	for i, t := range g.topics {
+		if !s.lacksID(t) {
+			continue
+		}
+		if id := s.findTopicID(ctx, t.name, max(g.latest, s.now.add(-recent)).time()); id != t.id {
+			g.topics[i].id, g.isDirty = id, true
+		}
+	}
+}
+
+// followCatalog lets consumer groups find their readers again after a change of the catalog. Their assignments have only ids.
+func (s *session) followCatalog() {
+	if s.catalog == s.o.Catalog() {
+		return
+	}
+	s.catalog = s.o.Catalog()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			g.isStale = g.isStale || g.kind == consumerKind
+		}
+	}
+}
