@@ -54,6 +54,13 @@ func TestIdleClusterHasNoClocksToCompare(t *testing.T) {
 	expect(t, runWatch(t, startBroker(t)), OK, "No group has committed during this check")
 }
 
+func TestOffsetsTopicWithRetention(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, kfake.SeedTopics(1, offsetsTopic)) // with the default policy of other topics
+	expect(t, runWatch(t, b), Warn, "cleanup.policy=delete")
+	expect(t, run(t, "upstream="+b.ListenAddrs()[0], "listen=127.0.0.1:0"), Warn, "cleanup.policy=delete")
+}
+
 func TestClocksNeedDescribe(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, kfake.SeedTopics(1, offsetsTopic))
