@@ -216,8 +216,12 @@ func (sources Sources) settings() ([]Setting, error) {
 	if err != nil {
 		return nil, err
 	}
+	defaults := sources.Defaults
+	if sources.WatchesOnly { // no client waits for a new topic
+		defaults = append([]Setting{{Key: "topics.refresh.interval.ms", Value: "5000"}}, defaults...)
+	}
 	var all []Setting
-	for precedence, source := range [][]Setting{sources.Defaults, properties, yaml, env, client, sources.Flags} {
+	for precedence, source := range [][]Setting{defaults, properties, yaml, env, client, sources.Flags} {
 		for _, s := range source {
 			s.precedence = precedence
 			all = append(all, expandHome(s))

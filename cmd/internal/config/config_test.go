@@ -161,3 +161,15 @@ func write(t *testing.T, dir, name, text string) string {
 	}
 	return path
 }
+
+func TestWatchListsTopicsLessOften(t *testing.T) {
+	upstream := Setting{Key: "upstream", Value: "127.0.0.1:9092"}
+	for want, flags := range map[time.Duration][]Setting{
+		5 * time.Second: {upstream},
+		time.Second:     {upstream, {Key: "topics.refresh.interval.ms", Value: "1000"}},
+	} {
+		if c, err := Load(Sources{WatchesOnly: true, Flags: flags}); err != nil || c.TopicsRefresh != want {
+			t.Errorf("got %v and %v, want %v", c.TopicsRefresh, err, want)
+		}
+	}
+}
