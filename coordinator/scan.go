@@ -31,6 +31,20 @@ func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
 	if err := shards.Look(s, func(m *group.Machine) { resident, stored = m.Residents() }); err != nil {
 		return err
 	}
+	return n.scan(shard, resident, stored, visit)
+}
+
+// ScanSomeGroups is like ScanGroups, but visits only the groups with these ids.
+func (n *Node) ScanSomeGroups(shard int, ids []string, visit func(group.Scanned)) error {
+	if err := n.groups[shard].Open(); err != nil {
+		return err
+	}
+	return n.scan(shard, ids, nil, visit)
+}
+
+// scan reads a resident group from disk if it is no longer in memory.
+func (n *Node) scan(shard int, resident, stored []string, visit func(group.Scanned)) error {
+	s := n.groups[shard]
 	batch := scanBatches.Get().(*group.ScanBatch)
 	defer scanBatches.Put(batch)
 	for len(resident) > 0 {

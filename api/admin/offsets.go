@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -64,6 +65,7 @@ func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsReq
 	wanted := selectionOf(req.GetPartitions())
 	committed := slices.DeleteFunc(lags.PartitionsOf(g), func(p lags.Partition) bool { return !p.IsCommitted || !wanted.Has(p.Topic, p.Number) })
 	_, err = o.logs.Measure(ctx, committed)
+	err = cmp.Or(err, o.logs.ConfirmLosses(ctx, o.inspector, g, committed))
 	return &adminpb.ListOffsetsResponse{Offsets: partitionOffsets(committed), EndsUnknown: errorText(err)}, nil
 }
 

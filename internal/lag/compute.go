@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 	"github.com/kcoord/kcoord/internal/panics"
 )
@@ -80,9 +79,7 @@ type Range = timeline.Log
 // Ranges contains ranges by topic and partition.
 type Ranges = map[string]map[int32]Range
 
-// computation builds a Snapshot. Until the ranges are known, the data of its shards contains offsets instead of lags.
-// A group begins with its activity. Then follow for each topic its index, the number, offset and commit time of each
-// partition, and the value end; then the value end.
+// computation builds a Snapshot. Until the ranges are known, the data of its shards contains entries instead of lags.
 type computation struct {
 	*Snapshot
 
@@ -93,6 +90,8 @@ type computation struct {
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
 	now    int64    // when the ends were known, in milliseconds since 1970
+
+	hasDeletions bool // some log starts above 0
 }
 
 // log is a partition whose range is known.
@@ -137,6 +136,30 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if err != nil {
 		return err
 	}
+	c.setLogs(byName)
+	if previous == nil {
+		previous = &Snapshot{shards: make([]shard, len(c.shards))}
+	}
+	c.followArrivals(previous.arrivals)
+	rereader, _ := source.(Rereader)
+	if rereader != nil {
+		c.losses = c.confirmLosses(rereader, previous.losses)
+	}
+	if err := c.findLines(source, workers); err != nil {
+		return err
+	}
+	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i], previous.topics) })
+	if err != nil || investigator == nil {
+		return err
+	}
+	c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
+	if rereader != nil {
+		c.stalls = c.confirmStalls(rereader, previous.stalls)
+	}
+	return nil
+}
+
+func (c *computation) setLogs(byName Ranges) {
 	c.now, c.logs, c.filled = time.Now().UnixMilli(), make([][]*log, len(c.topics)), make([]int, len(c.topics))
 	for i, name := range c.topics {
 		for partition, r := range byName[name] {
@@ -144,24 +167,13 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 				c.logs[i] = append(c.logs[i], make([]*log, missing)...)
 			}
 			c.logs[i][partition] = &log{Range: r}
+			c.hasDeletions = c.hasDeletions || r.Start > 0
 			if r.End > r.Start {
 				c.filled[i]++
 			}
 		}
 		c.work += len(byName[name])
 	}
-	if err := c.findLines(source, workers); err != nil {
-		return err
-	}
-	if previous == nil {
-		previous = &Snapshot{shards: make([]shard, len(c.shards))}
-	}
-	c.followArrivals(previous.arrivals)
-	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i], previous.topics) })
-	if err == nil && investigator != nil {
-		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
-	}
-	return err
 }
 
 // findRanges asks separately for the topics that only the broker's groups read, so that their failures do not affect
@@ -220,14 +232,13 @@ func (c *computation) findLines(source Source, workers int) error {
 	if !c.HasAges {
 		return nil
 	}
+	var entries []entry
 	for _, s := range c.shards {
-		for r := varints(s.data); len(r) > 0; {
-			readActivity(&r, 0)
-			for topic := r.next(); topic != end; topic = r.next() {
-				for partition := r.next(); partition != end; partition = r.next() {
-					if l, offset, _ := c.log(topic, partition), r.next(), r.next(); l != nil && offset >= 0 && offset < l.End {
-						l.behind = append(l.behind, offset)
-					}
+		for _, p := range s.groups {
+			_, entries = c.readEntries(s.data[p.at:], entries)
+			for _, e := range entries {
+				if l := c.log(e.topic, e.partition); l != nil && e.offset >= 0 && e.offset < l.End {
+					l.behind = append(l.behind, e.offset)
 				}
 			}
 		}
@@ -263,24 +274,14 @@ func (c *computation) findLines(source Source, workers int) error {
 // scan reads the offsets of a shard. It works in the memory of spare, and returns that memory for the next call.
 func (c *computation) scan(source Source, i int, spare shard) shard {
 	groups, data, work := spare.groups[:0], varints(spare.data[:0]), 0
+	var entries []entry
 	err := source.Scan(i, func(g Scanned) {
 		groups = append(groups, position{g.ID, len(data)})
 		work += 1 + len(g.Offsets)
-		a := activityOf(&g)
-		a.appendTo(&data, millis(c.Began))
-		for offsets := g.Offsets; len(offsets) > 0; {
-			topic := offsets[0].Topic
-			data.add(c.index(topic, !g.IsAtBroker))
-			for ; len(offsets) > 0 && offsets[0].Topic == topic; offsets = offsets[1:] {
-				if o := offsets[0]; o.Partition >= 0 {
-					data.add(int64(o.Partition), o.Offset, a.committed-o.Committed)
-				}
-			}
-			data.add(end)
-		}
-		data.add(end)
+		entries = c.entriesOf(&g, entries)
+		c.appendEntries(&data, activityOf(&g), entries)
 	})
-	if errors.Is(err, panics.ErrRecovered) { // the last group may lack its end, and readers would never stop
+	if errors.Is(err, panics.ErrRecovered) { // the last group may be incomplete
 		groups, data = nil, nil
 	}
 	slices.SortFunc(groups, func(a, b position) int {
@@ -314,126 +315,6 @@ func (c *computation) index(topic string, isOwn bool) int64 {
 	}
 	c.isOwn[i] = c.isOwn[i] || isOwn
 	return i
-}
-
-// subtract replaces the offsets of a shard with their lags. The arguments old and oldTopics are from the previous snapshot.
-func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
-	var (
-		data, topics, partitions, late varints
-		hasUnknown, hasLost            bool
-	)
-	for i, p := range s.groups {
-		r := varints(s.data[p.at:])
-		g := Group{activity: readActivity(&r, millis(c.Began)), now: c.now, names: c.topics, late: late[:0]}
-		for len(old.groups) > 0 && old.groups[0].id < p.id {
-			old.groups = old.groups[1:]
-		}
-		var previous Group
-		if len(old.groups) > 0 && old.groups[0].id == p.id {
-			previous = old.group(old.groups[0], oldTopics)
-		}
-		firstCommits := previous.firstCommits()
-		topics = topics[:0]
-		for topic := r.next(); topic != end; topic = r.next() {
-			var sum Total
-			uncommitted := c.filled[topic] // also those without a member, because a stuck consumer may have left
-			unknown := g.unknown()
-			partitions = partitions[:0]
-			for partition := r.next(); partition != end; partition = r.next() {
-				offset, committed, l := r.next(), g.committed-r.next(), c.log(topic, partition)
-				if offset == Unsubscribed {
-					uncommitted = 0
-				} else if offset >= 0 && l != nil && l.End > l.Start {
-					uncommitted--
-				}
-				one := c.lagOf(topic, offset, l, &g)
-				if one.partitions == 0 {
-					continue
-				}
-				if one.records > 0 {
-					one.recordAge = c.noteWait(&g, l, one, l.waitAt(offset, one.age, c.now))
-				}
-				if one.recordAge > 0 {
-					waiting := slowest{topic, partition, offset, one.records, one.recordAge, committed}
-					if first, isKnown := firstCommits[waiting.position(c.topics)]; isKnown {
-						waiting.committed = min(committed, first)
-					}
-					g.consider(waiting)
-				}
-				sum.Add(one)
-				g.Add(one)
-				if c.HasPartitions {
-					partitions.add(partition, one.records, one.age)
-				}
-			}
-			g.Uncommitted += uncommitted
-			if unknown = g.unknown() - unknown; sum.partitions > 0 || unknown > 0 {
-				topics.add(topic)
-				sum.appendTo(&topics)
-				topics.add(int64(uncommitted), int64(unknown), int64(len(partitions)))
-				topics = append(topics, partitions...)
-			}
-		}
-		if g.unknown() > 0 {
-			g.addUnknown()
-		}
-		hasUnknown, hasLost = hasUnknown || g.unknown() > 0, hasLost || g.lost+g.maybeLost > 0
-		g.follow(&previous)
-		s.groups[i].at, late = len(data), g.late
-		g.appendTo(&data)
-		data = append(data, topics...)
-		data.add(end)
-	}
-	s.data, s.now = bytes.Clone(data), c.now
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
-}
-
-// lagOf returns the lag of an offset, and counts it in the group if its end or age is unknown. The result has no
-// partitions if the number of records is unknown. The log is nil if the partition has no range.
-func (c *computation) lagOf(topic, offset int64, l *log, g *Group) (one Total) {
-	switch {
-	case l == nil:
-		if c.lacksEnds(topic) && offset != Unsubscribed {
-			g.WithoutEnd++
-		}
-	case offset == Unsubscribed:
-		one.partitions = 1
-	case offset >= 0:
-		one = Of(offset, l.Range, l.line, c.now)
-		if offset > l.End {
-			g.BeyondEnd++
-		} else if one.age == unknownAge && c.HasAges {
-			g.WithoutAge++
-		}
-	}
-	return one
-}
-
-// noteWait counts a partition with lag in its group, and returns its value for Total.recordAge.
-func (c *computation) noteWait(g *Group, l *log, one Total, w wait) (recordAge int64) {
-	isLate := w.likely >= diagnosis.Late.Milliseconds()
-	mayBeMarker := one.records == 1 && one.recordAge == 0
-	switch {
-	case !c.HasAges:
-	case one.age == unknownAge && (!w.isBounded && !isLate || mayBeMarker && isLate):
-		g.withoutWait++
-	case one.age > 0 && mayBeMarker && isLate:
-		g.unreadable++
-	}
-	if mayBeMarker {
-		return 0
-	}
-	g.waited = max(g.waited, w.seen)
-	if isLate {
-		g.arriving += l.arrivals.perMinute(c.now)
-	}
-	if !c.HasAges { // without reads, aborted records would make the group look stuck
-		return 0
-	}
-	return max(w.likely, 1)
 }
 
 // millis returns 0 for the zero time.

@@ -4,6 +4,8 @@
 // lag may be slightly too high, but a commit during the computation neither hides it nor seems to be beyond the end. A
 // failed shard or broker removes only its own part, and the Snapshot says that it is incomplete.
 //
+// Lost records and other severe findings need a second read of the group: see Rereader.
+//
 // Only records that wait count. Deleted ones count as lost, and a topic that the group has left has no lag. A partition
 // whose lag is unknown is counted, and never makes a group's age 0.
 //

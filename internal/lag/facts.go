@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
@@ -75,8 +76,12 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: int(g.withoutWait), Unreadable: int(g.unreadable),
 		Waited: duration(g.waited), Arriving: g.arriving,
 	}
+	stall := s.stalls[g.ID]
+	f.MayHaveMoved = stall.isRefuted || stall.failure != nil
 	if g.IsAtBroker && g.watchProblem != nil {
 		f.Unjudged = g.watchProblem.Error()
+	} else if err := cmp.Or(s.losses[g.ID].failure, stall.failure); err != nil {
+		f.Unjudged = "it may have stopped or lost records, but its coordinator has not confirmed its offsets: " + err.Error()
 	} else if e.Failure != nil {
 		f.Unjudged = e.Failure.Error()
 	}

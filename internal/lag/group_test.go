@@ -41,6 +41,9 @@ func (s *steadySource) Search(_ context.Context, asked map[timeline.Partition]in
 	found, first := map[timeline.Partition]timeline.Record{}, s.began.Add(-time.Hour).UnixMilli()
 	for p, at := range asked {
 		offset := max(at-first+999, 0) / 1000
+		if p.Number == 0 {
+			offset = max(offset, s.start)
+		}
 		found[p] = timeline.Record{Offset: offset, Timestamp: first + offset*1000}
 	}
 	return found

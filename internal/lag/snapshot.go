@@ -28,6 +28,8 @@ type Snapshot struct {
 
 	evidence Evidence
 	arrivals map[timeline.Partition]arrivals
+	losses   checks
+	stalls   checks
 	shards   []shard
 	topics   []string
 	work     int // the number of groups, offsets and partitions
@@ -69,12 +71,16 @@ func (s *Snapshot) Groups() iter.Seq[Group] {
 
 // Find returns a group of a shard. The result is false if the group is unreadable, or newer than the snapshot.
 func (s *Snapshot) Find(shard int, id string) (Group, bool) {
-	groups := s.shards[shard].groups
-	i, found := slices.BinarySearchFunc(groups, id, func(p position, id string) int { return strings.Compare(p.id, id) })
+	in := &s.shards[shard]
+	i, found := in.search(id)
 	if !found {
 		return Group{}, false
 	}
-	return s.shards[shard].group(groups[i], s.topics), true
+	return in.group(in.groups[i], s.topics), true
+}
+
+func (s *shard) search(id string) (int, bool) {
+	return slices.BinarySearchFunc(s.groups, id, func(p position, id string) int { return strings.Compare(p.id, id) })
 }
 
 // varints is a sequence of numbers.

@@ -116,8 +116,23 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	if w == nil {
 		return nil
 	}
-	const groupsPerLock = 256
 	s, groups, err := w.groupsIn(shard)
+	w.visitCopies(groups, func(g *group) bool { return g.partition == polled || s.partitions[g.partition].isCurrent() }, visit)
+	return err
+}
+
+// ScanSome is like Scan, for groups that Verify has just brought up to date.
+func (w *Watcher) ScanSome(ids []string, visit func(lag.Scanned)) {
+	var groups []*group
+	for _, id := range ids {
+		w.read(id, func(g *group) { groups = append(groups, g) })
+	}
+	w.visitCopies(groups, func(*group) bool { return true }, visit)
+}
+
+// visitCopies calls isCurrent under the lock, and visit without it.
+func (w *Watcher) visitCopies(groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) {
+	const groupsPerLock = 256
 	var copies []lag.Scanned
 	var offsets []lag.Offset
 	var readers [][]lag.Member // of each copy
@@ -126,7 +141,7 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 		topics := w.o.Catalog()
 		w.mu.RLock()
 		for _, g := range some {
-			if g.isListed() && (g.partition == polled || s.partitions[g.partition].isCurrent()) {
+			if g.isListed() && isCurrent(g) {
 				first, c := len(offsets), g.summary()
 				offsets = g.appendOffsets(offsets)
 				c.Offsets = offsets[first:len(offsets):len(offsets)]
@@ -142,7 +157,6 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 			}
 		}
 	}
-	return err
 }
 
 func (w *Watcher) groupsIn(shard int) (*session, []*group, error) {

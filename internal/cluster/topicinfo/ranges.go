@@ -56,7 +56,8 @@ func (c *Client) Ranges(ctx context.Context, topics []string) (lag.Ranges, error
 			if ranges[topic] == nil {
 				ranges[topic] = map[int32]lag.Range{}
 			}
-			ranges[topic][p] = lag.Range{Start: start.Offset, End: end.Offset, TopicID: ids[topic], LeaderEpoch: end.LeaderEpoch}
+			// The start may be newer than the end.
+			ranges[topic][p] = lag.Range{Start: start.Offset, End: max(end.Offset, start.Offset), TopicID: ids[topic], LeaderEpoch: end.LeaderEpoch}
 		}
 	}
 	return ranges, failed

@@ -82,10 +82,10 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 		add(LostRecords, f.LostSince)
 	}
 	stuck, isStuck := f.stuckSince(now)
-	if isStuck {
+	if isStuck && !f.MayHaveMoved {
 		add(Stuck, stuck)
 	}
-	if since, is := f.desertedSince(now); is {
+	if since, is := f.desertedSince(now); is && !f.MayHaveMoved {
 		add(NoMembers, since)
 	}
 	if f.Lost == 0 && f.risksExpiry(now) {
@@ -116,6 +116,13 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 		add(NotJudged, time.Time{})
 	}
 	return all
+}
+
+// IsStalled reports whether the facts lead to Stuck or NoMembers if a second read confirms them.
+func IsStalled(f *Facts, now time.Time) bool {
+	_, isStuck := f.stuckSince(now)
+	_, isDeserted := f.desertedSince(now)
+	return isStuck || isDeserted
 }
 
 func later(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
@@ -307,11 +314,9 @@ func (f *Facts) doubt(now time.Time) doubt {
 	case !f.isLate(f.Age, now):
 		return noDoubt
 	}
-	_, isStuck := f.stuckSince(now)
-	_, isDeserted := f.desertedSince(now)
 	_, isAbandoned := f.abandonedSince(now)
 	switch _, hasTrend := f.fallsBehind(now); {
-	case isStuck, isDeserted, f.risksExpiry(now): // the operator must act in any case
+	case IsStalled(f, now), f.risksExpiry(now): // the operator must act in any case
 		return noDoubt
 	case f.isStanding(now) && (f.Members > 0 || f.haveMembersLeft() && !isAbandoned):
 		return lacksProgress

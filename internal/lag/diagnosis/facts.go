@@ -36,6 +36,9 @@ type Facts struct {
 	// TrendPause is the growth of the time since the latest commit, as a share of the trend's span.
 	TrendPause float64
 
+	// MayHaveMoved means that a second read has not confirmed the offset of Slowest, or the lack of members.
+	MayHaveMoved bool
+
 	Slowest Partition
 	Blocker *Blocker // of the partition Slowest; may be nil
 

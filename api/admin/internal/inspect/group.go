@@ -34,6 +34,8 @@ type Group struct {
 	// The broker reports neither of these.
 	LastCommit time.Time
 	Rebalance  group.Rebalance
+
+	listed *cluster.Group // set if the group is from a list
 }
 
 // IsMissing reports whether the group's owner does not have it.

@@ -121,13 +121,28 @@ func (b *BrokerGroups) addWatched(n *coordinator.Node, all []*cluster.Group) (ot
 	return others
 }
 
+// ReadAgain asks the broker again for groups from ListAtBroker. It returns those whose offsets it has got.
+func (in *Inspector) ReadAgain(ctx context.Context, groups []*Group) ([]*Group, error) {
+	b := in.Brokers()
+	if b == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	listed := make([]*cluster.Group, len(groups))
+	for i, g := range groups {
+		listed[i] = new(*g.listed)
+	}
+	return readAll(ctx, b, listed)
+}
+
 // readAll asks for the members and offsets of listed groups. It returns the groups whose offsets it has got.
 func readAll(ctx context.Context, b cluster.Brokers, listed []*cluster.Group) (all []*Group, _ error) {
 	membersErr := cluster.AddMembers(ctx, b, listed)
 	offsetsErr := cluster.AddOffsets(ctx, b, listed)
 	for _, l := range listed {
 		g := brokersGroup(l.Group, l.Description)
-		g.Type, g.Offsets = l.GroupType, l.Offsets
+		g.Type, g.Offsets, g.listed = l.GroupType, l.Offsets, l
 		if l.OffsetsErr == nil && !g.IsShareGroup() {
 			all = append(all, g)
 		}

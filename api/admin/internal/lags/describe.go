@@ -1,6 +1,7 @@
 package lags
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -13,7 +14,7 @@ import (
 // Details has the current lag of a group in each of its partitions.
 type Details struct {
 	Partitions  []Partition
-	EndsUnknown error // why some partitions have no log
+	EndsUnknown error // why some partitions have no log, or may have lost records
 
 	Blocking        []*Blocking
 	BlockingUnknown error // why Blocking may be incomplete
@@ -29,6 +30,10 @@ func (d *Details) Lost() (records int64) {
 
 // Describe returns the details of each group. The groups need their offsets, and share the requests to the brokers.
 func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Details {
+	return s.describe(ctx, groups, s.Inspector)
+}
+
+func (s *Service) describe(ctx context.Context, groups []*inspect.Group, offsets OffsetReader) []Details {
 	partitions := make([][]Partition, len(groups))
 	for i, g := range groups {
 		partitions[i] = PartitionsOf(g)
@@ -39,9 +44,10 @@ func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Detai
 		if groups[i].Type == cluster.StreamsGroup && err == nil { // a task may read topics with different numbers of partitions
 			partitions[i] = slices.DeleteFunc(partitions[i], func(p Partition) bool { return !p.IsCommitted && p.Log == nil })
 		}
+		all[i].EndsUnknown = s.Logs.ConfirmLosses(ctx, offsets, groups[i], partitions[i])
 		all[i].Partitions = appendOthers(partitions[i], logs)
 		if slices.ContainsFunc(partitions[i], func(p Partition) bool { return p.Log == nil }) {
-			all[i].EndsUnknown = err
+			all[i].EndsUnknown = cmp.Or(err, all[i].EndsUnknown)
 		}
 	}
 	blockerFinder{s.Inspector, s.Logs}.addBlocking(ctx, all)

@@ -3,6 +3,7 @@ package lags
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -27,7 +28,21 @@ func (fixedLogs) StableOffsets(context.Context, map[entity.TopicPartition]int64)
 }
 
 func logsWith(ranges lag.Ranges) *Logs {
-	return &Logs{Brokers: fixedLogs{ranges: ranges}, HasAges: func() bool { return false }, AllAges: &timeline.Finder{}}
+	return &Logs{Brokers: fixedLogs{ranges: ranges}, HasAges: func() bool { return false }, AllAges: &timeline.Finder{}, SomeAges: &timeline.Finder{}}
+}
+
+// laterOffsets are the result of a second read.
+type laterOffsets []cluster.Offset
+
+func (o laterOffsets) AddOffsets(_ context.Context, g *inspect.Group) error {
+	g.Offsets = o
+	return nil
+}
+
+func (o laterOffsets) readAgain(_ context.Context, groups []*inspect.Group) ([]*inspect.Group, error) {
+	g := *groups[0]
+	g.Offsets = o
+	return []*inspect.Group{&g}, nil
 }
 
 func TestTasksShowOnlyPartitionsThatExist(t *testing.T) {
@@ -58,9 +73,14 @@ func TestPartitionsAddUpToTheSum(t *testing.T) {
 			g.Members = append(g.Members, cluster.Member{Reads: lag.Member{Assigned: []entity.TopicPartitions{assigned}}})
 		}
 
+		later := laterOffsets(slices.Clone(g.Offsets))
+		for i := range later {
+			later[i].Offset += rapid.Int64Range(0, 5).Draw(t, "progress")
+		}
+
 		s := &Service{Logs: logsWith(ranges)}
-		want, _ := s.Logs.snapshotOf(t.Context(), []*inspect.Group{g}).Find(0, g.ID)
-		details := s.Describe(t.Context(), []*inspect.Group{g})[0]
+		want, _ := s.Logs.snapshotOf(t.Context(), []*inspect.Group{g}, later.readAgain).Find(0, g.ID)
+		details := s.describe(t.Context(), []*inspect.Group{g}, later)[0]
 		var got lag.Group
 		for _, p := range details.Partitions {
 			got.Add(p.Lag)

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
@@ -60,8 +59,7 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 
 // Investigate implements lag.Investigator. With healthy groups, it reads no history and sends at most one request to each broker.
 func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previous lag.Evidence) lag.Evidence {
-	timeout := min(max(computeTimeout-time.Since(snapshot.Began), minEvidenceTimeout), maxEvidenceTimeout)
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := stepContext(snapshot.Began)
 	defer cancel()
 	found := s.findSuspects(snapshot)
 	e := lag.Evidence{OwnRetention: lag.Setting{Time: s.node.OffsetsRetention()}, MirrorProblems: found.mirrorProblems}

@@ -148,6 +148,7 @@ func (p *Partition) measure(log lag.Range, line *timeline.Line, now int64) {
 		p.Lag = lag.Of(log.End, log, nil, now) // no record waits for the group
 	default:
 		p.Lag = lag.Of(p.Offset, log, line, now)
+		p.Lost = p.Lag.Lost()
 		records, _ := p.Lag.Lag()
 		p.IsReadDenied = records > 0 && line != nil && line.IsDenied()
 	}

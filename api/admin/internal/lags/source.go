@@ -27,10 +27,15 @@ type nodeSource struct {
 const (
 	rangesTimeout = 3600 * time.Millisecond
 	agesTimeout   = 800 * time.Millisecond // the searches continue in the background
-	// The evidence gets the rest of computeTimeout, within these limits.
-	minEvidenceTimeout, maxEvidenceTimeout = 100 * time.Millisecond, 2 * time.Second
-	computeTimeout                         = 4800 * time.Millisecond
+	// Each other step gets the rest of computeTimeout, within these limits.
+	minStepTimeout, maxStepTimeout = 100 * time.Millisecond, 2 * time.Second
+	computeTimeout                 = 4800 * time.Millisecond
 )
+
+// stepContext limits a step of a computation that has begun at some time.
+func stepContext(began time.Time) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), min(max(computeTimeout-time.Since(began), minStepTimeout), maxStepTimeout))
+}
 
 func (s nodeSource) Shards() int { return int(s.node.Partitions()) }
 

@@ -3,6 +3,8 @@ package lags
 import (
 	"cmp"
 	"context"
+	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/lag"
@@ -27,14 +29,16 @@ func (b *BrokerList) EndsUnknown() error {
 // ListAtBroker lists the broker's groups.
 func (s *Service) ListAtBroker(ctx context.Context, f inspect.GroupFilter, withLag bool) *BrokerList {
 	groups, unwatched := s.Inspector.ListAtBroker(ctx, f, withLag)
-	return &BrokerList{groups, s.Logs.snapshotOf(ctx, unwatched)}
+	return &BrokerList{groups, s.Logs.snapshotOf(ctx, unwatched, s.Inspector.ReadAgain)}
 }
 
-func (l *Logs) snapshotOf(ctx context.Context, unwatched []*inspect.Group) *lag.Snapshot {
+type readAgain func(context.Context, []*inspect.Group) ([]*inspect.Group, error)
+
+func (l *Logs) snapshotOf(ctx context.Context, unwatched []*inspect.Group, again readAgain) *lag.Snapshot {
 	if len(unwatched) == 0 {
 		return nil
 	}
-	return lag.Compute(unwatchedSource{ctx, l, unwatched}, l.HasAges())
+	return lag.Compute(unwatchedSource{ctx, l, unwatched, again}, l.HasAges())
 }
 
 // unwatchedSource is a lag.Source for one call.
@@ -42,15 +46,33 @@ type unwatchedSource struct {
 	ctx    context.Context
 	logs   *Logs
 	groups []*inspect.Group
+	again  readAgain
 }
 
 func (unwatchedSource) Shards() int { return 1 }
 
 func (s unwatchedSource) Scan(_ int, visit func(lag.Scanned)) error {
 	for _, g := range s.groups {
-		visit(lag.Scanned{ID: g.ID, IsAtBroker: true, Members: len(g.Members), Offsets: lag.Counted(offsetsOf(g), g.Readers())})
+		visit(scannedAtBroker(g))
 	}
 	return nil
+}
+
+func scannedAtBroker(g *inspect.Group) lag.Scanned {
+	return lag.Scanned{ID: g.ID, IsAtBroker: true, Members: len(g.Members), Offsets: lag.Counted(offsetsOf(g), g.Readers())}
+}
+
+// Reread implements lag.Rereader.
+func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(lag.Scanned)) error {
+	isSuspect := make(map[string]bool, len(suspects))
+	for _, g := range suspects {
+		isSuspect[g.ID] = true
+	}
+	groups, err := s.again(s.ctx, slices.DeleteFunc(slices.Clone(s.groups), func(g *inspect.Group) bool { return !isSuspect[g.ID] }))
+	for _, g := range groups {
+		visit(scannedAtBroker(g))
+	}
+	return err
 }
 
 func (s unwatchedSource) Ranges(topics []string) (lag.Ranges, error) {

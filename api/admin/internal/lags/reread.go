@@ -1,0 +1,91 @@
+package lags
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// verifiedAtOnce is small enough that each computation confirms some groups, however many there are.
+const verifiedAtOnce = 1000
+
+// Reread implements lag.Rereader.
+func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag.Scanned)) (err error) {
+	ctx, cancel := stepContext(began)
+	defer cancel()
+	var watched []string
+	own := map[int][]string{} // by shard
+	for _, g := range groups {
+		switch {
+		case g.IsAtBroker:
+			watched = append(watched, g.ID)
+		default:
+			own[g.Shard] = append(own[g.Shard], g.ID)
+		}
+	}
+	for ids := range slices.Chunk(watched, verifiedAtOnce) {
+		if err = s.node.Watcher().Verify(ctx, ids...); err != nil {
+			break
+		}
+		s.node.Watcher().ScanSome(ids, visit)
+	}
+	for shard, ids := range own {
+		err = cmp.Or(err, s.node.ScanSomeGroups(shard, ids, func(g group.Scanned) {
+			if !g.IsUnreadable {
+				visit(scanned(g))
+			}
+		}))
+	}
+	return err
+}
+
+// OffsetReader reads the offsets of a group from its coordinator, like inspect.Inspector.
+type OffsetReader interface {
+	AddOffsets(context.Context, *inspect.Group) error
+}
+
+// ConfirmLosses reads a group's offsets again if Measure has found some below the start of their log, because they are older than
+// that start. After an error, no records count as lost.
+func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.Group, partitions []Partition) error {
+	if !slices.ContainsFunc(partitions, func(p Partition) bool { return p.isBelowStart() }) {
+		return nil
+	}
+	again := &inspect.Group{ID: g.ID, Type: g.Type, IsAtBroker: g.IsAtBroker}
+	err := from.AddOffsets(ctx, again)
+	err = cmp.Or(err, again.BrokerFailure())
+	offsets := make(map[entity.TopicPartition]cluster.Offset, len(again.Offsets))
+	for _, o := range again.Offsets {
+		offsets[o.TopicPartition()] = o
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		switch o, has := offsets[p.TopicPartition]; {
+		case !p.isBelowStart():
+		case !has:
+			p.Lost = 0
+		case o.Offset != p.Offset:
+			log := *p.Log
+			log.End = max(log.End, o.Offset) // the end is older than this offset
+			p.Offset, p.LeaderEpoch, p.Metadata = o.Offset, o.LeaderEpoch, o.Metadata
+			p.measure(log, l.SomeAges.Known(p.TopicPartition, log), time.Now().UnixMilli())
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("records may be lost, but the offsets could not be read again: %s", status.Convert(err).Message())
+	}
+	return nil
+}
+
+func (p *Partition) isBelowStart() bool {
+	return p.Log != nil && p.Offset >= 0 && p.Offset < p.Log.Start
+}
