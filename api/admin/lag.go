@@ -111,6 +111,7 @@ func addVerdict(m *adminpb.ListedGroup, v lags.Verdict) {
 		m.LagChange = new(change)
 	}
 	m.LagSeconds, m.LostRecords = g.Seconds(), unlessZero(g.Lost())
+	m.UnassignedRecords = unlessZero(g.Unassigned())
 	m.UncommittedPartitions = int32(g.Uncommitted)
 	m.UnknownPartitions = unlessZero(int32(g.BeyondEnd + g.WithoutEnd + g.WithoutAge))
 	m.Findings = findingMessages(v.Findings())

@@ -110,7 +110,7 @@ func TestSurveyFindsProblems(t *testing.T) {
 			}
 			got = append(got, text)
 		}
-		if want := "1 stuck for 2m20s, 1 slow, 1 split for 40s, 2 slow stuck, 1 new, 0, 1 new"; strings.Join(got, ", ") != want {
+		if want := "1 stuck for 2m20s, 1 slow, 1 split for 40s, 3 new slow stuck, 1 new, 0, 1 new"; strings.Join(got, ", ") != want {
 			w.t.Errorf("%s, not %s", strings.Join(got, ", "), want)
 		}
 	})

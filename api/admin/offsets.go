@@ -79,8 +79,9 @@ func partitionOffsets(partitions []lags.Partition) (all []*adminpb.PartitionOffs
 func partitionOffset(p *lags.Partition) *adminpb.PartitionOffset {
 	m := &adminpb.PartitionOffset{
 		Topic: p.Topic, Partition: p.Number, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: validText(p.Metadata),
-		Lag: p.Records(), LagSeconds: p.Lag.Seconds(), LostRecords: unlessZero(p.Lost),
+		Lag: p.Records(), LagSeconds: p.Lag.Seconds(), LostRecords: unlessZero(p.Lost()),
 		Unsubscribed: unlessZero(p.IsUnsubscribed), ReadDenied: unlessZero(p.IsReadDenied),
+		UnassignedRecords: unlessZero(p.Unassigned()), UnassignedLostRecords: unlessZero(p.UnassignedLost()),
 	}
 	if p.Log != nil {
 		m.StartOffset, m.EndOffset = &p.Log.Start, &p.Log.End

@@ -70,8 +70,8 @@ const consumerProtocol = "consumer"
 // ClassicReader decodes the subscription and the assignment of a member of a classic group. Only the protocol of Kafka's
 // consumers has a known format.
 func ClassicReader(protocolType string, subscription, assignment []byte) lag.Member {
-	reads := lag.Member{MayReadAny: true}
-	if protocolType != consumerProtocol {
+	reads := lag.Member{MayReadAny: true, IsForeign: protocolType != consumerProtocol}
+	if reads.IsForeign {
 		return reads
 	}
 	var subscribed kmsg.ConsumerMemberMetadata
@@ -83,6 +83,8 @@ func ClassicReader(protocolType string, subscription, assignment []byte) lag.Mem
 		for _, t := range assigned.Topics {
 			reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
 		}
+	} else if len(assignment) > 0 {
+		reads.MayReadAny = true
 	}
 	return reads
 }

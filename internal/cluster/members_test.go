@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
@@ -38,7 +39,7 @@ func TestWhichOffsetsCount(t *testing.T) {
 	first := kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{SubtopologyID: "0", SourceTopics: []string{"new"}}
 	second := kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "old"}}}
 	typo := &kmsg.ConsumerGroupDescribeResponseGroup{Members: []kmsg.ConsumerGroupDescribeResponseGroupMember{{SubscribedTopicRegex: new("nwe.*")}}}
-	const unchanged, readsBoth, hasLeft = "new-0=5 old-0=7", "new-0=5 new-1=-1 old-0=7", "new-0=5 new-1=-1 old-0=-2"
+	const unchanged, unknown, readsBoth, hasLeft = "", "unknown", "new-1 unassigned", "new-1 unassigned left"
 	for name, c := range map[string]struct {
 		group any
 		want  string
@@ -49,7 +50,8 @@ func TestWhichOffsetsCount(t *testing.T) {
 		"classic, unreadable":          {classic("consumer", "Stable", []byte{0}, assigned), readsBoth},
 		"classic, rebalancing":         {classic("consumer", "PreparingRebalance", nil, assigned), hasLeft},
 		"classic, joining":             {classic("consumer", "PreparingRebalance", nil, nil), unchanged},
-		"another protocol":             {classic("connect", "Stable", subscribe("new"), assigned), unchanged},
+		"another protocol":             {classic("connect", "Stable", subscribe("new"), assigned), "unknown with offsets"},
+		"unreadable assignment":        {classic("consumer", "Stable", subscribe("new"), []byte{0}), unknown},
 		"idle member":                  {consumer("new.*"), hasLeft},
 		"idle member with a name":      {consumer("", "old"), readsBoth},
 		"pattern without partitions":   {consumer("o.*"), readsBoth},
@@ -58,12 +60,24 @@ func TestWhichOffsetsCount(t *testing.T) {
 		"unreadable pattern":           {consumer("("), readsBoth},
 		"streams":                      {streams(first), hasLeft},
 		"streams, task without member": {streams(first, second), readsBoth},
-		"streams, unknown topology":    {streams(), unchanged},
+		"streams, unknown topology":    {streams(), unknown},
 	} {
 		g := Description{Group: c.group}.Membership()
-		var words []string
-		for _, o := range lag.Counted([]lag.Offset{{Topic: "new", Offset: 5}, {Topic: "new", Partition: 1, Offset: -2}, {Topic: "old", Offset: 7}}, g.Readers()) {
-			words = append(words, fmt.Sprintf("%s-%d=%d", o.Topic, o.Partition, o.Offset))
+		s := lag.SubscriptionOf(g.Readers())
+		var words []string // the partitions without an offset, and the state of the topic old
+		for _, p := range s.AssignedWithoutOffset([]lag.Offset{{Topic: "new", Offset: 5}, {Topic: "old", Offset: 7}}) {
+			words = append(words, fmt.Sprint(p))
+		}
+		if s.IsUnassigned(entity.PartitionOf("old", 0)) {
+			words = append(words, "unassigned")
+		}
+		if s.HasLeft("old") {
+			words = append(words, "left")
+		}
+		if s.LacksAssignment(false) {
+			words = append(words, unknown)
+		} else if s.LacksAssignment(true) {
+			words = append(words, "unknown with offsets")
 		}
 		if got := strings.Join(words, " "); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)

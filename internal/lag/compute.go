@@ -34,7 +34,8 @@ type Scanned struct {
 	ID         string
 	IsAtBroker bool
 	Members    int
-	Offsets    []Offset // those of a topic are adjacent
+	Offsets    []Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
+	Readers    []Member // one for each member
 
 	// A zero time is unknown.
 	Committed        time.Time // of the latest commit
@@ -67,11 +68,8 @@ type Offset struct {
 	Committed int64 // in milliseconds since 1970; 0: unknown
 }
 
-// These values replace the offset of a partition.
-const (
-	Uncommitted  = -1 // it is assigned to a member, but has no committed offset
-	Unsubscribed = -2 // the group has members, and none of them subscribes to its topic
-)
+// Uncommitted stands for the offset of a partition that has none.
+const Uncommitted = -1
 
 // Range has the first offset of a partition, and the offset after its last record.
 type Range = timeline.Log
@@ -89,6 +87,7 @@ type computation struct {
 
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
+	stored []int64  // the number of records, by the index of the topic
 	now    int64    // when the ends were known, in milliseconds since 1970
 
 	hasDeletions bool // some log starts above 0
@@ -116,6 +115,7 @@ func Compute(source Source, hasAges bool) *Snapshot { return compute(source, nil
 // result has no groups, and says why.
 func compute(source Source, previous *Snapshot, workers int, keepPartitions, hasAges bool) *Snapshot {
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
+	c.unjudged = map[string]string{}
 	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
 		clear(c.shards) // they may contain offsets instead of lags
 		c.GroupsUnknown, c.EndsUnknown, c.UnreadShards = err, err, len(c.shards)
@@ -161,6 +161,7 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 
 func (c *computation) setLogs(byName Ranges) {
 	c.now, c.logs, c.filled = time.Now().UnixMilli(), make([][]*log, len(c.topics)), make([]int, len(c.topics))
+	c.stored = make([]int64, len(c.topics))
 	for i, name := range c.topics {
 		for partition, r := range byName[name] {
 			if missing := int(partition) + 1 - len(c.logs[i]); missing > 0 {
@@ -170,6 +171,7 @@ func (c *computation) setLogs(byName Ranges) {
 			c.hasDeletions = c.hasDeletions || r.Start > 0
 			if r.End > r.Start {
 				c.filled[i]++
+				c.stored[i] += r.End - r.Start
 			}
 		}
 		c.work += len(byName[name])

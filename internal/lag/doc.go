@@ -6,8 +6,9 @@
 //
 // Lost records and other severe findings need a second read of the group: see Rereader.
 //
-// Only records that wait count. Deleted ones count as lost, and a topic that the group has left has no lag. A partition
-// whose lag is unknown is counted, and never makes a group's age 0.
+// Only records that wait count. Deleted ones count as lost, and a topic that the group has left has no lag. Records in
+// partitions that no member has also count as unassigned: see role. A partition whose lag is unknown is counted,
+// and never makes a group's age 0.
 //
 // The lag in seconds comes from package timeline. Trends, stalls and the arrivals of records come from a comparison with
 // the previous computation, so they are only known while readers keep asking. For findings, a timestamp counts only if it agrees with

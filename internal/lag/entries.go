@@ -1,6 +1,12 @@
 package lag
 
-import "iter"
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
 
 // entry is a partition of a group during a computation. Until the lags are known, the data of a shard has for each group its
 // activity, the number of its entries, and the entries. Those of a topic are adjacent.
@@ -9,21 +15,70 @@ type entry struct {
 	partition int64
 	offset    int64
 	committed int64 // in milliseconds since 1970; 0: unknown
+	role      role
 }
 
-// entriesOf reuses the memory of spare.
+// role says how the records of an entry count.
+type role int64
+
+const (
+	// roleRead: they are lag. A member has the partition, or the group has no members, or the assignment is unknown.
+	roleRead role = iota
+	// roleUnassigned: they are lag and unassigned. The members subscribe to the topic, but none has the partition.
+	roleUnassigned
+	// roleLeft: they are only unassigned. No member subscribes to the topic.
+	roleLeft
+	// roleRest stands for all partitions of a subscribed topic that have neither an offset nor a member. Their records are unassigned.
+	roleRest
+)
+
+// entriesOf returns the partitions that a group has an offset in, is assigned, or subscribes to. It reuses the memory of spare.
 func (c *computation) entriesOf(g *Scanned, spare []entry) []entry {
-	entries := spare[:0]
+	entries, s := spare[:0], SubscriptionOf(g.Readers)
 	var topic int64
 	for i, o := range g.Offsets {
 		if i == 0 || o.Topic != g.Offsets[i-1].Topic {
 			topic = c.index(o.Topic, !g.IsAtBroker)
 		}
-		if o.Partition >= 0 {
-			entries = append(entries, entry{topic, int64(o.Partition), o.Offset, o.Committed})
+		if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(entity.PartitionOf(o.Topic, o.Partition))) {
+			entries = append(entries, entry{topic, int64(o.Partition), max(o.Offset, Uncommitted), o.Committed, s.roleOf(o)})
 		}
 	}
+	if len(g.Readers) == 0 {
+		return entries
+	}
+	if s.LacksAssignment(len(entries) > 0) {
+		c.setUnjudged(g.ID, lacksAssignment)
+	}
+	for _, p := range s.AssignedWithoutOffset(g.Offsets) {
+		entries = append(entries, entry{topic: c.index(p.Topic, !g.IsAtBroker), partition: int64(p.Number), offset: Uncommitted})
+	}
+	if s.knowsAssigned {
+		for _, name := range s.Topics() {
+			entries = append(entries, entry{topic: c.index(name, !g.IsAtBroker), offset: Uncommitted, role: roleRest})
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(a.topic, b.topic) })
 	return entries
+}
+
+const lacksAssignment = "kcoord does not know which partitions its members have. " +
+	"They use an unknown protocol, or kcoord's account lacks the right Describe on the group or on its topics"
+
+func (s *Subscription) roleOf(o Offset) role {
+	switch {
+	case s.HasLeft(o.Topic):
+		return roleLeft
+	case s.IsUnassigned(entity.PartitionOf(o.Topic, o.Partition)):
+		return roleUnassigned
+	}
+	return roleRead
+}
+
+func (c *computation) setUnjudged(id, reason string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unjudged[id] = reason
 }
 
 // appendEntries appends the numbers that readEntries reads.
@@ -31,7 +86,7 @@ func (c *computation) appendEntries(v *varints, a activity, entries []entry) {
 	a.appendTo(v, millis(c.Began))
 	v.add(int64(len(entries)))
 	for _, e := range entries {
-		v.add(e.topic, e.partition, e.offset, a.committed-e.committed)
+		v.add(e.topic, e.partition, e.offset, a.committed-e.committed, int64(e.role))
 	}
 }
 
@@ -39,7 +94,7 @@ func (c *computation) appendEntries(v *varints, a activity, entries []entry) {
 func (c *computation) readEntries(v varints, spare []entry) (activity, []entry) {
 	a, entries := readActivity(&v, millis(c.Began)), spare[:0]
 	for range v.next() {
-		entries = append(entries, entry{v.next(), v.next(), v.next(), a.committed - v.next()})
+		entries = append(entries, entry{v.next(), v.next(), v.next(), a.committed - v.next(), role(v.next())})
 	}
 	return a, entries
 }

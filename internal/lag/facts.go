@@ -74,7 +74,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		Records: g.records, Lost: g.lost, LostSince: timeOf(g.lostSince),
 		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
 		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: int(g.withoutWait), Unreadable: int(g.unreadable),
-		Waited: duration(g.waited), Arriving: g.arriving,
+		Waited: duration(g.waited), Arriving: g.arriving, NeverAssigned: g.neverAssigned, Unjudged: s.unjudged[g.ID],
 	}
 	stall := s.stalls[g.ID]
 	f.MayHaveMoved = stall.isRefuted || stall.failure != nil

@@ -33,6 +33,9 @@ type Group struct {
 	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
 	arriving    int64 // records per minute, in the late partitions
 
+	unassigned    int64 // the sum of Topic.Unassigned
+	neverAssigned int64 // the part of it in partitions without an offset
+
 	// Times are in milliseconds since 1970.
 	now          int64
 	slowest      slowest
@@ -46,8 +49,7 @@ type Group struct {
 
 	// late has a value of type slowest for each late partition, if the group may have consumers.
 	late varints
-	// For each topic: its index in names, its Total, the numbers of uncommitted and of all unknown partitions, the size
-	// of its partitions in bytes, and the partitions. Then the value end.
+	// topics has a value of type Topic for each topic, and then the value end.
 	topics varints
 	names  []string
 }
@@ -55,15 +57,18 @@ type Group struct {
 func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
 
 // slowest is a partition that may be stuck. Its age is 0 if no record waits. The time is that of the earliest known commit of its offset.
-type slowest struct{ topic, partition, offset, records, age, committed int64 }
+type slowest struct {
+	topic, partition, offset, records, age, committed int64
+	role                                              role
+}
 
 // appendTo appends the numbers that readSlowest reads. The commit time is relative to base.
 func (p *slowest) appendTo(v *varints, base int64) {
-	v.add(p.topic, p.partition, p.offset, p.records, p.age, base-p.committed)
+	v.add(p.topic, p.partition, p.offset, p.records, p.age, base-p.committed, int64(p.role))
 }
 
 func readSlowest(v *varints, base int64) slowest {
-	return slowest{v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next()}
+	return slowest{v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next())}
 }
 
 func (p *slowest) position(names []string) Position {
@@ -179,7 +184,7 @@ func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
 	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince, g.lostSince)
-	v.add(g.withoutWait, g.waited, g.arriving)
+	v.add(g.withoutWait, g.waited, g.arriving, g.unassigned, g.neverAssigned)
 	for _, s := range [...]sample{g.old, g.older} {
 		v.add(g.now-s.at, s.records-g.records, s.pause)
 	}
@@ -197,6 +202,7 @@ func (s shard) group(p position, names []string) Group {
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
 	g.unreadable, g.waitingSince, g.lostSince = r.next(), s.now-r.next(), r.next()
 	g.withoutWait, g.waited, g.arriving = r.next(), r.next(), r.next()
+	g.unassigned, g.neverAssigned = r.next(), r.next()
 	g.old = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	g.older = sample{s.now - r.next(), g.records + r.next(), r.next()}
 	if g.recordAge > 0 {
@@ -243,6 +249,7 @@ func (g *Group) Late() iter.Seq[diagnosis.Partition] {
 func (g *Group) partition(p *slowest) diagnosis.Partition {
 	return diagnosis.Partition{
 		Topic: g.names[p.topic], Number: int32(p.partition), Offset: p.offset, Records: p.records, Age: duration(p.age), Committed: timeOf(p.committed),
+		IsUnassigned: p.role == roleUnassigned,
 	}
 }
 
@@ -263,72 +270,8 @@ func (g *Group) Rebalancing() time.Duration {
 	return duration(g.now - g.rebalancingSince)
 }
 
+// Unassigned returns the sum of Topic.Unassigned.
+func (g *Group) Unassigned() int64 { return g.unassigned }
+
 // At returns the time at which the durations end.
 func (g *Group) At() time.Time { return time.UnixMilli(g.now) }
-
-// Topics returns the topics in which at least one partition has a known lag.
-func (g *Group) Topics() iter.Seq[Topic] {
-	return func(yield func(Topic) bool) {
-		for t := range g.allTopics {
-			if t.partitions > 0 && !yield(t) {
-				return
-			}
-		}
-	}
-}
-
-// Unread returns the topics for which Topic.IsUnread holds.
-func (g *Group) Unread() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for t := range g.allTopics {
-			if t.IsUnread() && !yield(t.Name) {
-				return
-			}
-		}
-	}
-}
-
-// AllTopics is like Topics, but also returns those in which the lag of all partitions is unknown.
-func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
-
-func (g *Group) allTopics(yield func(Topic) bool) {
-	r := g.topics
-	if len(r) == 0 { // the zero Group
-		return
-	}
-	for i := r.next(); i != end; i = r.next() {
-		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next(), unknown: r.next()}
-		size := r.next()
-		t.data, r = r[:size], r[size:]
-		if !yield(t) {
-			return
-		}
-	}
-}
-
-// Topic is the lag of a group in a topic.
-type Topic struct {
-	Name string
-	Total
-
-	uncommitted, unknown int64
-	data                 varints // for each partition its number, lag and age
-}
-
-// IsUnread reports whether the group lags in the topic, or has a partition with records but no offset.
-func (t Topic) IsUnread() bool { return t.records > 0 || t.uncommitted > 0 }
-
-// IsPartial reports whether the lag or its age is unknown in some partitions.
-func (t Topic) IsPartial() bool { return t.unknown > 0 }
-
-// Partitions returns the number and the lag of each partition, without its lost records. It returns none without
-// Cache.KeepPartitions.
-func (t Topic) Partitions() iter.Seq2[int32, Total] {
-	return func(yield func(int32, Total) bool) {
-		for r := t.data; len(r) > 0; {
-			if !yield(int32(r.next()), Total{partitions: 1, records: r.next(), age: r.next()}) {
-				return
-			}
-		}
-	}
-}

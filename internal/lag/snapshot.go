@@ -20,6 +20,7 @@ type Snapshot struct {
 	HasPartitions bool      // Cache.KeepPartitions was set
 	HasAges       bool      // Cache.SkipAges was not set
 	HasLost       bool      // some group has lost records, or may have
+	HasUnassigned bool      // some group has unread records in a partition that none of its members has
 	HasUnknown    bool      // the lag of some partition is not fully known
 	Denied        int       // the number of partitions with lag that the account may not read
 
@@ -27,6 +28,7 @@ type Snapshot struct {
 	BrokerEndsUnknown error
 
 	evidence Evidence
+	unjudged map[string]string // the reasons that the scan has found, by group
 	arrivals map[timeline.Partition]arrivals
 	losses   checks
 	stalls   checks

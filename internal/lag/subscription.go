@@ -13,15 +13,25 @@ type Member struct {
 	Assigned []entity.TopicPartitions
 	// MayReadAny means that its subscription is unknown.
 	MayReadAny bool
+	// HasUnnamedTopics means that Assigned lacks some topics, of which only the ids are known.
+	HasUnnamedTopics bool
+	// IsForeign means that it does not use a protocol of consumers. The workers of Kafka Connect are an example.
+	IsForeign bool
+}
+
+func (m Member) lacksAssignment() bool {
+	return m.HasUnnamedTopics || m.MayReadAny && len(m.Assigned) == 0
 }
 
 // Subscription decides which offsets of a group count for its lag. If in doubt, a topic counts. It is not safe for
 // concurrent use.
 type Subscription struct {
-	members    []Member
-	mayReadAny bool
-	topics     map[string]bool
-	patterns   []string
+	members       []Member
+	mayReadAny    bool
+	topics        map[string]bool
+	patterns      []string
+	assigned      []entity.TopicPartition // sorted
+	knowsAssigned bool                    // the group has members, and they have no other partitions
 }
 
 // SubscriptionOf returns the subscription of a group with these members.
@@ -37,6 +47,9 @@ func SubscriptionOf(members []Member) Subscription {
 		}
 		for _, t := range m.Assigned {
 			s.topics[t.Topic] = true
+			for _, n := range t.Partitions {
+				s.assigned = append(s.assigned, entity.PartitionOf(t.Topic, n))
+			}
 		}
 		if m.Pattern != "" && !slices.Contains(s.patterns, m.Pattern) {
 			s.patterns = append(s.patterns, m.Pattern)
@@ -45,7 +58,36 @@ func SubscriptionOf(members []Member) Subscription {
 	if len(s.topics) == 0 { // the members are still joining, or their patterns match no topic
 		s.mayReadAny = true
 	}
+	slices.SortFunc(s.assigned, entity.TopicPartition.Compare)
+	s.assigned = slices.Compact(s.assigned) // two members can have a partition
+	s.knowsAssigned = len(s.topics) > 0 && !slices.ContainsFunc(members, Member.lacksAssignment)
 	return s
+}
+
+// Topics returns the sorted topics that the members are known to read.
+func (s *Subscription) Topics() (topics []string) {
+	for topic, isRead := range s.topics {
+		if isRead && entity.IsTopicName(topic) {
+			topics = append(topics, topic)
+		}
+	}
+	slices.Sort(topics)
+	return topics
+}
+
+// IsUnassigned reports whether the group has members, and certainly none of them has a partition.
+func (s *Subscription) IsUnassigned(p entity.TopicPartition) bool {
+	return s.knowsAssigned && !s.isAssigned(p)
+}
+
+func (s *Subscription) isAssigned(p entity.TopicPartition) bool {
+	_, is := slices.BinarySearchFunc(s.assigned, p, entity.TopicPartition.Compare)
+	return is
+}
+
+// LacksAssignment reports whether a member may read partitions that are unknown. A group of another protocol reads only if it has offsets.
+func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
+	return slices.ContainsFunc(s.members, func(m Member) bool { return m.lacksAssignment() && (hasOffsets || !m.IsForeign) })
 }
 
 // HasLeft reports whether the group has members, and none of them subscribes to a topic.
@@ -68,40 +110,15 @@ func (s *Subscription) AssignedWithoutOffset(offsets []Offset) (missing []entity
 		return nil
 	}
 	slices.SortFunc(offsets, compareOffsets)
-	for _, m := range s.members {
-		for _, t := range m.Assigned {
-			for _, n := range t.Partitions {
-				_, hasOffset := slices.BinarySearchFunc(offsets, Offset{Topic: t.Topic, Partition: n}, compareOffsets)
-				if !hasOffset && n >= 0 && entity.IsTopicName(t.Topic) {
-					missing = append(missing, entity.PartitionOf(t.Topic, n))
-				}
-			}
+	for _, p := range s.assigned {
+		_, hasOffset := slices.BinarySearchFunc(offsets, Offset{Topic: p.Topic, Partition: p.Number}, compareOffsets)
+		if !hasOffset && p.Number >= 0 && entity.IsTopicName(p.Topic) {
+			missing = append(missing, p)
 		}
 	}
-	slices.SortFunc(missing, entity.TopicPartition.Compare)
-	return slices.Compact(missing) // two members can have a partition
+	return missing
 }
 
 func compareOffsets(a, b Offset) int {
 	return entity.PartitionOf(a.Topic, a.Partition).Compare(entity.PartitionOf(b.Topic, b.Partition))
-}
-
-// Counted turns a group's committed offsets into Scanned.Offsets. It drops negative offsets, and inserts the values
-// Unsubscribed and Uncommitted. It reuses the memory of offsets.
-func Counted(offsets []Offset, members []Member) []Offset {
-	offsets = slices.DeleteFunc(offsets, func(o Offset) bool { return o.Offset < 0 })
-	s := SubscriptionOf(members)
-	for i, o := range offsets {
-		if s.HasLeft(o.Topic) {
-			offsets[i].Offset = Unsubscribed
-		}
-	}
-	missing := s.AssignedWithoutOffset(offsets)
-	for _, p := range missing {
-		offsets = append(offsets, Offset{Topic: p.Topic, Partition: p.Number, Offset: Uncommitted})
-	}
-	if len(missing) > 0 { // the offsets of a topic must be adjacent
-		slices.SortFunc(offsets, compareOffsets)
-	}
-	return offsets
 }

@@ -13,6 +13,8 @@ type subtraction struct {
 	firstCommits map[Position]int64
 	isLossUnsure bool    // the group's offsets could not be read again
 	partitions   varints // of the current topic
+
+	hasUnassigned bool // in any group so far
 }
 
 // subtract replaces the entries of a shard with their lags. The arguments old and oldTopics are from the previous snapshot.
@@ -53,39 +55,67 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
+	c.HasUnassigned = c.HasUnassigned || work.hasUnassigned
 }
 
 // addTopic adds the entries of one topic to the group.
 func (s *subtraction) addTopic(entries []entry) {
 	g, topic := &s.group, entries[0].topic
-	var sum Total
-	uncommitted := s.filled[topic] // also those without a member, because a stuck consumer may have left
 	unknownBefore := g.unknown()
+	t := Topic{uncommitted: int64(s.filled[topic])} // also those without a member, because a stuck consumer may have left
 	s.partitions = s.partitions[:0]
 	for _, e := range entries {
+		if e.role == roleRest {
+			t.unassigned += s.restOf(entries)
+			continue
+		}
 		l := s.log(topic, e.partition)
-		if e.offset == Unsubscribed {
-			uncommitted = 0
+		if e.role == roleLeft {
+			t.uncommitted = 0
 		} else if e.offset >= 0 && l != nil && l.End > l.Start {
-			uncommitted--
+			t.uncommitted--
 		}
 		one := s.lagOf(e, l)
 		if one.partitions == 0 {
 			continue
 		}
-		sum.Add(one)
+		switch e.role {
+		case roleLeft:
+			unread := s.after(e, l)
+			t.unassigned += unread.records
+			t.unassignedLost += unread.lost
+		case roleUnassigned:
+			t.unassigned += one.records
+		}
+		t.Add(one)
 		g.Add(one)
 		if s.HasPartitions {
 			s.partitions.add(e.partition, one.records, one.age)
 		}
 	}
-	g.Uncommitted += uncommitted
-	if unknown := g.unknown() - unknownBefore; sum.partitions > 0 || unknown > 0 {
-		g.topics.add(topic)
-		sum.appendTo(&g.topics)
-		g.topics.add(int64(uncommitted), int64(unknown), int64(len(s.partitions)))
-		g.topics = append(g.topics, s.partitions...)
+	g.Uncommitted += int(t.uncommitted)
+	g.unassigned += t.unassigned
+	s.hasUnassigned = s.hasUnassigned || t.unassigned+t.unassignedLost > 0
+	t.unknown, t.data = int64(g.unknown()-unknownBefore), s.partitions
+	if t.partitions > 0 || t.unknown > 0 {
+		t.appendTo(&g.topics, topic)
 	}
+}
+
+// restOf returns the records in those partitions of a topic that have no entry of their own.
+func (s *subtraction) restOf(entries []entry) int64 {
+	topic := entries[0].topic
+	if len(entries) == 1 && len(s.logs[topic]) == 0 && s.lacksEnds(topic) {
+		s.group.WithoutEnd++
+	}
+	records := s.stored[topic]
+	for _, e := range entries {
+		if l := s.log(topic, e.partition); l != nil && e.role != roleRest {
+			records -= l.End - l.Start
+		}
+	}
+	s.group.neverAssigned += records
+	return records
 }
 
 // lagOf returns the lag of an entry, and counts it in the group if its end or age is unknown. The result has no
@@ -93,10 +123,10 @@ func (s *subtraction) addTopic(entries []entry) {
 func (s *subtraction) lagOf(e entry, l *log) (one Total) {
 	switch {
 	case l == nil:
-		if s.lacksEnds(e.topic) && e.offset != Unsubscribed {
+		if s.lacksEnds(e.topic) && e.role != roleLeft {
 			s.group.WithoutEnd++
 		}
-	case e.offset == Unsubscribed:
+	case e.role == roleLeft:
 		one.partitions = 1
 	case e.offset >= 0:
 		one = s.after(e, l)
@@ -143,7 +173,7 @@ func (s *subtraction) noteWait(e entry, l *log, one Total) (recordAge int64) {
 	if !s.HasAges { // without reads, aborted records would make the group look stuck
 		return 0
 	}
-	waiting := slowest{e.topic, e.partition, e.offset, one.records, max(w.likely, 1), e.committed}
+	waiting := slowest{e.topic, e.partition, e.offset, one.records, max(w.likely, 1), e.committed, e.role}
 	if first, isKnown := s.firstCommits[waiting.position(s.topics)]; isKnown {
 		waiting.committed = min(e.committed, first)
 	}

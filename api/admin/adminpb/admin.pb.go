@@ -420,9 +420,11 @@ type ListedGroup struct {
 	// Absent: none.
 	UnknownPartitions *int32 `protobuf:"varint,15,opt,name=unknown_partitions,json=unknownPartitions,proto3,oneof" json:"unknown_partitions,omitempty"`
 	// What needs attention, the most serious first, if the lag is requested.
-	Findings      []*Finding `protobuf:"bytes,16,rep,name=findings,proto3" json:"findings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Findings []*Finding `protobuf:"bytes,16,rep,name=findings,proto3" json:"findings,omitempty"`
+	// The sum of "unassigned_records" of all partitions, if the lag is requested. Absent: none.
+	UnassignedRecords *int64 `protobuf:"varint,17,opt,name=unassigned_records,json=unassignedRecords,proto3,oneof" json:"unassigned_records,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListedGroup) Reset() {
@@ -565,6 +567,13 @@ func (x *ListedGroup) GetFindings() []*Finding {
 		return x.Findings
 	}
 	return nil
+}
+
+func (x *ListedGroup) GetUnassignedRecords() int64 {
+	if x != nil && x.UnassignedRecords != nil {
+		return *x.UnassignedRecords
+	}
+	return 0
 }
 
 // Finding is something about a group that needs attention. All services and the metric kcoord_group_findings share them.
@@ -1968,9 +1977,14 @@ type PartitionOffset struct {
 	// The group has members, and none of them subscribes to the topic. Absent: false.
 	Unsubscribed *bool `protobuf:"varint,11,opt,name=unsubscribed,proto3,oneof" json:"unsubscribed,omitempty"`
 	// kcoord's account may not read the topic, so markers and aborted records count as lag. Absent: false.
-	ReadDenied    *bool `protobuf:"varint,12,opt,name=read_denied,json=readDenied,proto3,oneof" json:"read_denied,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReadDenied *bool `protobuf:"varint,12,opt,name=read_denied,json=readDenied,proto3,oneof" json:"read_denied,omitempty"`
+	// The records that wait, if the group has members and none of them has the partition. Without an offset, all records
+	// of the partition count. Absent: none.
+	UnassignedRecords *int64 `protobuf:"varint,13,opt,name=unassigned_records,json=unassignedRecords,proto3,oneof" json:"unassigned_records,omitempty"`
+	// Replaces "lost_records" in an "unsubscribed" topic.
+	UnassignedLostRecords *int64 `protobuf:"varint,14,opt,name=unassigned_lost_records,json=unassignedLostRecords,proto3,oneof" json:"unassigned_lost_records,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *PartitionOffset) Reset() {
@@ -2085,6 +2099,20 @@ func (x *PartitionOffset) GetReadDenied() bool {
 		return *x.ReadDenied
 	}
 	return false
+}
+
+func (x *PartitionOffset) GetUnassignedRecords() int64 {
+	if x != nil && x.UnassignedRecords != nil {
+		return *x.UnassignedRecords
+	}
+	return 0
+}
+
+func (x *PartitionOffset) GetUnassignedLostRecords() int64 {
+	if x != nil && x.UnassignedLostRecords != nil {
+		return *x.UnassignedLostRecords
+	}
+	return 0
 }
 
 type PlanOffsetsRequest struct {
@@ -3090,7 +3118,7 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"_next_pageB\r\n" +
 	"\v_lag_age_msB\t\n" +
-	"\a_judged\"\xf7\x04\n" +
+	"\a_judged\"\xc2\x05\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -3110,12 +3138,14 @@ const file_admin_proto_rawDesc = "" +
 	"lag_change\x18\r \x01(\x03H\x02R\tlagChange\x88\x01\x01\x12&\n" +
 	"\flost_records\x18\x0e \x01(\x03H\x03R\vlostRecords\x88\x01\x01\x122\n" +
 	"\x12unknown_partitions\x18\x0f \x01(\x05H\x04R\x11unknownPartitions\x88\x01\x01\x124\n" +
-	"\bfindings\x18\x10 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindingsB\x06\n" +
+	"\bfindings\x18\x10 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindings\x122\n" +
+	"\x12unassigned_records\x18\x11 \x01(\x03H\x05R\x11unassignedRecords\x88\x01\x01B\x06\n" +
 	"\x04_lagB\x0e\n" +
 	"\f_lag_secondsB\r\n" +
 	"\v_lag_changeB\x0f\n" +
 	"\r_lost_recordsB\x15\n" +
-	"\x13_unknown_partitions\"\x90\x01\n" +
+	"\x13_unknown_partitionsB\x15\n" +
+	"\x13_unassigned_records\"\x90\x01\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x12\n" +
@@ -3244,7 +3274,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06broker\x18\x04 \x01(\bR\x06broker\"t\n" +
 	"\x13ListOffsetsResponse\x12:\n" +
 	"\aoffsets\x18\x01 \x03(\v2 .kcoord.admin.v1.PartitionOffsetR\aoffsets\x12!\n" +
-	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\x86\x04\n" +
+	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xaa\x05\n" +
 	"\x0fPartitionOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -3261,14 +3291,18 @@ const file_admin_proto_rawDesc = "" +
 	" \x01(\x03H\x04R\vlostRecords\x88\x01\x01\x12'\n" +
 	"\funsubscribed\x18\v \x01(\bH\x05R\funsubscribed\x88\x01\x01\x12$\n" +
 	"\vread_denied\x18\f \x01(\bH\x06R\n" +
-	"readDenied\x88\x01\x01B\x0f\n" +
+	"readDenied\x88\x01\x01\x122\n" +
+	"\x12unassigned_records\x18\r \x01(\x03H\aR\x11unassignedRecords\x88\x01\x01\x12;\n" +
+	"\x17unassigned_lost_records\x18\x0e \x01(\x03H\bR\x15unassignedLostRecords\x88\x01\x01B\x0f\n" +
 	"\r_start_offsetB\r\n" +
 	"\v_end_offsetB\x06\n" +
 	"\x04_lagB\x0e\n" +
 	"\f_lag_secondsB\x0f\n" +
 	"\r_lost_recordsB\x0f\n" +
 	"\r_unsubscribedB\x0e\n" +
-	"\f_read_denied\"\xd9\x03\n" +
+	"\f_read_deniedB\x15\n" +
+	"\x13_unassigned_recordsB\x1a\n" +
+	"\x18_unassigned_lost_records\"\xd9\x03\n" +
 	"\x12PlanOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +

@@ -91,7 +91,7 @@ func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnkno
 		func(o *adminpb.PartitionOffset) bool {
 			return o.Lag != nil && o.GetStartOffset() == o.GetOffset()+1 && !HasLost(o) && !o.GetUnsubscribed()
 		})
-	note("No member subscribes to %s, so nothing waits there.\n", (*adminpb.PartitionOffset).GetUnsubscribed)
+	note("No member subscribes to %s, so the records there do not count as lag.\n", (*adminpb.PartitionOffset).GetUnsubscribed)
 	note("Only markers or aborted records follow some offsets in %s. They are no lag.\n", func(o *adminpb.PartitionOffset) bool {
 		return o.Lag != nil && o.GetLag() == 0 && !o.GetUnsubscribed() && max(o.GetOffset(), o.GetStartOffset()) < o.GetEndOffset()
 	})

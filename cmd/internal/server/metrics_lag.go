@@ -23,6 +23,8 @@ var (
 	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the first record in a partition that waits for a group. Only with `metrics.group.lag=partitions`."}
 	gaugeLost             = lagGauge{"kcoord_group_lost_records", "consumergroup,topic", "Records in a topic that were deleted before a group committed them. Absent if there are none."}
 	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Single deleted offsets that a group had not committed. They are usually transaction markers. Absent if there are none."}
+	gaugeUnassigned       = lagGauge{"kcoord_group_unassigned_records", "consumergroup,topic", "Records that wait in partitions that no member has, although the group has members. Absent if there are none."}
+	gaugeUnassignedLost   = lagGauge{"kcoord_group_unassigned_lost_records", "consumergroup,topic", "Unread records that were deleted in a topic that no member of the group subscribes to. Absent if there are none."}
 	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, beyond_end, no_end or no_age. Absent if there are none."}
 	gaugeFindings         = lagGauge{"kcoord_group_findings", "consumergroup,kind", "1 for each finding of a group. Absent for a healthy group."}
 	gaugeDenied           = lagGauge{"kcoord_lag_read_denied_partitions", "", "Partitions with lag that kcoord's account may not read. Their markers and aborted records count as lag."}
@@ -85,13 +87,17 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 	})
 }
 
-// writeProblems writes the lost records, and the shards and partitions whose lag is unknown or inexact.
+// writeProblems writes the lost and the unassigned records, and the shards and partitions whose lag is unknown or inexact.
 func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	fmt.Fprintf(w, "%s%s %d\n", gaugeDenied.header(), gaugeDenied.name, s.Denied)
 	fmt.Fprintf(w, "%s%s %d\n", gaugeUnread.header(), gaugeUnread.name, s.UnreadShards)
 	if s.HasLost {
-		writeLosses(w, s, gaugeLost, lag.Topic.Lost)
-		writeLosses(w, s, gaugeMaybeLost, lag.Topic.MaybeLost)
+		writeCounts(w, s, gaugeLost, lag.Topic.Lost)
+		writeCounts(w, s, gaugeMaybeLost, lag.Topic.MaybeLost)
+	}
+	if s.HasUnassigned {
+		writeCounts(w, s, gaugeUnassigned, lag.Topic.Unassigned)
+		writeCounts(w, s, gaugeUnassignedLost, lag.Topic.UnassignedLost)
 	}
 	if !s.HasUnknown {
 		return
@@ -107,10 +113,10 @@ func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	})
 }
 
-// writeLosses writes a number for each topic in which it is above 0.
-func writeLosses(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, count func(lag.Topic) int64) {
+// writeCounts writes a number for each topic in which it is above 0.
+func writeCounts(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, count func(lag.Topic) int64) {
 	writeGroups(w, s, gauge, func(lines, prefix []byte, g *lag.Group) []byte {
-		for t := range g.Topics() {
+		for t := range g.AllTopics() {
 			if n := count(t); n > 0 {
 				lines = appendNumber(appendTopic(append(lines, prefix...), t.Name), n)
 			}

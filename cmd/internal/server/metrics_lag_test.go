@@ -25,6 +25,7 @@ type oddGroups struct {
 	shardErr  error
 	lacksAges bool
 	others    map[string][]lag.Offset
+	readers   map[string][]lag.Member
 }
 
 func (oddGroups) Shards() int { return 1 }
@@ -38,7 +39,7 @@ func (g oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	visit(lag.Scanned{ID: "\xff", Offsets: offsets})
 	visit(lag.Scanned{ID: "new"})
 	for id, offsets := range g.others {
-		visit(lag.Scanned{ID: id, Offsets: offsets})
+		visit(lag.Scanned{ID: id, Offsets: offsets, Readers: g.readers[id]})
 	}
 	return g.shardErr
 }
@@ -102,7 +103,6 @@ func TestLagMetrics(t *testing.T) {
 				"at-marker":   {{Topic: "emptied", Offset: 9}},
 				"beyond":      {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: 11}},
 				"stopped":     {{Topic: "orders", Offset: 10}},
-				"moved-on":    {{Topic: "orders", Offset: lag.Unsubscribed}, {Topic: "emptied", Offset: lag.Uncommitted}},
 			}}.compute(t, false),
 			want: map[string]float64{
 				"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600,
@@ -110,7 +110,18 @@ func TestLagMetrics(t *testing.T) {
 				sum + "overtaken emptied": 0, seconds + "overtaken": 0, "kcoord_group_lost_records overtaken emptied": 7,
 				sum + "at-marker emptied": 0, seconds + "at-marker": 0, "kcoord_group_maybe_lost_records at-marker emptied": 1,
 				sum + "beyond orders": 0, unknown + "beyond beyond_end": 1, sum + "stopped orders": 0, unknown + "stopped no_commit": 1,
-				sum + "moved-on orders": 0, seconds + "moved-on": 0,
+			},
+		},
+		"partitions without a member": {
+			snapshot: oddGroups{
+				others:  map[string][]lag.Offset{"moved-on": {{Topic: "orders", Offset: 5}, {Topic: "emptied", Offset: 3}}, "idle": nil},
+				readers: map[string][]lag.Member{"moved-on": {{Topics: []string{"other"}}}, "idle": {{Topics: []string{"orders"}}}},
+			}.compute(t, false),
+			want: map[string]float64{
+				"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600,
+				sum + "moved-on orders": 0, sum + "moved-on emptied": 0, seconds + "moved-on": 0,
+				"kcoord_group_unassigned_records moved-on orders": 5, "kcoord_group_unassigned_lost_records moved-on emptied": 7,
+				"kcoord_group_unassigned_records idle orders": 20, unknown + "idle no_commit": 2,
 			},
 		},
 		"an unreadable group": {

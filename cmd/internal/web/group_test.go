@@ -120,9 +120,10 @@ func TestGroupTotals(t *testing.T) {
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable", Offsets: []*pb.PartitionOffset{
 			{Topic: "a", Lag: new(int64), LagSeconds: new(float64), LostRecords: new(int64(7))},
 			{Topic: "b", Lag: new(int64(3)), ReadDenied: new(true)}, {Topic: "b", Partition: 1, Lag: new(int64(4)), LagSeconds: new(float64)},
-			{Topic: "c", Lag: new(int64), LagSeconds: new(float64), Unsubscribed: new(true)},
+			{Topic: "c", Lag: new(int64), LagSeconds: new(float64), Unsubscribed: new(true), UnassignedRecords: new(int64(500))},
 		}})
-		h.get("/group?id=a").expect(200, "Lag 7 Time behind –", "a 1 partition, lag 0, 0 s behind", "b 2 partitions, lag 7 0", "7 lost", "may not read", "not subscribed", "!beyond")
+		h.get("/group?id=a").expect(200, "Lag 7 Time behind –", "a 1 partition, lag 0, 0 s behind", "b 2 partitions, lag 7 0", "7 lost", "may not read", "not subscribed", "!beyond",
+			"500 unassigned", "Topic c has 500 unread records", "kcoord offsets delete", "--topic c")
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Empty", Offsets: []*pb.PartitionOffset{
 			{Topic: "a", Lag: new(int64), LagSeconds: new(float64)}, {Topic: "b", Lag: new(int64(-3))},
 		}})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -87,4 +88,15 @@ func (g *groupView) offsetTables() *offsetTables {
 	})
 	tables.Topics, tables.Pager = pageOf(g.view, "topics", topics, topicsPerPage), page.pager
 	return &tables
+}
+
+// Unassigned explains the first few topics with unread records in partitions that no member has.
+func (g *groupView) Unassigned() []cli.Unassigned {
+	all := cli.UnassignedOf(g.Group)
+	for i := range all {
+		if all[i].Command != "" {
+			all[i].Command += g.adminFlags()
+		}
+	}
+	return all[:min(len(all), topicsPerPage)]
 }

@@ -3,6 +3,7 @@ package watcher
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,14 +23,18 @@ const (
 	maxDescribed = 20
 	// describePause is the back-off after a failed request.
 	describePause = 5 * time.Second
+	// deniedPause is the back-off after a missing right. Brokers log each denial.
+	deniedPause = time.Minute
 )
 
 // describer runs its requests beside the session, so that a slow coordinator does not delay the log.
 type describer struct {
-	undescribed  map[string]bool // by group
-	descriptions chan []description
-	isDescribing bool
-	describeAt   time.Time
+	undescribed   map[string]bool // by group
+	descriptions  chan []description
+	isDescribing  bool
+	describeAt    time.Time
+	denied        map[string]bool // by group
+	retryDeniedAt time.Time
 }
 
 type description struct {
@@ -39,7 +44,7 @@ type description struct {
 }
 
 func newDescriber() describer {
-	return describer{undescribed: map[string]bool{}, descriptions: make(chan []description, 1)}
+	return describer{undescribed: map[string]bool{}, denied: map[string]bool{}, descriptions: make(chan []description, 1)}
 }
 
 // noteMembers queues a group whose members were loaded or have changed, if it needs a description.
@@ -63,6 +68,10 @@ func (g *group) needsDescription() bool {
 func (s *session) describeIfDue(ctx context.Context, requests *sync.WaitGroup) {
 	if s.isDescribing || time.Now().Before(s.describeAt) {
 		return
+	}
+	if len(s.denied) > 0 && !time.Now().Before(s.retryDeniedAt) {
+		maps.Copy(s.undescribed, s.denied)
+		clear(s.denied)
 	}
 	var all []description
 	for id := range s.undescribed {
@@ -107,11 +116,25 @@ func (s *session) applyDescriptions(all []description) {
 		case g == nil || !g.needsDescription():
 		case d.err == nil:
 			s.locked(func() { g.completeMembers(d.members) })
-		case errors.Is(d.err, kerr.GroupIDNotFound), errors.Is(d.err, kerr.GroupAuthorizationFailed), errors.Is(d.err, kerr.TopicAuthorizationFailed):
-			// The group's next rebalance tries again. Brokers log each denial.
+		case errors.Is(d.err, kerr.GroupIDNotFound): // the log will show that
+		case errors.Is(d.err, kerr.GroupAuthorizationFailed), errors.Is(d.err, kerr.TopicAuthorizationFailed):
+			if len(s.denied) == 0 {
+				s.retryDeniedAt = time.Now().Add(deniedPause)
+			}
+			s.denied[d.group] = true
+			s.locked(g.forgetTasks)
 		default:
 			s.undescribed[d.group] = true
 			s.describeAt = time.Now().Add(describePause)
+		}
+	}
+}
+
+// forgetTasks drops the previous description of a streams group, which a rebalance may have superseded.
+func (g *group) forgetTasks() {
+	if g.kind == streamsKind {
+		for _, m := range g.members {
+			m.topics, m.assigned = nil, nil
 		}
 	}
 }

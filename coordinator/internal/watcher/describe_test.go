@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
@@ -66,6 +67,18 @@ func TestCoordinatorCompletesSubscriptions(t *testing.T) {
 			expect("during the pause", false)
 			time.Sleep(describePause)
 			expect("after the pause", true)
+			if k != streamsKind {
+				return
+			}
+			broker.failure = kerr.GroupAuthorizationFailed
+			s.noteMembers(g)
+			expect("without the right", false)
+			if !new(lag.SubscriptionOf(g.readers(nil))).LacksAssignment(false) {
+				t.Error("without the right, the assignment counts as known")
+			}
+			broker.failure = nil
+			time.Sleep(deniedPause)
+			expect("with the right again", true)
 		})
 	}
 }

@@ -30,6 +30,7 @@ const (
 type membership struct {
 	kind         kind
 	isStale      bool // the readers of the offsets must be found again
+	hidesMembers bool // a poll has listed the group with members, but could not describe it; not stored
 	generation   int32
 	protocolType string    // empty if the group has never had members
 	members      []*member // sorted by id
@@ -93,6 +94,8 @@ func (m *member) reads(topics *kgroup.Catalog) lag.Member {
 	for _, a := range m.assigned {
 		if name := a.name(topics); name != "" {
 			reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: name, Partitions: a.partitions})
+		} else {
+			reads.HasUnnamedTopics = true
 		}
 	}
 	return reads
@@ -147,6 +150,7 @@ func (t *turnover) begin(g *group) {
 // setKind prepares a group for a record of a kind. A group that changes its kind gets all its members anew.
 func (t *turnover) setKind(g *group, k kind) {
 	t.begin(g)
+	g.hidesMembers = false
 	if g.kind == k {
 		return
 	}

@@ -354,6 +354,7 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 	case answer.GroupState == "Empty":
 		g.protocolType = cmp.Or(answer.ProtocolType, g.protocolType)
 	default: // the description has failed
+		g.hidesMembers = true
 		return
 	}
 	if k == classicKind && described.State != "Stable" && len(described.Members) > 0 && len(g.members) > 0 {

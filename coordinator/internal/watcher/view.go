@@ -14,6 +14,8 @@ import (
 // isListed reports whether a group is the broker's, as far as its records show that.
 func (g *group) isListed() bool { return g.exists() && !g.isCopy && !g.wasOwn }
 
+func (g *group) hasHiddenMembers() bool { return g.hidesMembers && g.partition == polled }
+
 func (g *group) summary() lag.Scanned {
 	var committed, retained millis
 	for _, o := range g.all {
@@ -26,7 +28,11 @@ func (g *group) summary() lag.Scanned {
 	if len(g.members) == 0 { // the commits of a give-back must not look like those of a consumer without membership
 		rebalanced = max(rebalanced, g.handedOver, g.quietUntil)
 	}
-	return lag.Scanned{ID: g.id, IsAtBroker: true, Members: len(g.members), Committed: committed.time(), Rebalanced: rebalanced.time(), RetainedSince: retained.time()}
+	members := len(g.members)
+	if g.hasHiddenMembers() {
+		members = max(members, 1)
+	}
+	return lag.Scanned{ID: g.id, IsAtBroker: true, Members: members, Committed: committed.time(), Rebalanced: rebalanced.time(), RetainedSince: retained.time()}
 }
 
 // Find returns a group as the watcher last saw it, without its offsets. kcoord may have taken it since.
@@ -135,9 +141,8 @@ func (w *Watcher) visitCopies(groups []*group, isCurrent func(*group) bool, visi
 	const groupsPerLock = 256
 	var copies []lag.Scanned
 	var offsets []lag.Offset
-	var readers [][]lag.Member // of each copy
 	for some := range slices.Chunk(groups, groupsPerLock) {
-		copies, offsets, readers = copies[:0], offsets[:0], readers[:0]
+		copies, offsets = copies[:0], offsets[:0]
 		topics := w.o.Catalog()
 		w.mu.RLock()
 		for _, g := range some {
@@ -145,14 +150,13 @@ func (w *Watcher) visitCopies(groups []*group, isCurrent func(*group) bool, visi
 				first, c := len(offsets), g.summary()
 				offsets = g.appendOffsets(offsets)
 				c.Offsets = offsets[first:len(offsets):len(offsets)]
+				c.Readers = g.readers(topics)
 				copies = append(copies, c)
-				readers = append(readers, g.readers(topics))
 			}
 		}
 		w.mu.RUnlock()
-		for i, c := range copies {
+		for _, c := range copies {
 			if isOwn, _, _ := w.o.Owner(c.ID); !isOwn {
-				c.Offsets = lag.Counted(c.Offsets, readers[i])
 				visit(c)
 			}
 		}
@@ -186,8 +190,14 @@ func (g *group) appendOffsets(all []lag.Offset) []lag.Offset {
 }
 
 func (g *group) readers(topics *kgroup.Catalog) (all []lag.Member) {
+	hasTopics := slices.ContainsFunc(g.members, func(m *member) bool { return len(m.topics) > 0 })
+	if g.hasHiddenMembers() || g.kind == streamsKind && len(g.members) > 0 && !hasTopics {
+		return []lag.Member{{MayReadAny: true}}
+	}
 	for _, m := range g.members {
-		all = append(all, m.reads(topics))
+		reads := m.reads(topics)
+		reads.IsForeign = g.kind == classicKind && g.protocolType != consumerProtocol
+		all = append(all, reads)
 	}
 	return all
 }

@@ -106,7 +106,9 @@ func (p *Partition) explain() string {
 
 func (f *Facts) explainStuck() string {
 	text := f.Slowest.explain()
-	if f.Past.Reader != (Client{}) {
+	if f.Slowest.IsUnassigned {
+		text += ". The members subscribe to the topic, but none has the partition. Restart one of them to cause a rebalance"
+	} else if f.Past.Reader != (Client{}) {
 		text += ". The partition belongs to " + f.Past.Reader.String()
 	}
 	if n := f.Slowest.Others; n > 0 {
@@ -175,6 +177,9 @@ func (f *Facts) explainDoubt(now time.Time) string {
 	case isBeyondEnd:
 		return "its offset is beyond the end of the log in " + partitions(f.BeyondEnd)
 	case lacksCommits:
+		if f.NeverAssigned > 0 {
+			return "it subscribes to partitions with " + records(f.NeverAssigned) + ", but they have neither a member nor a committed offset"
+		}
 		return "it has no committed offset in " + partitions(f.Uncommitted) + " with records"
 	case lacksAges:
 		if f.LacksAges {

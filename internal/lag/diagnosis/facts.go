@@ -28,6 +28,8 @@ type Facts struct {
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
 	// Unreadable counts the partitions with a single old offset that kcoord may not read. It may be a marker, so Age ignores it.
 	Unreadable int
+	// NeverAssigned counts the records in those subscribed partitions that have neither an offset nor a member.
+	NeverAssigned int64
 
 	Trend      int64 // in records per minute
 	HasTrend   bool
@@ -66,6 +68,8 @@ type Partition struct {
 	TriedSince time.Time
 	// Others counts the other late partitions whose offset stands.
 	Others int
+	// IsUnassigned means that the group has members, and that none of them has the partition.
+	IsUnassigned bool
 }
 
 // Blocker is an open transaction at a group's offset.

@@ -36,5 +36,6 @@ func (f *Facts) risksExpiry(now time.Time) bool {
 	if f.Age < Late || !f.RecordRetention.EndsSoon(now) || f.keepsPace(now) {
 		return false
 	}
-	return f.Members == 0 || f.isLate(f.Waited, now) || f.isStanding(now)
+	membersCommit := f.Members > 0 && f.Committed.After(f.Rebalanced)
+	return !membersCommit || f.isLate(f.Waited, now) || f.isStanding(now)
 }

@@ -23,7 +23,7 @@ type Details struct {
 // Lost returns the number of records that were deleted before the group committed them.
 func (d *Details) Lost() (records int64) {
 	for _, p := range d.Partitions {
-		records += p.Lost
+		records += p.Lost()
 	}
 	return records
 }
@@ -35,18 +35,23 @@ func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Detai
 
 func (s *Service) describe(ctx context.Context, groups []*inspect.Group, offsets OffsetReader) []Details {
 	partitions := make([][]Partition, len(groups))
+	subscriptions, subscribed := make([]lag.Subscription, len(groups)), map[string]bool{}
 	for i, g := range groups {
-		partitions[i] = PartitionsOf(g)
+		partitions[i], subscriptions[i] = PartitionsOf(g), g.Subscription()
+		for _, topic := range subscriptions[i].Topics() {
+			subscribed[topic] = true
+		}
 	}
-	logs, err := s.Logs.Measure(ctx, partitions...)
+	logs, err := s.Logs.measureWith(ctx, subscribed, partitions)
 	all := make([]Details, len(groups))
 	for i := range all {
 		if groups[i].Type == cluster.StreamsGroup && err == nil { // a task may read topics with different numbers of partitions
 			partitions[i] = slices.DeleteFunc(partitions[i], func(p Partition) bool { return !p.IsCommitted && p.Log == nil })
 		}
 		all[i].EndsUnknown = s.Logs.ConfirmLosses(ctx, offsets, groups[i], partitions[i])
-		all[i].Partitions = appendOthers(partitions[i], logs)
-		if slices.ContainsFunc(partitions[i], func(p Partition) bool { return p.Log == nil }) {
+		all[i].Partitions = appendOthers(partitions[i], &subscriptions[i], logs)
+		lacksTopic := slices.ContainsFunc(subscriptions[i].Topics(), func(topic string) bool { return logs[topic] == nil })
+		if lacksTopic || slices.ContainsFunc(partitions[i], func(p Partition) bool { return p.Log == nil }) {
 			all[i].EndsUnknown = cmp.Or(err, all[i].EndsUnknown)
 		}
 	}
@@ -55,14 +60,20 @@ func (s *Service) describe(ctx context.Context, groups []*inspect.Group, offsets
 }
 
 // appendOthers appends the missing partitions of the group's topics, if they have records.
-func appendOthers(partitions []Partition, logs lag.Ranges) []Partition {
+func appendOthers(partitions []Partition, s *lag.Subscription, logs lag.Ranges) []Partition {
 	has := make(map[entity.TopicPartition]bool, len(partitions))
 	for _, p := range partitions {
 		has[p.TopicPartition] = true
 	}
-	for _, p := range withRecords(logs, readTopics(partitions)) {
+	topics := readTopics(partitions)
+	for _, topic := range s.Topics() {
+		topics[topic] = true
+	}
+	for _, p := range withRecords(logs, topics) {
 		if !has[p] {
-			partitions = append(partitions, Uncommitted(p, new(logs[p.Topic][p.Number])))
+			other := Uncommitted(p, new(logs[p.Topic][p.Number]))
+			other.IsUnassigned = s.IsUnassigned(p)
+			partitions = append(partitions, other)
 		}
 	}
 	return partitions

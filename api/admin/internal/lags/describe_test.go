@@ -70,7 +70,8 @@ func TestPartitionsAddUpToTheSum(t *testing.T) {
 		}
 		for _, topic := range rapid.SliceOfN(rapid.SampledFrom(topics), 0, 2).Draw(t, "members") {
 			assigned := entity.TopicPartitions{Topic: topic, Partitions: rapid.SliceOfN(rapid.Int32Range(0, 2), 0, 2).Draw(t, "assigned")}
-			g.Members = append(g.Members, cluster.Member{Reads: lag.Member{Assigned: []entity.TopicPartitions{assigned}}})
+			subscribed := rapid.SliceOfN(rapid.SampledFrom(topics), 0, 1).Draw(t, "subscribed")
+			g.Members = append(g.Members, cluster.Member{Reads: lag.Member{Topics: subscribed, Assigned: []entity.TopicPartitions{assigned}}})
 		}
 
 		later := laterOffsets(slices.Clone(g.Offsets))
@@ -82,14 +83,19 @@ func TestPartitionsAddUpToTheSum(t *testing.T) {
 		want, _ := s.Logs.snapshotOf(t.Context(), []*inspect.Group{g}, later.readAgain).Find(0, g.ID)
 		details := s.describe(t.Context(), []*inspect.Group{g}, later)[0]
 		var got lag.Group
+		var unassigned int64
 		for _, p := range details.Partitions {
 			got.Add(p.Lag)
+			unassigned += p.Unassigned()
 			switch records := p.Records(); {
 			case records == nil && p.hasUnread():
 				got.Uncommitted++
 			case records != nil && *records < 0:
 				got.BeyondEnd++
 			}
+		}
+		if unassigned != want.Unassigned() {
+			t.Fatalf("the partitions have %d unassigned records, but the sum is %d", unassigned, want.Unassigned())
 		}
 		if fmt.Sprint(got.Lag()) != fmt.Sprint(want.Lag()) || details.Lost() != want.Lost() || got.Uncommitted != want.Uncommitted || got.BeyondEnd != want.BeyondEnd {
 			t.Fatalf("the partitions add up to %+v, but the sum is %+v", got, want)

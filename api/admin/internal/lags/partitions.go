@@ -22,12 +22,36 @@ type Partition struct {
 	Metadata       string
 	IsCommitted    bool
 	IsUnsubscribed bool // the group has left the topic
+	IsUnassigned   bool // the group has members, and none of them has the partition
 
 	// Measure sets these fields.
 	Log          *lag.Range // nil: unknown
 	Lag          lag.Total
-	Lost         int64
 	IsReadDenied bool // markers count as lag
+
+	unread, lost int64 // also in a topic that the group has left
+}
+
+// Lost is like lag.Topic.Lost.
+func (p *Partition) Lost() int64 { return p.lost - p.UnassignedLost() }
+
+// UnassignedLost is like lag.Topic.UnassignedLost.
+func (p *Partition) UnassignedLost() int64 {
+	if !p.IsUnsubscribed {
+		return 0
+	}
+	return p.lost
+}
+
+// Unassigned is like lag.Topic.Unassigned.
+func (p *Partition) Unassigned() int64 {
+	switch {
+	case p.Log == nil, !p.IsUnassigned:
+		return 0
+	case p.Offset < 0 && !p.IsUnsubscribed:
+		return p.Log.End - p.Log.Start
+	}
+	return p.unread
 }
 
 // Uncommitted returns a partition without an offset. The log may be nil.
@@ -67,7 +91,7 @@ func PartitionsOf(g *inspect.Group) []Partition {
 	for _, o := range g.Offsets {
 		all = append(all, Partition{
 			TopicPartition: entity.PartitionOf(o.Topic, o.Partition), Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
-			IsCommitted: true, IsUnsubscribed: subscription.HasLeft(o.Topic),
+			IsCommitted: true, IsUnsubscribed: subscription.HasLeft(o.Topic), IsUnassigned: subscription.IsUnassigned(o.TopicPartition()),
 		})
 	}
 	for _, p := range subscription.AssignedWithoutOffset(offsetsOf(g)) {
@@ -103,7 +127,11 @@ func withRecords(logs lag.Ranges, topics map[string]bool) (all []entity.TopicPar
 // Measure sets the log and the lag in the partitions of some groups. It returns the ranges of all partitions of their
 // topics, and the reason if some are unknown.
 func (l *Logs) Measure(ctx context.Context, groups ...[]Partition) (lag.Ranges, error) {
-	topics := map[string]bool{}
+	return l.measureWith(ctx, map[string]bool{}, groups)
+}
+
+// measureWith also returns the ranges of some further topics. It changes that set.
+func (l *Logs) measureWith(ctx context.Context, topics map[string]bool, groups [][]Partition) (lag.Ranges, error) {
 	for p := range eachPartition(groups) {
 		topics[p.Topic] = true
 	}
@@ -117,11 +145,11 @@ func (l *Logs) Measure(ctx context.Context, groups ...[]Partition) (lag.Ranges, 
 			continue
 		}
 		p.measure(log, lines[p.TopicPartition], now)
-		if p.counts() && p.Offset < log.Start {
+		if p.isBelowStart() {
 			if earlier[p.TopicPartition] == nil {
 				earlier[p.TopicPartition] = l.AllAges.Known(p.TopicPartition, log)
 			}
-			p.Lost = lag.Of(p.Offset, log, earlier[p.TopicPartition], now).Lost()
+			p.lost = lag.Of(p.Offset, log, earlier[p.TopicPartition], now).Lost()
 		}
 	}
 	return logs, err
@@ -142,15 +170,16 @@ func eachPartition(groups [][]Partition) iter.Seq[*Partition] {
 // measure accepts a nil line.
 func (p *Partition) measure(log lag.Range, line *timeline.Line, now int64) {
 	p.Log = &log
-	switch {
-	case p.Offset < 0:
-	case p.IsUnsubscribed:
-		p.Lag = lag.Of(log.End, log, nil, now) // no record waits for the group
-	default:
-		p.Lag = lag.Of(p.Offset, log, line, now)
-		p.Lost = p.Lag.Lost()
-		records, _ := p.Lag.Lag()
-		p.IsReadDenied = records > 0 && line != nil && line.IsDenied()
+	if p.Offset < 0 {
+		return
+	}
+	p.Lag = lag.Of(p.Offset, log, line, now)
+	p.unread, _ = p.Lag.Lag()
+	p.lost = p.Lag.Lost()
+	if p.IsUnsubscribed {
+		p.Lag = lag.Of(log.End, log, nil, now)
+	} else {
+		p.IsReadDenied = p.unread > 0 && line != nil && line.IsDenied()
 	}
 }
 
@@ -161,7 +190,7 @@ func (l *Logs) linesOf(ctx context.Context, logs lag.Ranges, groups [][]Partitio
 	}
 	behind := map[entity.TopicPartition][]int64{}
 	for p := range eachPartition(groups) {
-		if log := logs[p.Topic][p.Number]; p.counts() && max(p.Offset, log.Start) < log.End {
+		if log := logs[p.Topic][p.Number]; p.Offset >= 0 && max(p.Offset, log.Start) < log.End {
 			behind[p.TopicPartition] = append(behind[p.TopicPartition], p.Offset)
 		}
 	}

@@ -72,7 +72,7 @@ func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.
 		switch o, has := offsets[p.TopicPartition]; {
 		case !p.isBelowStart():
 		case !has:
-			p.Lost = 0
+			p.lost = 0
 		case o.Offset != p.Offset:
 			log := *p.Log
 			log.End = max(log.End, o.Offset) // the end is older than this offset

@@ -78,19 +78,18 @@ func (s nodeSource) Scan(shard int, visit func(lag.Scanned)) error {
 
 // scanned converts a group of kcoord.
 func scanned(g group.Scanned) lag.Scanned {
-	s := lag.Scanned{ID: g.ID, Rebalanced: g.Emptied}
+	s := lag.Scanned{ID: g.ID, Rebalanced: g.Emptied, Offsets: g.Offsets}
 	var first, last int64
 	for _, o := range g.Offsets {
 		first, last = min(cmp.Or(first, o.Committed), o.Committed), max(last, o.Committed)
 	}
 	s.Committed, s.RetainedSince = time.UnixMilli(last), time.UnixMilli(max(first, g.Emptied.UnixMilli()))
 	if g.Members == nil {
-		s.Offsets = lag.Counted(g.Offsets, nil)
 		return s
 	}
 	r := g.Members.Rebalance
 	s.Members, s.Rebalanced = max(len(g.Members.Members), 1), r.Ended
-	s.Offsets = lag.Counted(g.Offsets, inspect.OwnGroup(*g.Members).Readers())
+	s.Readers = inspect.OwnGroup(*g.Members).Readers()
 	if r.Running() {
 		s.Rebalanced, s.RebalancingSince = r.Began, r.Began
 	}

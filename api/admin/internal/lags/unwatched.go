@@ -59,7 +59,7 @@ func (s unwatchedSource) Scan(_ int, visit func(lag.Scanned)) error {
 }
 
 func scannedAtBroker(g *inspect.Group) lag.Scanned {
-	return lag.Scanned{ID: g.ID, IsAtBroker: true, Members: len(g.Members), Offsets: lag.Counted(offsetsOf(g), g.Readers())}
+	return lag.Scanned{ID: g.ID, IsAtBroker: true, Members: len(g.Members), Offsets: offsetsOf(g), Readers: g.Readers()}
 }
 
 // Reread implements lag.Rereader.

@@ -152,7 +152,7 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	if err := a.PrintLagNotes(offsets, g.GetEndsUnknown()); err != nil {
 		return err
 	}
-	fmt.Print(formatBlocking(g))
+	fmt.Print(formatUnassigned(g, table.StyleFor(os.Stdout).Width), formatBlocking(g))
 	return nil
 }
 

@@ -40,6 +40,18 @@ func formatFindings(g *adminpb.DescribedGroup, width int) string {
 	return text.String()
 }
 
+// formatUnassigned returns a paragraph for each topic with unread records in partitions that no member has.
+func formatUnassigned(g *adminpb.DescribedGroup, width int) string {
+	var text strings.Builder
+	for _, u := range cli.UnassignedOf(g) {
+		fmt.Fprintf(&text, "\n%s\n", wrap(table.Plain(u.Text), width))
+		if u.Command != "" {
+			fmt.Fprintf(&text, "  %-12s %s\n", "to delete", table.Plain(u.Command))
+		}
+	}
+	return text.String()
+}
+
 // wrap breaks a text between its words.
 func wrap(text string, width int) string {
 	var lines []string

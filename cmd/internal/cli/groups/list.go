@@ -118,6 +118,9 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 		return err
 	}
 	cli.WarnOfLag(all)
+	if slices.ContainsFunc(all, hasUnassigned) {
+		fmt.Fprintln(os.Stderr, "UNASSIGNED counts the records that wait in partitions that no member has. kcoord groups describe shows them.")
+	}
 	printMirrorProblems(all)
 	if age := time.Duration(resp.GetLagAgeMs()) * time.Millisecond; age >= noticeableAge {
 		fmt.Fprintf(os.Stderr, "The lag is %s old. kcoord groups describe shows the current lag of a group.\n", age.Round(time.Second))
@@ -125,11 +128,13 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 	return nil
 }
 
-// hasNoLag reports whether a group certainly has neither lag nor lost records. If a partition has no committed offset,
-// the group may lag: its consumer may be stuck at the first record.
+// hasNoLag reports whether a group certainly has no lag, no lost records and no unassigned ones. If a partition has no
+// committed offset, the group may lag: its consumer may be stuck at the first record.
 func hasNoLag(g *adminpb.ListedGroup) bool {
-	return g.GetLag() == 0 && !cli.IsPartial(g) && !cli.HasLost(g)
+	return g.GetLag() == 0 && !cli.IsPartial(g) && !cli.HasLost(g) && !hasUnassigned(g)
 }
+
+func hasUnassigned(g *adminpb.ListedGroup) bool { return g.GetUnassignedRecords() > 0 }
 
 // compareLag sorts the highest lag first. Groups whose lag is unknown, for example because they have never committed,
 // come before those without lag.
@@ -170,6 +175,10 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 		last = []string{"OWNER", ">LAG-TIME", ">LOST"}
 	}
 	columns := len(header) + len(last)
+	showsUnassigned := slices.ContainsFunc(groups, hasUnassigned)
+	if showsUnassigned {
+		last = append(last, ">UNASSIGNED")
+	}
 	if slices.ContainsFunc(groups, func(g *adminpb.ListedGroup) bool { return !hasNoFinding(g) }) {
 		last = append(last, "FINDING")
 	}
@@ -181,7 +190,11 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 			owner += ", bypassed"
 		}
 		row = append(row[:len(header)], owner, cli.FormatLagTime(g.LagSeconds), cli.FormatOptional(g.LostRecords))
-		t.Row(append(row[:columns], formatKinds(g, a.Output == "wide"))...)
+		row = row[:columns]
+		if showsUnassigned {
+			row = append(row, cli.FormatOptional(g.UnassignedRecords))
+		}
+		t.Row(append(row, formatKinds(g, a.Output == "wide"))...)
 	}
 	return t
 }

@@ -1,0 +1,85 @@
+package lag
+
+import "iter"
+
+// Topics returns the topics in which at least one partition has a known lag.
+func (g *Group) Topics() iter.Seq[Topic] {
+	return func(yield func(Topic) bool) {
+		for t := range g.allTopics {
+			if t.partitions > 0 && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// Unread returns the topics for which Topic.IsUnread holds.
+func (g *Group) Unread() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for t := range g.allTopics {
+			if t.IsUnread() && !yield(t.Name) {
+				return
+			}
+		}
+	}
+}
+
+// AllTopics is like Topics, but also returns those in which the lag of all partitions is unknown.
+func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
+
+func (g *Group) allTopics(yield func(Topic) bool) {
+	r := g.topics
+	if len(r) == 0 { // the zero Group
+		return
+	}
+	for i := r.next(); i != end; i = r.next() {
+		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next(), unknown: r.next(), unassigned: r.next(), unassignedLost: r.next()}
+		size := r.next()
+		t.data, r = r[:size], r[size:]
+		if !yield(t) {
+			return
+		}
+	}
+}
+
+// Topic is the lag of a group in a topic.
+type Topic struct {
+	Name string
+	Total
+
+	uncommitted, unknown       int64   // in partitions
+	unassigned, unassignedLost int64   // in records
+	data                       varints // for each partition its number, lag and age
+}
+
+// appendTo appends the numbers that Group.allTopics reads. The index is that of the topic's name.
+func (t Topic) appendTo(v *varints, index int64) {
+	v.add(index)
+	t.Total.appendTo(v)
+	v.add(t.uncommitted, t.unknown, t.unassigned, t.unassignedLost, int64(len(t.data)))
+	*v = append(*v, t.data...)
+}
+
+// Unassigned returns the number of records that wait in partitions without a member, although the group has members.
+func (t Topic) Unassigned() int64 { return t.unassigned }
+
+// UnassignedLost is like Lost, for a topic that no member subscribes to. Lost is 0 there, because the group may have left it on purpose.
+func (t Topic) UnassignedLost() int64 { return t.unassignedLost }
+
+// IsUnread reports whether the group lags in the topic, or has a partition with records but no offset.
+func (t Topic) IsUnread() bool { return t.records > 0 || t.uncommitted > 0 }
+
+// IsPartial reports whether the lag or its age is unknown in some partitions.
+func (t Topic) IsPartial() bool { return t.unknown > 0 }
+
+// Partitions returns the number and the lag of each partition, without its lost records. It returns none without
+// Cache.KeepPartitions.
+func (t Topic) Partitions() iter.Seq2[int32, Total] {
+	return func(yield func(int32, Total) bool) {
+		for r := t.data; len(r) > 0; {
+			if !yield(int32(r.next()), Total{partitions: 1, records: r.next(), age: r.next()}) {
+				return
+			}
+		}
+	}
+}
