@@ -60,7 +60,7 @@ func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsReq
 	case g.Code != 0 && len(g.Offsets) == 0: // groups of unsupported protocols have offsets, but no description
 		return nil, inspect.GroupStatus(g.Code, g.ID)
 	case g.IsShareGroup():
-		return nil, status.Errorf(codes.NotFound, "group %q is a share group, which commits no offsets: use kafka-share-groups to see its progress", g.ID)
+		return nil, status.Errorf(codes.NotFound, "group %q is a share group, which commits no offsets: kcoord groups describe shows its lag", g.ID)
 	}
 	wanted := selectionOf(req.GetPartitions())
 	committed := slices.DeleteFunc(lags.PartitionsOf(g), func(p lags.Partition) bool { return !p.IsCommitted || !wanted.Has(p.Topic, p.Number) })

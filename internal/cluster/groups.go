@@ -16,6 +16,8 @@ type Group struct {
 	kmsg.ListGroupsResponseGroup
 	Members []string // their ids; set by AddMembers
 	Offsets []Offset // set by AddOffsets; sorted, and including negative ones, like Fetched.Offsets
+	// ShareLags has the lag for each offset of a share group. It is -1 before Kafka 4.2.
+	ShareLags map[entity.TopicPartition]int64
 	// OffsetsErr is nil once AddOffsets has read all offsets of the group.
 	OffsetsErr error
 	// Description is set by AddMembers, unless the group is empty.

@@ -27,7 +27,11 @@ func ListGroupsExcept(ctx context.Context, b Brokers, isSkipped func(id string) 
 
 // VisitGroups is like ListGroups, but keeps nothing.
 func VisitGroups(ctx context.Context, b Brokers, visit func(Group)) error {
-	responses, err := b.Each(ctx, kmsg.NewPtrListGroupsRequest())
+	return visitListed(ctx, b, kmsg.NewPtrListGroupsRequest(), visit)
+}
+
+func visitListed(ctx context.Context, b Brokers, req *kmsg.ListGroupsRequest, visit func(Group)) error {
+	responses, err := b.Each(ctx, req)
 	for i, r := range responses {
 		resp := r.(*kmsg.ListGroupsResponse)
 		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))

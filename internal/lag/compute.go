@@ -36,6 +36,12 @@ type Scanned struct {
 	Members    int
 	Offsets    []Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
 	Readers    []Member // one for each member
+	// Unjudged says why the offsets are unknown, or is empty.
+	Unjudged string
+
+	// The offsets of a share group are its start offsets. ShareLags has the argument of OfShare for each of them.
+	IsShare   bool
+	ShareLags map[timeline.Partition]int64
 
 	// A zero time is unknown.
 	Committed        time.Time // of the latest commit

@@ -22,6 +22,7 @@ type Suspect struct {
 	ID         string
 	Shard      int
 	IsAtBroker bool
+	IsShare    bool
 }
 
 // claim is the state on which a severe finding rests.
@@ -55,7 +56,7 @@ type inquiry struct {
 
 // add adds a claim. Once confirmed, it outlasts a failed read. Without members it is not checked again, so dead groups cost no requests.
 func (q *inquiry) add(id string, shard int, a *activity, value int64) {
-	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker}
+	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker, a.isShare}
 	if !q.previous.confirms(id, c.claim) {
 		c.failure = errNotReread
 	}
@@ -105,7 +106,7 @@ func (c *computation) confirmLosses(source Rereader, previous checks) checks {
 			for _, e := range entries {
 				deleted += c.deletedAfter(e)
 			}
-			if deleted > 0 {
+			if deleted > 0 && !a.isShare {
 				q.add(p.id, i, &a, deleted)
 			}
 		}

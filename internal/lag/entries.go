@@ -16,6 +16,7 @@ type entry struct {
 	offset    int64
 	committed int64 // in milliseconds since 1970; 0: unknown
 	role      role
+	shareLag  int64 // only in a share group
 }
 
 // role says how the records of an entry count.
@@ -34,14 +35,19 @@ const (
 
 // entriesOf returns the partitions that a group has an offset in, is assigned, or subscribes to. It reuses the memory of spare.
 func (c *computation) entriesOf(g *Scanned, spare []entry) []entry {
+	if g.Unjudged != "" {
+		c.setUnjudged(g.ID, g.Unjudged)
+		return spare[:0]
+	}
 	entries, s := spare[:0], SubscriptionOf(g.Readers)
 	var topic int64
 	for i, o := range g.Offsets {
 		if i == 0 || o.Topic != g.Offsets[i-1].Topic {
 			topic = c.index(o.Topic, !g.IsAtBroker)
 		}
-		if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(entity.PartitionOf(o.Topic, o.Partition))) {
-			entries = append(entries, entry{topic, int64(o.Partition), max(o.Offset, Uncommitted), o.Committed, s.roleOf(o)})
+		p := entity.PartitionOf(o.Topic, o.Partition)
+		if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(p)) {
+			entries = append(entries, entry{topic, int64(o.Partition), max(o.Offset, Uncommitted), o.Committed, s.roleOf(p), g.ShareLags[p]})
 		}
 	}
 	if len(g.Readers) == 0 {
@@ -65,11 +71,11 @@ func (c *computation) entriesOf(g *Scanned, spare []entry) []entry {
 const lacksAssignment = "kcoord does not know which partitions its members have. " +
 	"They use an unknown protocol, or kcoord's account lacks the right Describe on the group or on its topics"
 
-func (s *Subscription) roleOf(o Offset) role {
+func (s *Subscription) roleOf(p entity.TopicPartition) role {
 	switch {
-	case s.HasLeft(o.Topic):
+	case s.HasLeft(p.Topic):
 		return roleLeft
-	case s.IsUnassigned(entity.PartitionOf(o.Topic, o.Partition)):
+	case s.IsUnassigned(p):
 		return roleUnassigned
 	}
 	return roleRead
@@ -78,7 +84,7 @@ func (s *Subscription) roleOf(o Offset) role {
 func (c *computation) setUnjudged(id, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unjudged[id] = reason
+	c.unjudged[id], c.HasUnknown = reason, true
 }
 
 // appendEntries appends the numbers that readEntries reads.
@@ -87,6 +93,9 @@ func (c *computation) appendEntries(v *varints, a activity, entries []entry) {
 	v.add(int64(len(entries)))
 	for _, e := range entries {
 		v.add(e.topic, e.partition, e.offset, a.committed-e.committed, int64(e.role))
+		if a.isShare {
+			v.add(e.shareLag)
+		}
 	}
 }
 
@@ -94,7 +103,11 @@ func (c *computation) appendEntries(v *varints, a activity, entries []entry) {
 func (c *computation) readEntries(v varints, spare []entry) (activity, []entry) {
 	a, entries := readActivity(&v, millis(c.Began)), spare[:0]
 	for range v.next() {
-		entries = append(entries, entry{v.next(), v.next(), v.next(), a.committed - v.next(), role(v.next())})
+		e := entry{topic: v.next(), partition: v.next(), offset: v.next(), committed: a.committed - v.next(), role: role(v.next())}
+		if a.isShare {
+			e.shareLag = v.next()
+		}
+		entries = append(entries, e)
 	}
 	return a, entries
 }

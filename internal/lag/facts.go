@@ -27,6 +27,8 @@ type Evidence struct {
 	Rebalancing    map[string]Rebalancing // only the broker's groups
 	// Failure says why these facts may be incomplete for any group, or is nil.
 	Failure error
+	// SharesUnknown says why the snapshot lacks share groups, or is nil.
+	SharesUnknown error
 }
 
 // Setting is a retention time.
@@ -69,7 +71,7 @@ type Rebalancing struct {
 func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 	e := &s.evidence
 	f := diagnosis.Facts{
-		Group: g.ID, Members: g.Members, MirrorProblem: e.MirrorProblems[g.ID],
+		Group: g.ID, Members: g.Members, IsShare: g.isShare, MirrorProblem: e.MirrorProblems[g.ID],
 		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
 		Records: g.records, Lost: g.lost, LostSince: timeOf(g.lostSince),
 		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),

@@ -138,6 +138,12 @@ func (g *Group) sample() sample {
 
 // follow continues the trend and the clocks of the previous computation.
 func (g *Group) follow(previous *Group) {
+	if g.isShare { // the broker does not say when its members have changed
+		g.rebalanced = previous.rebalanced
+		if previous.now > 0 && g.Members != previous.Members {
+			g.rebalanced = g.now
+		}
+	}
 	current := g.sample()
 	g.old, g.older, g.stillSince = current, current, g.now
 	if g.slowest.committed > 0 {

@@ -52,7 +52,9 @@ type position struct {
 }
 
 // IsComplete reports whether all groups were read, and the lag of all their partitions is known.
-func (s *Snapshot) IsComplete() bool { return !s.hasFailures() && !s.HasUnknown }
+func (s *Snapshot) IsComplete() bool {
+	return !s.hasFailures() && !s.HasUnknown && s.evidence.SharesUnknown == nil
+}
 
 func (s *Snapshot) hasFailures() bool {
 	return s.EndsUnknown != nil || s.BrokerEndsUnknown != nil || s.GroupsUnknown != nil || s.BrokerUnknown != nil

@@ -144,6 +144,9 @@ func (s *subtraction) lagOf(e entry, l *log) (one Total) {
 
 // after returns the records after the offset of an entry.
 func (s *subtraction) after(e entry, l *log) Total {
+	if s.group.isShare {
+		return OfShare(e.offset, e.shareLag, l.Range, l.line, s.now)
+	}
 	t := Of(e.offset, l.Range, l.line, s.now)
 	if s.isLossUnsure {
 		t.lost, t.maybeLost = 0, 0

@@ -48,6 +48,20 @@ func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
 	return t
 }
 
+// OfShare is like Of, for the start offset of a share group. Its members may have finished some of the later records, so the lag that
+// the broker has reported counts, unless that is negative. The start offset can be stale, so no records count as lost.
+func OfShare(offset, reported int64, log Range, line *timeline.Line, at int64) Total {
+	if reported == 0 {
+		offset = max(offset, log.End)
+	}
+	t := Of(offset, log, line, at)
+	t.lost, t.maybeLost = 0, 0
+	if reported > 0 {
+		t.records = min(t.records, reported)
+	}
+	return t
+}
+
 // Add adds other partitions.
 func (t *Total) Add(other Total) {
 	if other.isOlder(*t) {

@@ -787,7 +787,7 @@ type DescribedGroup struct {
 	Members  []*Member `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
 	// For the type "consumer": the group epoch. -1: the group does not exist, or is a classic group of the broker.
 	Generation int32 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Committed offsets, if requested.
+	// Committed offsets, if requested. A share group has its start offsets here, and the lag that the broker reports.
 	Offsets []*PartitionOffset `protobuf:"bytes,9,rep,name=offsets,proto3" json:"offsets,omitempty"`
 	// Why the ends of some partitions are unknown. Empty: all are known.
 	EndsUnknown string `protobuf:"bytes,10,opt,name=ends_unknown,json=endsUnknown,proto3" json:"ends_unknown,omitempty"`

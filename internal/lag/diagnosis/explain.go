@@ -57,6 +57,9 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case NotJudged:
 		text = "could not be judged: " + f.explainDoubt(now)
 	}
+	if f.IsShare { // it has neither a history nor committed offsets
+		command = describe
+	}
 	return strings.TrimSuffix(text, ".") + ".", shell.Command(command, f.Group)
 }
 

@@ -9,6 +9,7 @@ import "time"
 type Facts struct {
 	Group   string
 	Members int
+	IsShare bool
 	// Unjudged says why the other facts may be missing or out of date, or is empty.
 	Unjudged      string
 	MirrorProblem string

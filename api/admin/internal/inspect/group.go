@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
@@ -31,6 +32,10 @@ type Group struct {
 	Offsets  []cluster.Offset        // sorted; set by AddOffsets
 	Consumer *group.ConsumerObserved // nil unless Type is "consumer"
 
+	// The Offsets of a share group are its start offsets. ShareProblem says why they are unknown, or is nil.
+	ShareLags    map[entity.TopicPartition]int64 // see cluster.Group
+	ShareProblem error
+
 	// The broker reports neither of these.
 	LastCommit time.Time
 	Rebalance  group.Rebalance
@@ -43,6 +48,11 @@ func (g *Group) IsMissing() bool { return g.Code == kerr.GroupIDNotFound.Code }
 
 // IsShareGroup reports whether the group is a share group. Those commit no offsets.
 func (g *Group) IsShareGroup() bool { return g.Type == cluster.ShareGroup }
+
+// HidesMembers reports whether the broker has listed the group with members, but has not described them.
+func (g *Group) HidesMembers() bool {
+	return g.listed != nil && g.listed.GroupState != "Empty" && g.listed.Description.Group == nil
+}
 
 // BrokerFailure returns an error if the broker could not be asked for the group.
 func (g *Group) BrokerFailure() error {
@@ -142,7 +152,11 @@ func (in *Inspector) AddOffsets(ctx context.Context, g *Group) (err error) {
 }
 
 func (g *Group) addBrokerOffsets(ctx context.Context, b cluster.Brokers) {
-	if g.Code != 0 || g.IsShareGroup() {
+	if g.Code != 0 {
+		return
+	}
+	if g.IsShareGroup() {
+		g.addShareOffsets(ctx, b)
 		return
 	}
 	var err error

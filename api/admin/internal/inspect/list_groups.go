@@ -121,7 +121,7 @@ func (b *BrokerGroups) addWatched(n *coordinator.Node, all []*cluster.Group) (ot
 	return others
 }
 
-// ReadAgain asks the broker again for groups from ListAtBroker. It returns those whose offsets it has got.
+// ReadAgain asks the broker again for groups from ListAtBroker or ShareGroups. It returns those whose offsets it has got.
 func (in *Inspector) ReadAgain(ctx context.Context, groups []*Group) ([]*Group, error) {
 	b := in.Brokers()
 	if b == nil {
@@ -136,14 +136,18 @@ func (in *Inspector) ReadAgain(ctx context.Context, groups []*Group) ([]*Group, 
 	return readAll(ctx, b, listed)
 }
 
-// readAll asks for the members and offsets of listed groups. It returns the groups whose offsets it has got.
+// readAll asks for the members and offsets of listed groups. It returns the groups whose offsets it has got, and all share groups.
 func readAll(ctx context.Context, b cluster.Brokers, listed []*cluster.Group) (all []*Group, _ error) {
 	membersErr := cluster.AddMembers(ctx, b, listed)
 	offsetsErr := cluster.AddOffsets(ctx, b, listed)
+	cluster.AddShareOffsets(ctx, b, listed)
 	for _, l := range listed {
 		g := brokersGroup(l.Group, l.Description)
 		g.Type, g.Offsets, g.listed = l.GroupType, l.Offsets, l
-		if l.OffsetsErr == nil && !g.IsShareGroup() {
+		if g.IsShareGroup() {
+			g.setShareOffsets(l)
+		}
+		if l.OffsetsErr == nil || g.IsShareGroup() {
 			all = append(all, g)
 		}
 	}

@@ -86,6 +86,8 @@ func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition
 		return nil, nil
 	case err != nil:
 		return nil, err
+	case g.IsShareGroup(): // it has no history
+		return nil, nil
 	}
 	return PartitionsOf(g), g.BrokerFailure()
 }

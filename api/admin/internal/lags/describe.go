@@ -45,6 +45,10 @@ func (s *Service) describe(ctx context.Context, groups []*inspect.Group, offsets
 	logs, err := s.Logs.measureWith(ctx, subscribed, partitions)
 	all := make([]Details, len(groups))
 	for i := range all {
+		if groups[i].ShareProblem != nil {
+			all[i].EndsUnknown = groups[i].ShareProblem
+			continue
+		}
 		if groups[i].Type == cluster.StreamsGroup && err == nil { // a task may read topics with different numbers of partitions
 			partitions[i] = slices.DeleteFunc(partitions[i], func(p Partition) bool { return !p.IsCommitted && p.Log == nil })
 		}

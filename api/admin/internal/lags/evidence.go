@@ -85,6 +85,7 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 		wg.Go(func() { panicked[i] = panics.Catch(find) })
 	}
 	wg.Wait()
+	_, e.SharesUnknown = s.logs.shares.all()
 	e.Failure = cmp.Or(e.Failure, cmp.Or(panicked[:]...))
 	return e
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -78,12 +79,12 @@ func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
 	case l.MovingTo != "":
 		return "it is being moved"
-	case l.Type == "share":
-		return "it is a share group, which commits no offsets. Use kafka-share-groups to see its progress"
 	case l.IsAtBroker && j.Node.Watcher() == nil:
 		return "the broker owns it, and watch.enable is false"
 	case j.Snapshot == nil:
 		return "kcoord is still computing the lag"
+	case l.Type == cluster.ShareGroup:
+		return "the broker has not reported the progress of this share group yet"
 	case l.IsAtBroker && j.Snapshot.BrokerUnknown != nil:
 		return j.Snapshot.BrokerUnknown.Error()
 	case !l.IsAtBroker && j.Snapshot.GroupsUnknown != nil:

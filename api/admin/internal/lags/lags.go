@@ -53,4 +53,6 @@ type Logs struct {
 	AllAges  *timeline.Finder // for all groups at once
 	SomeAges *timeline.Finder // for single groups
 	PastAges *timeline.Finder // for charts
+
+	shares shareGroups
 }

@@ -24,6 +24,9 @@ type Partition struct {
 	IsUnsubscribed bool // the group has left the topic
 	IsUnassigned   bool // the group has members, and none of them has the partition
 
+	isShare  bool
+	shareLag int64 // see lag.OfShare
+
 	// Measure sets these fields.
 	Log          *lag.Range // nil: unknown
 	Lag          lag.Total
@@ -84,7 +87,7 @@ func offsetsOf(g *inspect.Group) []lag.Offset {
 
 // PartitionsOf returns the committed offsets of a group, and then the other partitions of its members.
 func PartitionsOf(g *inspect.Group) []Partition {
-	if g.IsShareGroup() {
+	if g.ShareProblem != nil {
 		return nil
 	}
 	subscription, all := g.Subscription(), make([]Partition, 0, len(g.Offsets))
@@ -92,6 +95,7 @@ func PartitionsOf(g *inspect.Group) []Partition {
 		all = append(all, Partition{
 			TopicPartition: entity.PartitionOf(o.Topic, o.Partition), Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
 			IsCommitted: true, IsUnsubscribed: subscription.HasLeft(o.Topic), IsUnassigned: subscription.IsUnassigned(o.TopicPartition()),
+			isShare: g.IsShareGroup(), shareLag: g.ShareLags[o.TopicPartition()],
 		})
 	}
 	for _, p := range subscription.AssignedWithoutOffset(offsetsOf(g)) {
@@ -174,6 +178,9 @@ func (p *Partition) measure(log lag.Range, line *timeline.Line, now int64) {
 		return
 	}
 	p.Lag = lag.Of(p.Offset, log, line, now)
+	if p.isShare {
+		p.Lag = lag.OfShare(p.Offset, p.shareLag, log, line, now)
+	}
 	p.unread, _ = p.Lag.Lag()
 	p.lost = p.Lag.Lost()
 	if p.IsUnsubscribed {

@@ -24,9 +24,12 @@ func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag
 	ctx, cancel := stepContext(began)
 	defer cancel()
 	var watched []string
+	var shares []lag.Suspect
 	own := map[int][]string{} // by shard
 	for _, g := range groups {
 		switch {
+		case g.IsShare:
+			shares = append(shares, g)
 		case g.IsAtBroker:
 			watched = append(watched, g.ID)
 		default:
@@ -38,6 +41,10 @@ func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag
 			break
 		}
 		s.node.Watcher().ScanSome(ids, visit)
+	}
+	if len(shares) > 0 {
+		all, _ := s.logs.shares.all()
+		err = cmp.Or(err, readAgain(inspect.Of(s.node).ReadAgain).visit(ctx, all, shares, visit))
 	}
 	for shard, ids := range own {
 		err = cmp.Or(err, s.node.ScanSomeGroups(shard, ids, func(g group.Scanned) {
@@ -87,5 +94,5 @@ func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.
 }
 
 func (p *Partition) isBelowStart() bool {
-	return p.Log != nil && p.Offset >= 0 && p.Offset < p.Log.Start
+	return p.Log != nil && !p.isShare && p.Offset >= 0 && p.Offset < p.Log.Start
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
@@ -51,12 +52,15 @@ func (s nodeSource) Lines(queries []timeline.Query) []*timeline.Line {
 	return s.logs.AllAges.Find(ctx, queries)
 }
 
-// Prepare waits briefly for the broker's latest commits. Scan reports a watcher that is further behind.
+// Prepare waits briefly for the broker's latest commits, and for its share groups. Scan reports a watcher that is further behind.
 func (s nodeSource) Prepare() {
 	if inspect.IsWatching(s.node) {
 		ctx, cancel := context.WithTimeout(context.Background(), inspect.SyncPatience)
 		defer cancel()
+		var listing sync.WaitGroup
+		listing.Go(func() { s.logs.shares.refresh(ctx, s.node.Cluster()) })
 		_ = s.node.Watcher().SyncAll(ctx)
+		listing.Wait()
 	}
 }
 
@@ -72,6 +76,12 @@ func (s nodeSource) Scan(shard int, visit func(lag.Scanned)) error {
 	})
 	if inspect.IsWatching(s.node) && panicked == nil {
 		watchErr = s.node.Watcher().Scan(shard, visit)
+		shares, _ := s.logs.shares.all() // Investigate reports the error
+		for _, g := range shares {
+			if int(coordinator.ShardOf(g.ID, s.Shards())) == shard && !s.node.HasGroup(g.ID) {
+				visit(scannedAtBroker(g))
+			}
+		}
 	}
 	return cmp.Or(panicked, err, unreadable, lag.NewBrokerError(watchErr))
 }

@@ -16,6 +16,8 @@ type BrokerList struct {
 	inspect.BrokerGroups
 	// Unwatched has the lag of the groups that the watcher does not know, in one shard. It is nil if there are none.
 	Unwatched *lag.Snapshot
+
+	shares []*inspect.Group // only in the list of shareGroups
 }
 
 // EndsUnknown says why the ends of some partitions of the unwatched groups are unknown, or is nil.
@@ -29,7 +31,7 @@ func (b *BrokerList) EndsUnknown() error {
 // ListAtBroker lists the broker's groups.
 func (s *Service) ListAtBroker(ctx context.Context, f inspect.GroupFilter, withLag bool) *BrokerList {
 	groups, unwatched := s.Inspector.ListAtBroker(ctx, f, withLag)
-	return &BrokerList{groups, s.Logs.snapshotOf(ctx, unwatched, s.Inspector.ReadAgain)}
+	return &BrokerList{BrokerGroups: groups, Unwatched: s.Logs.snapshotOf(ctx, unwatched, s.Inspector.ReadAgain)}
 }
 
 type readAgain func(context.Context, []*inspect.Group) ([]*inspect.Group, error)
@@ -59,18 +61,34 @@ func (s unwatchedSource) Scan(_ int, visit func(lag.Scanned)) error {
 }
 
 func scannedAtBroker(g *inspect.Group) lag.Scanned {
-	return lag.Scanned{ID: g.ID, IsAtBroker: true, Members: len(g.Members), Offsets: offsetsOf(g), Readers: g.Readers()}
+	s := lag.Scanned{ID: g.ID, IsAtBroker: true, Offsets: offsetsOf(g), Readers: g.Readers(), IsShare: g.IsShareGroup(), ShareLags: g.ShareLags}
+	if g.HidesMembers() {
+		s.Readers = []lag.Member{{MayReadAny: true}}
+	}
+	s.Members = len(s.Readers)
+	if g.ShareProblem != nil {
+		s.Unjudged = g.ShareProblem.Error()
+	}
+	return s
 }
 
 // Reread implements lag.Rereader.
 func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(lag.Scanned)) error {
+	return s.again.visit(s.ctx, s.groups, suspects, visit)
+}
+
+// visit reads the suspects among some groups.
+func (read readAgain) visit(ctx context.Context, among []*inspect.Group, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	isSuspect := make(map[string]bool, len(suspects))
 	for _, g := range suspects {
 		isSuspect[g.ID] = true
 	}
-	groups, err := s.again(s.ctx, slices.DeleteFunc(slices.Clone(s.groups), func(g *inspect.Group) bool { return !isSuspect[g.ID] }))
+	groups, err := read(ctx, slices.DeleteFunc(slices.Clone(among), func(g *inspect.Group) bool { return !isSuspect[g.ID] }))
 	for _, g := range groups {
-		visit(scannedAtBroker(g))
+		if g.ShareProblem == nil {
+			visit(scannedAtBroker(g))
+		}
+		err = cmp.Or(err, g.ShareProblem)
 	}
 	return err
 }

@@ -136,11 +136,12 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	}
 	offsets := slices.Concat(g.GetOffsets(), g.GetUncommitted())
 	if g.GetType() == "share" {
-		fmt.Println("A share group commits no offsets. Use kafka-share-groups to see its progress.")
-		return nil
+		fmt.Println("A share group commits no offsets. The broker reports its start offsets and its lag.")
 	} else if len(offsets) == 0 {
 		fmt.Println("No offsets are committed.")
-		return nil
+	}
+	if len(offsets) == 0 {
+		return a.PrintEndsUnknown(g.GetEndsUnknown())
 	}
 	slices.SortFunc(offsets, func(a, b *adminpb.PartitionOffset) int {
 		return cmp.Or(cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
@@ -170,7 +171,7 @@ func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 	case g.LastCommitMs != nil:
 		age := float64(max(now.UnixMilli()-g.GetLastCommitMs(), 0)) / 1000
 		text += property("last commit", cli.FormatTime(g.GetLastCommitMs())+", "+cli.FormatLagTime(&age)+" ago (a reset counts too)")
-	case len(g.GetOffsets()) == 0 && len(g.GetUncommitted()) > 0:
+	case len(g.GetOffsets()) == 0 && len(g.GetUncommitted()) > 0 && g.GetType() != "share":
 		text += property("last commit", "none")
 	}
 	if r := g.GetRebalance(); r != nil {

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// firstListByType is the first version of ListGroups that filters by type.
+const firstListByType = 5
+
+// ListShareGroups returns ErrUnsupported if a broker is too old for the filter, and has listed all groups instead.
+func ListShareGroups(ctx context.Context, b Brokers) ([]*Group, error) {
+	req := &kmsg.ListGroupsRequest{TypesFilter: []string{ShareGroup}}
+	var all []*Group
+	err := visitListed(ctx, b, req, func(g Group) {
+		if g.GroupType == ShareGroup {
+			all = append(all, new(g))
+		}
+	})
+	if err == nil && req.Version < firstListByType {
+		return nil, ErrUnsupported
+	}
+	return all, err
+}
+
+// AddShareOffsets sets Offsets, ShareLags and OffsetsErr of the share groups in a list. The offsets are their start offsets.
+func AddShareOffsets(ctx context.Context, b Brokers, groups []*Group) {
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupType != ShareGroup })
+	for _, batch := range batches(groups) {
+		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		for _, g := range batch {
+			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Group})
+		}
+		resp, err := req.RequestWith(ctx, coordinatorOfBatch(b, batch))
+		for _, g := range batch {
+			g.Offsets, g.ShareLags, g.OffsetsErr = nil, nil, err
+			if err == nil {
+				g.Offsets, g.ShareLags, g.OffsetsErr = readShareOffsets(resp, g.Group)
+			}
+		}
+	}
+}
+
+// readShareOffsets leaves out the partitions that no member has fetched yet. They have no start offset.
+func readShareOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse, id string) (offsets []Offset, lags map[entity.TopicPartition]int64, _ error) {
+	i := slices.IndexFunc(resp.Groups, func(g kmsg.DescribeShareGroupOffsetsResponseGroup) bool { return g.GroupID == id })
+	if i < 0 {
+		return nil, nil, errNoAnswer
+	}
+	if err := kerr.ErrorForCode(resp.Groups[i].ErrorCode); err != nil {
+		return nil, nil, err
+	}
+	lags = map[entity.TopicPartition]int64{}
+	for _, t := range resp.Groups[i].Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				return nil, nil, partitionError(t.Topic, p.Partition, p.ErrorCode)
+			}
+			if p.StartOffset >= 0 {
+				offsets = append(offsets, Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.StartOffset})
+				lags[entity.PartitionOf(t.Topic, p.Partition)] = p.Lag
+			}
+		}
+	}
+	slices.SortFunc(offsets, ByPartition)
+	return offsets, lags, nil
+}
