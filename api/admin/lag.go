@@ -121,6 +121,7 @@ func findingMessages(findings []lags.Finding) (all []*adminpb.Finding) {
 	for _, f := range findings {
 		all = append(all, &adminpb.Finding{
 			Kind: string(f.Kind), Severe: f.Kind.IsSevere(), Text: validText(f.Text), Command: validText(f.Command), SinceMs: millis(f.Since),
+			SkipCommand: unlessZero(validText(f.SkipCommand)),
 		})
 	}
 	return all

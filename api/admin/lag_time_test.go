@@ -58,6 +58,8 @@ func (tickingLogs) StableOffsets(context.Context, map[entity.TopicPartition]int6
 
 func (tickingLogs) RecordRetention(context.Context, []string) map[string]lag.Setting { return nil }
 
+func (tickingLogs) Bootstrap(context.Context) string { return "kafka:9092" }
+
 // newLagService returns a service that has computed nothing yet.
 func (l tickingLogs) newLagService(n *coordinator.Node) *lagService {
 	logs := &lags.Logs{Brokers: l, HasAges: func() bool { return true }, AllAges: &timeline.Finder{Brokers: l}, PastAges: &timeline.Finder{Brokers: l}}
@@ -169,7 +171,7 @@ func TestFindingsAtFirstSight(t *testing.T) {
 				w.leave("flaps", w.join("flaps"))
 			}
 		}
-		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. kcoord groups history stuck
+		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. The next command shows the first record that waits. kafka-console-consumer.sh --bootstrap-server kafka:9092 --topic orders --partition 0 --offset 5 --max-messages 1
 2m0s: left has no members, and is 131 records and 2 minutes behind. kcoord groups history left
 0s: wrong one was reset. Its offsets went back by 470 records. kcoord offsets undo 'wrong one'
 0s: flaps has rebalanced 10 times in 51 seconds, and client "c" at /10.0.0.7 has caused 10 of these rebalances. The latest cause: a member left. kcoord groups history flaps
@@ -184,6 +186,25 @@ func TestFindingsAtFirstSight(t *testing.T) {
 		}
 		if got := findingsOf(w, s); !strings.Contains(got, "470 records. kcoord offsets history") {
 			w.t.Errorf("nothing is left to undo:\n%s", got)
+		}
+	})
+}
+
+func TestStuckBehindPendingOffsets(t *testing.T) {
+	withFakeTime(t, func(w *harness, s *lagService) {
+		member, producer := w.join("g"), w.initTxn("pay-1")
+		w.commitAsMember("g", member, 0)
+		w.write("pay-1", producer, 0)
+		ask[any](w.t, w.node, group.TxnCommit{HasMember: true, TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+			Version: 3, TransactionalID: "pay-1", ProducerID: int64(producer.ID), Group: "g", MemberID: member, Generation: 1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 3}}}},
+		}})
+		for range 3 {
+			<-time.After(30 * time.Second)
+			ask[any](w.t, w.node, group.Heartbeat{HeartbeatRequest: &kmsg.HeartbeatRequest{Group: "g", MemberID: member, Generation: 1}})
+		}
+		if got := findingsOf(w, s); !strings.HasSuffix(got, `pending in the open transaction "pay-1". kcoord txns describe pay-1`) {
+			w.t.Error(got)
 		}
 	})
 }

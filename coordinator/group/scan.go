@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
@@ -24,10 +25,11 @@ func (m *Machine) Residents() (resident, stored []string) {
 // Scanned is the state of a group from which its lag follows.
 type Scanned struct {
 	ID           string
-	Offsets      []lag.Offset // the committed ones; those of a topic are adjacent
-	Committed    time.Time    // of the latest commit; zero if the group is not in memory
-	Emptied      time.Time    // when the last member left; zero if the group has members, has never had any, or is not in memory
-	Members      *Observed    // nil if there are none
+	Offsets      []lag.Offset  // the committed ones; those of a topic are adjacent
+	Pending      []lag.Pending // the offsets of open transactions
+	Committed    time.Time     // of the latest commit; zero if the group is not in memory
+	Emptied      time.Time     // when the last member left; zero if the group has members, has never had any, or is not in memory
+	Members      *Observed     // nil if there are none
 	IsUnreadable bool
 }
 
@@ -61,6 +63,7 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 				}
 			})
 			s.Offsets = b.offsets[first:len(b.offsets):len(b.offsets)]
+			s.Pending = pendingOf(g)
 		}
 		if e.members != nil && !e.members.Empty() {
 			s.Members = new(e.members.Observe())
@@ -71,4 +74,14 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 		b.Groups = append(b.Groups, s)
 	}
 	return ids
+}
+
+func pendingOf(g *state.Group) (all []lag.Pending) {
+	if g.Pending() == 0 {
+		return nil
+	}
+	g.EachPending(func(r state.Record) {
+		all = append(all, lag.Pending{Partition: entity.PartitionOf(r.Topic, r.Partition), ProducerID: r.Txn.Producer})
+	})
+	return all
 }

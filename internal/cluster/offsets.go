@@ -73,6 +73,25 @@ func FetchGroup(ctx context.Context, broker kmsg.Requestor, id string, s Stabili
 	return all[0].Offsets, all[0].Err
 }
 
+// PendingPartitions returns the partitions whose committed offset an open transaction would replace.
+func PendingPartitions(ctx context.Context, broker kmsg.Requestor, id string) (pending []entity.TopicPartition, _ error) {
+	answers, err := sendFetch(ctx, broker, fetchRequest([]string{id}, RequireStable))
+	if err != nil {
+		return nil, err
+	}
+	if err := fetchError(answers[0], kerr.UnstableOffsetCommit.Code); err != nil {
+		return nil, err
+	}
+	for _, t := range answers[0].Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.UnstableOffsetCommit.Code {
+				pending = append(pending, entity.PartitionOf(t.Topic, p.Partition))
+			}
+		}
+	}
+	return pending, nil
+}
+
 // CheckNoneHidden checks why FetchOffsets has omitted some offsets. The list must be sorted. It
 // fails with kerr.TopicAuthorizationFailed if the broker hides one of their topics from the account.
 func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, missing []Offset, s Stability) error {

@@ -21,10 +21,12 @@ type Evidence struct {
 	RecordRetention               map[string]Setting // by topic
 	OwnRetention, BrokerRetention Setting            // of offsets
 	Blockers                      map[Position]*diagnosis.Blocker
+	Bootstrap                     string // see diagnosis.Facts
 	// The keys of these maps are groups.
-	Pasts          map[string]*Past
-	MirrorProblems map[string]string
-	Rebalancing    map[string]Rebalancing // only the broker's groups
+	PendingBlockers map[string]*diagnosis.Blocker // their pending offsets block the group
+	Pasts           map[string]*Past
+	MirrorProblems  map[string]string
+	Rebalancing     map[string]Rebalancing // only the broker's groups
 	// Failure says why these facts may be incomplete for any group, or is nil.
 	Failure error
 	// SharesUnknown says why the snapshot lacks share groups, or is nil.
@@ -41,6 +43,12 @@ type Setting struct {
 type Position struct {
 	timeline.Partition
 	Offset int64
+}
+
+// Pending is a partition for which an open transaction has committed an offset.
+type Pending struct {
+	timeline.Partition
+	ProducerID int64 // -1: unknown
 }
 
 // PositionOf returns the position of a group in a partition.
@@ -78,6 +86,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: int(g.withoutWait), Unreadable: int(g.unreadable),
 		Waited: duration(g.waited), Arriving: g.arriving, NeverAssigned: g.neverAssigned, Unjudged: s.unjudged[g.ID],
 	}
+	f.PendingBlocker, f.Bootstrap = e.PendingBlockers[g.ID], e.Bootstrap
 	stall := s.stalls[g.ID]
 	f.MayHaveMoved = stall.isRefuted || stall.failure != nil
 	if g.IsAtBroker && g.watchProblem != nil {

@@ -58,17 +58,17 @@ func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEn
 
 // slowest is a partition that may be stuck. Its age is 0 if no record waits. The time is that of the earliest known commit of its offset.
 type slowest struct {
-	topic, partition, offset, records, age, committed int64
-	role                                              role
+	topic, partition, offset, record, records, age, committed int64
+	role                                                      role
 }
 
 // appendTo appends the numbers that readSlowest reads. The commit time is relative to base.
 func (p *slowest) appendTo(v *varints, base int64) {
-	v.add(p.topic, p.partition, p.offset, p.records, p.age, base-p.committed, int64(p.role))
+	v.add(p.topic, p.partition, p.offset, p.record, p.records, p.age, base-p.committed, int64(p.role))
 }
 
 func readSlowest(v *varints, base int64) slowest {
-	return slowest{v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next())}
+	return slowest{v.next(), v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next())}
 }
 
 func (p *slowest) position(names []string) Position {
@@ -255,7 +255,7 @@ func (g *Group) Late() iter.Seq[diagnosis.Partition] {
 func (g *Group) partition(p *slowest) diagnosis.Partition {
 	return diagnosis.Partition{
 		Topic: g.names[p.topic], Number: int32(p.partition), Offset: p.offset, Records: p.records, Age: duration(p.age), Committed: timeOf(p.committed),
-		IsUnassigned: p.role == roleUnassigned,
+		Record: p.record, IsUnassigned: p.role == roleUnassigned,
 	}
 }
 

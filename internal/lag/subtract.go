@@ -176,7 +176,7 @@ func (s *subtraction) noteWait(e entry, l *log, one Total) (recordAge int64) {
 	if !s.HasAges { // without reads, aborted records would make the group look stuck
 		return 0
 	}
-	waiting := slowest{e.topic, e.partition, e.offset, one.records, max(w.likely, 1), e.committed, e.role}
+	waiting := slowest{e.topic, e.partition, e.offset, w.record, one.records, max(w.likely, 1), e.committed, e.role}
 	if first, isKnown := s.firstCommits[waiting.position(s.topics)]; isKnown {
 		waiting.committed = min(e.committed, first)
 	}

@@ -588,8 +588,10 @@ type Finding struct {
 	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	// When it began, in milliseconds since 1970. It may have begun earlier. Absent if unknown.
 	SinceMs *int64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3,oneof" json:"since_ms,omitempty"`
-	// The command to run next, without flags for the admin API. It may be empty.
-	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	// The command to run next, without flags for the admin API. It may be empty, or one of Kafka's tools.
+	Command string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	// The command that skips the record at which the group is stuck. Stop the consumers first. Absent if that would not help.
+	SkipCommand   *string `protobuf:"bytes,6,opt,name=skip_command,json=skipCommand,proto3,oneof" json:"skip_command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -655,6 +657,13 @@ func (x *Finding) GetSinceMs() int64 {
 func (x *Finding) GetCommand() string {
 	if x != nil {
 		return x.Command
+	}
+	return ""
+}
+
+func (x *Finding) GetSkipCommand() string {
+	if x != nil && x.SkipCommand != nil {
+		return *x.SkipCommand
 	}
 	return ""
 }
@@ -3145,14 +3154,16 @@ const file_admin_proto_rawDesc = "" +
 	"\v_lag_changeB\x0f\n" +
 	"\r_lost_recordsB\x15\n" +
 	"\x13_unknown_partitionsB\x15\n" +
-	"\x13_unassigned_records\"\x90\x01\n" +
+	"\x13_unassigned_records\"\xc9\x01\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x1e\n" +
 	"\bsince_ms\x18\x04 \x01(\x03H\x00R\asinceMs\x88\x01\x01\x12\x18\n" +
-	"\acommand\x18\x05 \x01(\tR\acommandB\v\n" +
-	"\t_since_ms\"}\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\x12&\n" +
+	"\fskip_command\x18\x06 \x01(\tH\x01R\vskipCommand\x88\x01\x01B\v\n" +
+	"\t_since_msB\x0f\n" +
+	"\r_skip_command\"}\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\x12\x16\n" +

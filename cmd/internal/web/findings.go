@@ -20,6 +20,7 @@ type finding struct {
 	Age              string     // the time since then
 	Command          string     // may be empty
 	Note             string     // about the command; may be empty
+	SkipCommand      string     // may be empty
 	Examples         []finding
 	Folded           []finding // if there are any, the finding is only a line that opens them
 }
@@ -32,6 +33,9 @@ func (v *view) groupFinding(id string, f *adminpb.Finding) finding {
 	}
 	if strings.HasPrefix(shown.Command, "kcoord ") {
 		shown.Command += v.adminFlags()
+	}
+	if f.SkipCommand != nil {
+		shown.SkipCommand = table.Plain(f.GetSkipCommand()) + v.adminFlags()
 	}
 	return shown
 }

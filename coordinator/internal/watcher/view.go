@@ -7,6 +7,7 @@ import (
 	"time"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -85,6 +86,19 @@ func (w *Watcher) Reader(id, topic string, partition int32) (clientID, host stri
 		}
 	})
 	return clientID, host
+}
+
+// Pending returns the offsets of a group's open transactions. Polls do not show them.
+func (w *Watcher) Pending(id string) (all []lag.Pending, isPolled bool) {
+	w.read(id, func(g *group) {
+		isPolled = g.partition == polled
+		for _, p := range g.pending {
+			for _, e := range p.entries {
+				all = append(all, lag.Pending{Partition: entity.PartitionOf(e.topic, e.partition), ProducerID: p.producer})
+			}
+		}
+	})
+	return all, isPolled
 }
 
 // read calls see under the lock if the watcher has a group.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -92,6 +93,15 @@ func (c *Client) Metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 		case <-time.After(c.Timeout / 10):
 		}
 	}
+}
+
+// Bootstrap returns the advertised address of the broker with the lowest id, or "" after a failure.
+func (c *Client) Bootstrap(ctx context.Context) string {
+	found, err := c.client.BrokerMetadata(ctx)
+	if err != nil || len(found.Brokers) == 0 {
+		return ""
+	}
+	return net.JoinHostPort(found.Brokers[0].Host, fmt.Sprint(found.Brokers[0].Port))
 }
 
 // Explain explains why a whole request failed. The errors of single partitions are in the response.

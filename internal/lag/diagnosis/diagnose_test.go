@@ -56,11 +56,14 @@ func TestDiagnose(t *testing.T) {
 		change     func(*Facts)
 		want, text string // the kinds with their durations, and a part of the first text and its command
 	}{
-		"late, but steady":   {func(*Facts) {}, "", ""},
-		"a second behind":    {func(f *Facts) { f.Age, f.Waited, f.Slowest.Age, f.Trend = second, 0, second, 99; f.lastCommit(hour) }, "", ""},
-		"no commit":          {func(f *Facts) { f.lastCommit(8 * minute); f.Past.Reader = Client{"c", "/h"} }, "stuck 8m0s", `t-2, with a lag of 600 records. The partition belongs to client "c" at /h.`},
-		"idle until lately":  {func(f *Facts) { f.lastCommit(day) }, "stuck 10m0s", "kcoord groups history 'a b'"},
-		"repeats its offset": {func(f *Facts) { f.Past.StillSince, f.Trend = ago(7*minute), 60 }, "stuck 7m0s", ""},
+		"late, but steady":       {func(*Facts) {}, "", ""},
+		"a second behind":        {func(f *Facts) { f.Age, f.Waited, f.Slowest.Age, f.Trend = second, 0, second, 99; f.lastCommit(hour) }, "", ""},
+		"no commit":              {func(f *Facts) { f.lastCommit(8 * minute); f.Past.Reader = Client{"c", "/h"} }, "stuck 8m0s", `t-2, with a lag of 600 records. The partition belongs to client "c" at /h.`},
+		"idle until lately":      {func(f *Facts) { f.lastCommit(day) }, "stuck 10m0s", "--topic t --partition 2 --offset 1000 --max-messages 1 kcoord offsets reset 'a b' --topic t:2 --to-offset 1001"},
+		"after a marker":         {func(f *Facts) { f.lastCommit(day); f.Slowest.Record = 1001 }, "stuck 10m0s", "--to-offset 1002"},
+		"without a member":       {func(f *Facts) { f.lastCommit(day); f.Slowest.IsUnassigned = true }, "stuck 10m0s", "none has the partition"},
+		"a pending first offset": {func(f *Facts) { f.Uncommitted, f.PendingBlocker = 1, &Blocker{TransactionalID: "x"} }, "not-judged", "kcoord txns describe x"},
+		"repeats its offset":     {func(f *Facts) { f.Past.StillSince, f.Trend = ago(7*minute), 60 }, "stuck 7m0s", ""},
 		"has just started": {func(f *Facts) {
 			f.Rebalanced, f.Past.StillSince, f.Past.MembersSince = ago(second), ago(hour), ago(second)
 		}, "not-judged", "have not moved offset 1000 of t-2 yet"},
@@ -141,7 +144,7 @@ func TestDiagnose(t *testing.T) {
 				got[len(got)-1] += fmt.Sprint(" ", now.Sub(found.Since))
 			}
 			text, command := Explain(f, found.Kind, now)
-			texts = append(texts, text+" "+command)
+			texts = append(texts, text+" "+command+" "+SkipCommand(f, found.Kind, now))
 		}
 		if strings.Join(got, ", ") != tc.want || len(texts) > 0 && !strings.Contains(texts[0], tc.text) {
 			t.Errorf("%s: %q and %q, not %q and %q", name, got, texts, tc.want, tc.text)

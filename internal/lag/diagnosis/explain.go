@@ -19,10 +19,7 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case LostRecords:
 		text, command = "has lost "+records(f.Lost)+", which the broker deleted before the group read them", offsets
 	case Stuck:
-		if f.isBlocked(now) || f.Blocker != nil && f.Blocker.Started.IsZero() {
-			return f.explainBlocked()
-		}
-		text, command = f.explainStuck(), events
+		return f.explainStuck(now)
 	case NoMembers:
 		text, command = "has no members", events
 		if f.hasOutsiderCommitted() {
@@ -56,6 +53,9 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 		text, command = fmt.Sprintf("has had no consumers for %s, and is %s behind. Delete it if nobody needs it", span(now.Sub(since)), records(f.Records)), events
 	case NotJudged:
 		text = "could not be judged: " + f.explainDoubt(now)
+		if f.PendingBlocker != nil && f.doubt(now) == lacksCommits {
+			return f.PendingBlocker.explain(text + waitsForOffsets)
+		}
 	}
 	if f.IsShare { // it has neither a history nor committed offsets
 		command = describe
@@ -101,37 +101,6 @@ func (r *Retention) end(now time.Time) string {
 		return "in " + span(left)
 	}
 	return "at any time"
-}
-
-func (p *Partition) explain() string {
-	return fmt.Sprintf("is stuck at offset %d of %s-%d, with a lag of %s", p.Offset, p.Topic, p.Number, records(p.Records))
-}
-
-func (f *Facts) explainStuck() string {
-	text := f.Slowest.explain()
-	if f.Slowest.IsUnassigned {
-		text += ". The members subscribe to the topic, but none has the partition. Restart one of them to cause a rebalance"
-	} else if f.Past.Reader != (Client{}) {
-		text += ". The partition belongs to " + f.Past.Reader.String()
-	}
-	if n := f.Slowest.Others; n > 0 {
-		text += ". The offset also stands in " + count(int64(n), "other partition")
-	}
-	return text
-}
-
-func (f *Facts) explainBlocked() (text, command string) {
-	text = f.Slowest.explain() + ". Consumers with isolation.level=read_committed wait there for "
-	switch b := f.Blocker; {
-	case b.IsAtBroker:
-		text += fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
-		return text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse the broker's ids
-	case b.TransactionalID != "":
-		return text + fmt.Sprintf("the open transaction %q.", b.TransactionalID), shell.Command("kcoord txns describe %s", b.TransactionalID)
-	case b.ProducerID >= 0:
-		return text + fmt.Sprintf("an open transaction of producer %d.", b.ProducerID), "kcoord txns find-hanging"
-	}
-	return text + "an open transaction.", "kcoord txns find-hanging"
 }
 
 func (r *Reset) explain() (text string) {

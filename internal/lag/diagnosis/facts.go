@@ -13,6 +13,7 @@ type Facts struct {
 	// Unjudged says why the other facts may be missing or out of date, or is empty.
 	Unjudged      string
 	MirrorProblem string
+	Bootstrap     string // the address of a broker, for commands; empty: unknown
 
 	Committed        time.Time // of the latest commit or reset
 	Rebalanced       time.Time // without members, this is when the last one left
@@ -44,6 +45,8 @@ type Facts struct {
 
 	Slowest Partition
 	Blocker *Blocker // of the partition Slowest; may be nil
+	// PendingBlocker has pending offsets in the group. It may be nil.
+	PendingBlocker *Blocker
 
 	// RecordRetention is that of the topic whose waiting records are closest to their deletion.
 	RecordRetention Retention
@@ -60,6 +63,7 @@ type Partition struct {
 	Topic           string
 	Number          int32
 	Offset, Records int64
+	Record          int64         // the offset of its first waiting record; markers and gaps may precede it
 	Age             time.Duration // of its first waiting record
 	Committed       time.Time     // the earliest known commit of this offset
 	// StillSince is a time since which neither the offset has moved, nor the group has gained its first member.
@@ -73,7 +77,7 @@ type Partition struct {
 	IsUnassigned bool
 }
 
-// Blocker is an open transaction at a group's offset.
+// Blocker is an open transaction that a group waits for.
 type Blocker struct {
 	TransactionalID string // empty: unknown
 	ProducerID      int64  // -1: unknown

@@ -137,7 +137,11 @@ func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicP
 			producers[o.TopicPartition] = d
 		}
 	}
-	own, err := f.ownTxns(ctx, producers)
+	var ids []int64
+	for _, d := range producers {
+		ids = append(ids, d.ProducerID)
+	}
+	own, err := f.ownTxns(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
@@ -155,16 +159,12 @@ func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicP
 
 // ownTxns returns the open transactions of some producers, by producer id. It leaves out those that kcoord
 // does not coordinate.
-func (f blockerFinder) ownTxns(ctx context.Context, producers map[entity.TopicPartition]kadm.DescribedProducer) (map[int64]txn.Explanation, error) {
+func (f blockerFinder) ownTxns(ctx context.Context, producers []int64) (map[int64]txn.Explanation, error) {
 	known := map[int64]txn.Explanation{}
 	if len(producers) == 0 {
 		return known, nil
 	}
-	list := txn.List{LongerThan: -1}
-	for _, d := range producers {
-		list.ProducerIDs = append(list.ProducerIDs, d.ProducerID)
-	}
-	listed, err := inspect.ListTxns(ctx, f.inspector.Coordinator, list)
+	listed, err := inspect.ListTxns(ctx, f.inspector.Coordinator, txn.List{ProducerIDs: producers, LongerThan: -1})
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ type suspects struct {
 	// late has the late groups whose history matters. positions has the late partitions of those that may have consumers.
 	late      []string
 	positions map[lag.Position]bool
+	silent    []silentGroup
 
 	hasMembersAtBroker, hasIdleAtBroker bool
 	mirrorProblems                      map[string]string
@@ -34,6 +35,9 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 			found.hasIdleAtBroker = found.hasIdleAtBroker || g.Members == 0 && g.IsLate()
 		} else if problem := s.node.MirrorStatus(g.ID).Problem; problem != "" {
 			found.mirrorProblems[g.ID] = problem
+		}
+		if silent, is := silentGroupOf(&g); is {
+			found.silent = append(found.silent, silent)
 		}
 		if !g.IsLate() {
 			continue
@@ -65,12 +69,18 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 	e := lag.Evidence{OwnRetention: lag.Setting{Time: s.node.OffsetsRetention()}, MirrorProblems: found.mirrorProblems}
 	var (
 		wg       sync.WaitGroup
-		panicked [5]error
+		panicked [7]error
 	)
 	for i, find := range [len(panicked)]func(){
 		func() { e.Pasts, e.Failure = s.readPasts(ctx, snapshot, logs, found.late, previous.Pasts) },
 		func() { e.RecordRetention = s.logs.RecordRetention(ctx, slices.Collect(maps.Keys(found.lateTopics))) },
 		func() { e.Blockers = blockerFinder{inspect.Of(s.node), s.logs}.blockersAt(ctx, found.positions, logs) },
+		func() { e.PendingBlockers = s.pendingBlockers(ctx, found.silent) },
+		func() {
+			if len(found.positions) > 0 {
+				e.Bootstrap = s.logs.Bootstrap(ctx)
+			}
+		},
 		func() {
 			if found.hasIdleAtBroker {
 				e.BrokerRetention = s.logs.OffsetRetention(ctx)

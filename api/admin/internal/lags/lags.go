@@ -41,6 +41,7 @@ type Brokers interface {
 	DescribeTxns(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error)
 	RecordRetention(ctx context.Context, topics []string) map[string]lag.Setting
 	OffsetRetention(context.Context) lag.Setting
+	Bootstrap(context.Context) string
 	RebalancingGroups(context.Context) []string
 }
 

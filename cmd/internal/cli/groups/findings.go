@@ -36,6 +36,9 @@ func formatFindings(g *adminpb.DescribedGroup, width int) string {
 		if command := f.GetCommand(); command != "" && command != shell.Command("kcoord groups describe %s", g.GetGroup()) {
 			fmt.Fprintf(&text, "  %-12s %s\n", "next", table.Plain(command))
 		}
+		if f.SkipCommand != nil {
+			fmt.Fprintf(&text, "  %-12s stop the consumers, and run\n  %-12s %s\n", "to skip it", "", table.Plain(f.GetSkipCommand()))
+		}
 	}
 	return text.String()
 }

@@ -1,0 +1,69 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// The name of a transaction ends these sentences.
+const (
+	waitsForRecords = ". Consumers with isolation.level=read_committed wait there for "
+	waitsForOffsets = ". Consumers cannot fetch the group's offsets while some are pending in "
+)
+
+// blocker returns the transaction that a stuck group waits for, or nil, and the sentence that says so.
+func (f *Facts) blocker(now time.Time) (_ *Blocker, waitsFor string) {
+	if f.isBlocked(now) || f.Blocker != nil && f.Blocker.Started.IsZero() {
+		return f.Blocker, waitsForRecords
+	}
+	return f.PendingBlocker, waitsForOffsets
+}
+
+func (f *Facts) explainStuck(now time.Time) (text, command string) {
+	p := &f.Slowest
+	text = fmt.Sprintf("is stuck at offset %d of %s-%d, with a lag of %s", p.Offset, p.Topic, p.Number, records(p.Records))
+	if b, waitsFor := f.blocker(now); b != nil {
+		return b.explain(text + waitsFor)
+	}
+	if p.IsUnassigned {
+		text += ". The members subscribe to the topic, but none has the partition. If no rebalance runs, restart one of them."
+		return text, shell.Command("kcoord groups history %s", f.Group)
+	}
+	if f.Past.Reader != (Client{}) {
+		text += ". The partition belongs to " + f.Past.Reader.String()
+	}
+	if p.Others > 0 {
+		text += ". The offset also stands in " + count(int64(p.Others), "other partition")
+	}
+	const show = "kafka-console-consumer.sh --bootstrap-server %s --topic %s --partition %s --offset %s --max-messages 1"
+	return text + ". The next command shows the first record that waits.", shell.Command(show, cmp.Or(f.Bootstrap, "BROKER"), p.Topic, p.Number, p.firstRecord())
+}
+
+func (p *Partition) firstRecord() int64 { return max(p.Offset, p.Record) }
+
+// SkipCommand returns the command that skips the record at which a group is stuck. It is empty for other findings and causes.
+// The command needs a group without members.
+func SkipCommand(f *Facts, kind Kind, now time.Time) string {
+	p := &f.Slowest
+	if b, _ := f.blocker(now); kind != Stuck || b != nil || p.IsUnassigned || f.IsShare {
+		return ""
+	}
+	return shell.Command("kcoord offsets reset %s --topic %s:%s --to-offset %s", f.Group, p.Topic, p.Number, p.firstRecord()+1)
+}
+
+// explain ends a sentence with the name of the transaction.
+func (b *Blocker) explain(start string) (text, command string) {
+	switch {
+	case b.IsAtBroker:
+		text = fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
+		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse the broker's ids
+	case b.TransactionalID != "":
+		return start + fmt.Sprintf("the open transaction %q.", b.TransactionalID), shell.Command("kcoord txns describe %s", b.TransactionalID)
+	case b.ProducerID >= 0:
+		return start + fmt.Sprintf("an open transaction of producer %d.", b.ProducerID), "kcoord txns find-hanging"
+	}
+	return start + "an open transaction.", "kcoord txns list --state Ongoing"
+}
