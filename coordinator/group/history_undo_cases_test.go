@@ -38,7 +38,7 @@ func TestUndoCases(t *testing.T) {
 		"retention passes through a burst":     {"assign app 100 101 102; reset 900; assign app 901 902 1100 1101; wait 72; start 1000", "102", lists},
 		"retention passes through a usual one": {"assign app 100 200 300; reset 900; assign app 1000 1100; assign app 1200 1300; wait 72; start 1150", "300", exact},
 		"a jump with one deleted head":         {"member app 100/100 200/200 300/300 400/400 4800/4800 4900/4900; start 450/0", "400/400", exact},
-		"a jump beside retention":              {"member app 100/100 200/200 300/300 400/400 500/4800 600/4900; start 450/0", "400/400", exact},
+		"a jump beside retention":              {"member app 100/100 200/200 300/300 400/400 500/4800 600/4900; start 450/0", "400/400", lists},
 		"only one partition is overtaken":      {"member app 100/100 200/200 300/300 4800/400 4900/500; start 450/0", "300", exact},
 		"each process commits once":            {"member app 10 20; reset 900; member app 910 920; wait 2" + strings.Repeat("; member app +10 +10; member app +10; wait 1", 6), "20", exact},
 	} {
@@ -93,6 +93,7 @@ func (s *story) play(words []string) {
 		}
 		s.ask(r)
 	case "start":
+		s.startsMoved = s.h.Now
 		for p, start := range s.offsets(words[1]) {
 			s.starts[p] = start
 		}

@@ -68,6 +68,7 @@ type story struct {
 
 	connections uint64
 	starts      []int64 // of the logs
+	startsMoved time.Time
 	accident    string
 	before      map[int32]int64 // the offsets that the accident has changed
 	others      map[int32]int64 // those of the other partitions at that time
@@ -94,6 +95,14 @@ func newStory(fail func(string, ...any), seed uint64) *story {
 }
 
 func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
+	s := beginStory(fail, seed, isSubtle)
+	s.haveAccident()
+	s.check()
+	return s
+}
+
+// beginStory plays the time before the accident.
+func beginStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
 	s := newStory(fail, seed)
 	s.isSubtle = isSubtle
 	s.style, s.naming = pick(s, "members", "transactions", "assign", "tasks"), pick(s, "fixed", "default", "fresh")
@@ -122,8 +131,6 @@ func playStory(fail func(string, ...any), seed uint64, isSubtle bool) *story {
 		s.run(1 + s.IntN(12))
 	}
 	s.pause()
-	s.haveAccident()
-	s.check()
 	return s
 }
 
@@ -377,6 +384,13 @@ func (s *story) events() []history.Event {
 			index[string(r.Key)], events = len(events), append(events, e)
 		}
 	}
+	for _, e := range events { // as the admin API does just after each commit
+		for _, c := range e.Changes {
+			if start := s.starts[c.Partition]; e.IsCommit && s.startsMoved.Sub(e.At) < history.RecentCommit && 0 <= c.Before.Offset && c.Before.Offset < start && start < c.After.Offset {
+				events = append(events, history.Event{At: e.At, Kind: history.Committed, Starts: []history.LogStart{{Topic: "t", Partition: c.Partition, Commit: e.At, Offset: start}}})
+			}
+		}
+	}
 	s.h.Need("g")
 	current, _ := s.h.Machine.Sample("g", nil)
 	return restore.Judge(events, history.Event{At: s.h.Now, Changes: current}, func([]string) map[restore.Partition]history.Position {
@@ -388,13 +402,18 @@ func (s *story) events() []history.Event {
 	})
 }
 
-func (s *story) check() {
-	events, current := s.events(), map[restore.Partition]int64{}
+func (s *story) current() map[restore.Partition]int64 {
+	current := map[restore.Partition]int64{}
 	for p := range int32(len(s.ends)) {
 		if offset := s.stored(p); offset >= 0 {
 			current[restore.Partition{Topic: "t", Number: p}] = offset
 		}
 	}
+	return current
+}
+
+func (s *story) check() {
+	events, current := s.events(), s.current()
 	for _, e := range events {
 		if len(e.Changes) > 0 {
 			s.tell("event %d by %s, doubt %d: %d partitions, the first from %d to %d", e.Kind, e.By.ClientID, e.Doubt, len(e.Changes), e.Changes[0].Before.Offset, e.Changes[0].After.Offset)

@@ -33,7 +33,8 @@ const (
 	fieldSource
 	fieldPresumed // has the fields of an actor
 
-	fieldTxn protowire.Number = 20 // see appendTxn
+	fieldTxn   protowire.Number = 20 // see appendTxn
+	fieldStart protowire.Number = 21 // repeated; see appendLogStart
 )
 
 const (
@@ -80,6 +81,9 @@ func AppendEvent(b []byte, e Event) []byte {
 	if e.Txn != nil {
 		b = appendBytes(b, fieldTxn, appendTxn(nil, e.Txn))
 	}
+	for _, s := range e.Starts {
+		b = appendBytes(b, fieldStart, appendLogStart(nil, s))
+	}
 	return b
 }
 
@@ -114,6 +118,10 @@ func DecodeEvent(b []byte) (Event, bool) {
 			e.Since = instant(n)
 		case fieldTxn:
 			e.Txn, ok = decodeTxn(text)
+			return ok
+		case fieldStart:
+			s, ok := decodeLogStart(text)
+			e.Starts = append(e.Starts, s)
 			return ok
 		case fieldSource:
 			e.Source = Source(n)

@@ -68,9 +68,25 @@ type Event struct {
 	// Presumed stands in for By in an event of the broker, whose log names no senders. It is the member that had the
 	// partitions, or the one that came or went. For other commits it only tells senders apart. Never show it as the author.
 	Presumed Actor
-	// Doubt is never stored. It is a result of restore.Judge.
-	Doubt Doubt
+	// Starts has log starts that an earlier commit has passed. Such an event has the kind Committed, and no changes.
+	// restore.Judge moves them to the Jump.
+	Starts []LogStart
+	// Doubt and Standing are never stored. They are results of restore.Judge.
+	Doubt    Doubt
+	Standing Standing
 }
+
+// Standing says what kcoord may claim about an event.
+type Standing uint8
+
+const (
+	// Fact is the only standing on which findings, alerts and advice rest.
+	Fact Standing = iota
+	// Suspicion is a forward commit that may have skipped records. The history shows it, and its Detail says "may have".
+	Suspicion
+	// Ordinary is a consumer's forward commit. Only an undo offers it, because a tool can behave like a consumer.
+	Ordinary
+)
 
 // Source says how kcoord has learned of an event. The values are stored, so they never change.
 type Source uint8
@@ -97,7 +113,7 @@ func (e *Event) GoesBack() bool {
 // EndsLostTime reports whether the history lacks the time before the event.
 func (e *Event) EndsLostTime() bool { return e.Kind == Restored || e.Kind == Gap }
 
-// Doubt says how well an event can be told from the ordinary work of consumers.
+// Doubt says how well an event can be told from the ordinary work of consumers. It decides whether an undo may choose the event.
 type Doubt uint8
 
 const (

@@ -101,5 +101,9 @@ func (j *Journal) nextKey(name entity.Name, e Event) Key {
 
 func written(k Key, e Event, replacedBytes int) (Record, Written) {
 	rec := Record{k.Bytes(), AppendEvent(nil, e)}
-	return rec, Written{k, rec.size() - replacedBytes, HintOf(&e)}
+	w := Written{Key: k, Bytes: rec.size() - replacedBytes, Hint: HintOf(&e)}
+	if e.IsCommit && slices.ContainsFunc(e.Changes, func(c Change) bool { return c.Before.Offset >= 0 }) {
+		w.Commit = string(rec.Value)
+	}
+	return rec, w
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
 )
@@ -25,6 +26,8 @@ type Written struct {
 	Key
 	Bytes int // of the key and the value; for a repeated event, by how much they have grown
 	Hint  Hint
+	// Commit is the stored form of the event if it is a commit that replaces an offset. Otherwise it is empty.
+	Commit string
 }
 
 // Hint says why a diagnosis may have to read the history of a group.
@@ -32,9 +35,10 @@ type Hint uint8
 
 const (
 	NoHint Hint = iota
-	// MayBeReset means that restore.Judge may find a reset in the event, or that the event deletes offsets.
+	// MayBeReset means that restore.Mistakes may find a mistake in the event.
 	MayBeReset
 	IsRebalance
+	IsExpiry
 )
 
 // HintOf returns the hint for an event. It has none for the first commit after a restart, because all groups have one.
@@ -43,13 +47,34 @@ func HintOf(e *Event) Hint {
 		step := c.After.Offset - c.Before.Offset
 		return c.Before.Offset >= 0 && c.Committer != UnknownCommitter && step > MinJump && step/JumpFactor > c.Usual.Records()
 	}
-	switch {
-	case e.Kind == Rebalanced:
+	switch e.Kind {
+	case Rebalanced:
 		return IsRebalance
-	case (e.Kind == OffsetsDeleted || e.Kind == GroupDeleted) && e.Detail != TopicDeleted && len(e.Changes) > 0:
+	case Reset, Rewind:
 		return MayBeReset
-	case e.Kind == Reset, e.Kind == Rewind, e.Kind == Committed && !e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump):
-		return MayBeReset
+	case Committed:
+		if len(e.Starts) > 0 || !e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump) {
+			return MayBeReset
+		}
+	case OffsetsDeleted, GroupDeleted:
+		if e.Detail != TopicDeleted && len(e.Changes) > 0 {
+			return MayBeReset
+		}
+	case OffsetsExpired, GroupExpired:
+		if len(e.Changes) > 0 {
+			return IsExpiry
+		}
 	}
 	return NoHint
 }
+
+// News describes the events that a node has written in some time.
+type News struct {
+	// Changed has the groups whose mistakes may have changed, each with the time of its first new event.
+	Changed map[string]time.Time
+	// Commits has the recent events of commits.
+	Commits []Written
+}
+
+// RecentCommit is the age up to which a commit is compared with the start of its log. See LogStart.
+const RecentCommit = 30 * time.Second

@@ -10,18 +10,17 @@
 // commits (see history.Habit), and Judge decides later what they were. By then a consumer has usually gone on, and a tool
 // has come once. The first line that applies decides:
 //
-//	the sender                                           the commit                                 the result
-//	has a tool's client id, and commits only a few times any                                        Reset
-//	has never gone on in any partition                   follows those of members, or goes back     Reset
-//	                                                     jumps over the start of the log            Jump
-//	                                                     goes further than usual                    Reset, likely
-//	                                                     goes on from a reset                       no event
-//	                                                     any other                                  SingleCommit, possible
-//	is a consumer                                        goes back                                  Rewind
-//	                                                     jumps over the start of the log            Jump
-//	                                                     goes much further than before and after    Jump, doubtful
-//	                                                     is the only one of its process             SingleCommit, possible
-//	                                                     any other                                  no event
+//	the commit                                                       kind                  standing
+//	reaches an empty group that normally has members                 Reset                 fact
+//	goes back                                                        Reset or Rewind       fact
+//	has a tool's client id, and follows a consumer's commits         Reset                 fact, unless a member sent it
+//	passes a log start that kcoord saw at that time                  Jump                  fact
+//	passes the present log start with a large step                   Jump                  suspicion
+//	is a member's, and unusual                                       Jump or SingleCommit  ordinary
+//	goes much further than usual, or is its sender's only one        Jump or SingleCommit  ordinary or suspicion
+//	any other                                                        no event
+//
+// Only facts become Mistakes, and thus findings.
 //
 // Undo reverses the latest change only if no other one can be meant: see history.Doubt.
 package restore

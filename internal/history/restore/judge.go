@@ -3,6 +3,7 @@ package restore
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kcoord/kcoord/internal/history"
 )
@@ -10,22 +11,21 @@ import (
 // Evidence are the kinds of stored events that Judge needs.
 var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored, history.Gap}, Changes...)
 
-// The details of the events that Judge has found.
+// The details of the events that Judge has found. All but the first are suspicions.
 const (
-	cameOnce     = "the client came only once"
-	maybeTool    = "probably a tool, because the group had no members"
-	mayBeWork    = "an application may commit with this client id"
 	pastDeleted  = "the broker had deleted the next records"
 	mayBeDeleted = "the broker may have deleted the next records"
-	muchFurther  = "much further than usual"
-	smallStep    = "a step of the usual size"
+	cameOnce     = "it may have been a tool, because it committed only once"
+	mayBeWork    = "it may have been a tool, or an application with a tool's client id"
+	muchFurther  = "it may have skipped records, or read a burst"
+	smallStep    = "it may have been a tool, but the step has the usual size"
 	betweenPolls = "a consumer may have read these records between two polls"
 )
 
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
 type LogStarts func(topics []string) map[Partition]history.Position
 
-// Judge gives the commits among the events their final kinds and doubts, and removes those that are ordinary work.
+// Judge gives the commits among the events their final kinds, doubts and standings. It removes those that no undo offers.
 // The argument current is a sample of the group's offsets now. Judge calls starts at most once.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
 	moves, tracks := make([][]move, len(events)), map[Partition]track{}
@@ -34,7 +34,9 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 			moves[i] = make([]move, len(e.Changes))
 			for j, c := range e.Changes {
 				moves[i][j] = move{Change: &e.Changes[j], event: e}
-				tracks[partitionOf(c)] = append(tracks[partitionOf(c)], &moves[i][j])
+				if c.Before.Offset != c.After.Offset {
+					tracks[partitionOf(c)] = append(tracks[partitionOf(c)], &moves[i][j])
+				}
 			}
 		}
 	}
@@ -44,7 +46,6 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 	}
 	for p, t := range tracks {
 		t.link(now[p])
-		t.findFresh(current.At)
 		t.findOutsiders()
 		t.findConsumers(consumers)
 	}
@@ -52,28 +53,22 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 		if m.toolRun != nil {
 			return m.toolRun.isConsumer()
 		}
-		return m.event.IsCommit && consumers[clientOf(m.event)]
+		return m.event.IsCommit && !m.isWhileEmpty && consumers[clientOf(m.event)]
 	}
 	for _, t := range tracks {
 		t.countToolRuns(consumers)
+		t.findWhileEmpty(isConsumer)
 		t.measure(isConsumer)
 	}
 	findDeleted(tracks, starts)
+	addStarts(tracks, events)
 
 	for i, e := range events {
 		switch ms := verdict(moves[i]); {
 		case e.Kind == history.OffsetsExpired: // an expiry is routine, so the operator may mean an earlier accident
 			e.Doubt = history.Likely
-		case !e.IsCommit:
-		case ms.any(isConsumer):
-			e = ms.ofConsumer(e)
-		case e.Sender().HasToolID():
-			e = ms.ofTool(e)
-		default:
-			e = ms.ofVisitor(e)
-		}
-		if e.Source == history.BrokerPoll && e.IsCommit && e.Kind != history.Committed && !verdict(moves[i]).any((*move).isBack) {
-			e.Doubt, e.Detail = history.Possible, betweenPolls
+		case e.IsCommit && ms.any(func(m *move) bool { return m.Before.Offset != m.After.Offset }):
+			e = ms.ofCommit(e, ms.any(isConsumer))
 		}
 		if e.Kind != history.Committed {
 			judged = append(judged, e)
@@ -101,6 +96,26 @@ func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	}
 }
 
+// addStarts gives the moves the log starts that kcoord has stored for them.
+func addStarts(tracks map[Partition]track, events []history.Event) {
+	for _, e := range events {
+		for _, s := range e.Starts {
+			for _, m := range tracks[Partition{Topic: s.Topic, Number: s.Partition}] {
+				if m.event.At.Equal(s.Commit) && m.Before.Offset < s.Offset && s.Offset <= m.After.Offset {
+					m.start, m.crossesStart = &s, true
+				}
+			}
+		}
+	}
+}
+
+// IsPurged reports whether a topic is one of those in which Kafka Streams deletes the records that it has read.
+func IsPurged(topic string) bool {
+	suffixes := []string{"-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
+	isUnnamedJoin := strings.Contains(topic, "-KTABLE-FK-JOIN-SUBSCRIPTION-")
+	return isUnnamedJoin || slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(topic, s) })
+}
+
 // IsOtherTopic reports whether two topic ids are known, and differ.
 func IsOtherTopic(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
 
@@ -125,38 +140,75 @@ func (v verdict) changes(isWanted func(*move) bool) (all []history.Change) {
 	return all
 }
 
+// ofCommit judges a commit that has moved an offset.
+func (v verdict) ofCommit(e history.Event, isConsumer bool) history.Event {
+	switch {
+	case v.any(func(m *move) bool { return m.isWhileEmpty }):
+		e.Kind = history.Reset
+		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an undo may mean both
+			e.Doubt = history.Likely
+		}
+		return e
+	case isConsumer:
+		e = v.ofConsumer(e)
+	case e.Sender().HasToolID():
+		e = v.ofTool(e)
+	default:
+		e = v.ofVisitor(e)
+	}
+	e.Standing = v.standing(&e)
+	if e.Standing != history.Fact && e.Source == history.BrokerPoll {
+		e.Doubt, e.Detail = history.Possible, betweenPolls
+	}
+	return e
+}
+
+// standing decides what kcoord may claim about a commit that has its final kind.
+func (v verdict) standing(e *history.Event) history.Standing {
+	isSameConnection := e.Source == history.Coordinated && !v.any(func(m *move) bool { return m.Committer != history.SameCommitter })
+	hasEpochs := e.Source != history.Coordinated && v.any(func(m *move) bool { return m.After.LeaderEpoch >= 0 })
+	switch {
+	case v.any((*move).isBack), e.Detail == pastDeleted, e.Kind == history.Reset && e.Detail == "":
+		return history.Fact
+	case e.Detail == mayBeDeleted, e.Source == history.BrokerPoll && v.any((*move).dropsEpoch):
+		return history.Suspicion
+	case e.Sender().IsMember() && !e.Sender().HasToolID(), isTransaction(v[0].event), isSameConnection, hasEpochs:
+		return history.Ordinary
+	}
+	return history.Suspicion
+}
+
+// ofTool judges a client with a tool's id. MirrorMaker and other applications commit with such an id, too.
 func (v verdict) ofTool(e history.Event) history.Event {
 	e.Kind = history.Reset
-	if !v.any((*move).isBack) && v.any(func(m *move) bool { return !m.toolRun.isShort() }) {
+	switch {
+	case v.any((*move).isBack):
+	case v.any(func(m *move) bool { return m.toolRun != nil && !m.toolRun.isShort() }):
 		e.Doubt, e.Detail = history.Likely, mayBeWork
+	case e.Sender().IsMember(), v.any(func(m *move) bool { return m.isKeptByTool }):
+		e.Detail = mayBeWork
 	}
 	return e
 }
 
 // ofVisitor judges a client with an unknown id that has never gone on.
 func (v verdict) ofVisitor(e history.Event) history.Event {
-	isOutsider := v.any(func(m *move) bool { return m.isOutsider && m.followsMember })
-	isFar := v.any(func(m *move) bool { return m.isBack() || m.isForward() && !m.isRereading && m.step()/2 > m.expected })
-	onlyCreates := !v.any(func(m *move) bool { return !m.isFirst() })
-	// The broker's log has no client ids. But a commit that looks like the reset before it is probably another one.
-	isSameTool := func(m *move) bool {
-		return m.followsTool && m.followsMember && m.Committer == history.NewSession && !e.Sender().IsMember()
-	}
-	e.Kind = history.Reset
+	isFar := v.any(func(m *move) bool { return m.isForward() && !m.isRereading && m.step()/2 > m.expected })
 	switch {
-	case isOutsider && (isFar || onlyCreates), v.any((*move).isFarBack):
-	case !isOutsider && v.any((*move).isPastDeleted):
+	case v.any((*move).isFarBack):
+		e.Kind = history.Reset
+	case v.any((*move).isBack):
+		e.Kind, e.Doubt = history.Reset, history.Likely
+	case v.any((*move).isPastDeleted):
 		e = v.pastDeleted(e)
-	case onlyCreates:
+	case !v.any((*move).isForward):
 		e.Kind = history.Committed
-	case e.Source != history.Coordinated && !e.Sender().IsMember() && (isOutsider || isFar || v.any(isSameTool)):
-		e.Doubt, e.Detail = history.Likely, maybeTool
-	case isOutsider, isFar:
-		e.Doubt, e.Detail = history.Likely, cameOnce
-	case v.any(func(m *move) bool { return m.followsTool && (e.Sender().IsMember() || m.step()/2 <= m.expected) }):
+	case isFar:
+		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Likely, cameOnce
+	case e.Kind != history.Reset && v.any(func(m *move) bool { return m.followsTool && (e.Sender().IsMember() || m.step()/2 <= m.expected) }):
 		e.Kind = history.Committed
 	default:
-		e.Kind, e.Doubt = history.SingleCommit, history.Possible
+		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, cameOnce
 	}
 	return e
 }
@@ -172,20 +224,20 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 		// A tool may share the consumer's client id, and move other partitions forward.
 		mayBeTool := !wentOn && (isFar || v.any(func(m *move) bool { return m.Committer != history.SameCommitter }))
 		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || mayBeTool && m.isForward() })
-	case v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
+	case v.any((*move).hasPassedLost), v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
 		e = v.pastDeleted(e)
-		e.Changes = v.changes(func(m *move) bool { return m.crossesStart || m.isLone })
+		e.Changes = v.changes(func(m *move) bool { return m.crossesStart || m.isLone || m.isJump })
 		if v.any(func(m *move) bool { return m.isLone && !m.crossesStart }) { // a tool, or a backlog
 			e.Doubt = max(e.Doubt, history.Likely)
 		}
 	case v.any(func(m *move) bool { return m.isJump }):
 		e.Kind, e.Doubt, e.Detail = history.Jump, history.Likely, muchFurther
-		if !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {
+		if v.isRunningMember() || !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {
 			e.Doubt = history.Possible
 		}
 		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
 	case v.any(func(m *move) bool { return m.isLone }):
-		e.Kind, e.Doubt = history.SingleCommit, history.Possible
+		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, cameOnce
 	case v.any(func(m *move) bool { return m.isStranger }):
 		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, smallStep
 	default:
@@ -194,15 +246,25 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 	return e
 }
 
+func (v verdict) isRunningMember() bool {
+	return v[0].event.Sender().IsMember() && v.any(func(m *move) bool { return m.wentOn || m.Committer == history.SameCommitter })
+}
+
 // pastDeleted makes an event a jump over deleted records. It is doubtful if the consumer may have read them before their deletion.
 func (v verdict) pastDeleted(e history.Event) history.Event {
-	e.Kind, e.Detail = history.Jump, pastDeleted
-	isLarge := func(m *move) bool { return m.crossesStart && m.isLarge() }
+	e.Kind = history.Jump
 	switch {
-	case !v.any(isLarge):
+	case v.any((*move).hasPassedLost):
+		e.Detail = pastDeleted
+		for _, m := range v {
+			if m.start != nil {
+				e.Starts = append(e.Starts, *m.start)
+			}
+		}
+	case v.any(func(m *move) bool { return m.crossesStart && m.isLarge() }):
+		e.Doubt, e.Detail = history.Likely, mayBeDeleted
+	default:
 		e.Doubt, e.Detail = history.Possible, mayBeDeleted
-	case !v.any(func(m *move) bool { return isLarge(m) && m.isFresh && !m.isRereading && !m.followsReset }):
-		e.Doubt = history.Likely
 	}
 	return e
 }

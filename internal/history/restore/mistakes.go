@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-// Mistake is a reset or a deletion that no operator has reversed. Its Result is the one that an undo of it gets. A skip
+// Mistake is a change of offsets that is a fact, and that no operator has reversed. Its Result is the one that an undo of it gets. A skip
 // includes the later resets of its partitions, because only an undo of the skip recovers the records.
 type Mistake struct {
 	Result
@@ -16,63 +16,98 @@ type Mistake struct {
 	IsDefault, HasUniqueTime bool
 	// MaySkip means that its undo may skip unread records.
 	MaySkip bool
+	// Latest is the time of the latest change that it includes.
+	Latest time.Time
 }
 
-// Mistakes returns the resets and deletions after a time that no operator has reversed, newest first. It leaves out expiries,
-// deleted topics, and changes that may be the work of consumers. The other arguments are those of Undo.
+// Mistakes returns the mistakes after a time, newest first. The other arguments are those of Undo.
 func Mistakes(events []history.Event, since time.Time, current map[Partition]int64) (found []Mistake) {
 	all, chosen := changesIn(events), Undo(events, current).Reverses
-	changesAt, isDefault, maySkip := map[int64]int{}, map[*change]bool{}, map[*change]bool{}
-	open := map[Partition]openChanges{}
-	for _, c := range slices.Backward(all) {
-		for _, at := range slices.CompactFunc(slices.Clone(c.times), time.Time.Equal) {
+	var candidates []*candidate
+	changesAt, ledgers := map[int64]int{}, map[Partition]*ledger{}
+	for _, next := range slices.Backward(all) {
+		for _, at := range slices.CompactFunc(slices.Clone(next.times), time.Time.Equal) {
 			changesAt[at.UnixMilli()]++
 		}
-		isDefault[c] = chosen.At.Equal(c.first()) && slices.EqualFunc(chosen.Changes, sorted(c.moves), isSameMove)
+		c := &candidate{change: next, latest: next.first()}
+		c.isDefault = chosen.At.Equal(c.first()) && slices.EqualFunc(chosen.Changes, sorted(c.moves), isSameMove)
 		for p := range c.moves {
-			var isMerged bool
-			open[p], isMerged = open[p].add(c, p, since)
-			maySkip[c] = maySkip[c] || isMerged
-			if o := open[p]; len(o) > 0 && o.latestMaySkip(p, since) { // it is c, or it may have included c
-				maySkip[o[len(o)-1].change] = true
+			if ledgers[p] == nil {
+				ledgers[p] = new(ledger)
 			}
+			ledgers[p].add(c, p, since)
 		}
+		candidates = append(candidates, c)
 	}
-	for _, c := range all {
-		if c.first().After(since) && c.mayBeMistake() && !c.onlyCreates() {
-			found = append(found, Mistake{c.reverse(current), isDefault[c], changesAt[c.first().UnixMilli()] == 1, maySkip[c]})
+	for _, c := range slices.Backward(candidates) {
+		if !c.first().After(since) || !c.mayBeMistake() || c.onlyCreates() {
+			continue
 		}
+		r := c.reverse(current)
+		if c.isPartlyReversed && len(r.Targets) == 0 { // the consumers had caught up in the other partitions
+			continue
+		}
+		found = append(found, Mistake{
+			Result: r, IsDefault: c.isDefault, HasUniqueTime: changesAt[c.first().UnixMilli()] == 1, MaySkip: c.maySkip, Latest: c.latest,
+		})
 	}
 	return found
 }
 
-// openChanges are the latest changes of a partition that were not reversed, oldest first.
+// candidate is a change that may be a Mistake. It loses the partitions in which it was reversed.
+type candidate struct {
+	*change
+	isDefault, maySkip, isPartlyReversed bool
+	latest                               time.Time
+}
+
+// maxLedger limits the changes of a partition that a later one can reverse.
+const maxLedger = 256
+
+// ledger follows the changes of one partition.
+type ledger struct {
+	open openChanges
+	// others has the offsets before the changes that are no mistakes.
+	others []int64
+}
+
+// openChanges are the latest mistakes in a partition that were not reversed, oldest first.
 type openChanges []*openChange
 
 type openChange struct {
-	*change
+	*candidate
 	included []int64 // the offsets before the later resets that it includes
 }
 
 // add records the move of c in a partition. It deletes the partition from the changes that c reverses, and from c itself unless
-// that stays open. The result isMerged means that c has reversed an earlier change, or has become part of one.
-func (o openChanges) add(c *change, p Partition, since time.Time) (_ openChanges, isMerged bool) {
-	m := c.moves[p]
-	if from := o.reversedFrom(c, p, since); from < len(o) {
-		for _, earlier := range o[from:] {
+// that stays open.
+func (l *ledger) add(c *candidate, p Partition, since time.Time) {
+	m, count := c.moves[p], len(l.open)
+	from := l.open.returnsTo(c, p, since)
+	isOtherUndo := c.isRepair() && slices.Contains(l.others, m.After.Offset)
+	if from == count && !isOtherUndo && l.open.replacesLatest(c, p) {
+		from = count - 1
+	}
+	switch {
+	case from < count:
+		for _, earlier := range l.open[from:] {
 			delete(earlier.moves, p)
+			earlier.isPartlyReversed = true
 		}
 		delete(c.moves, p)
-		return o[:from], true
-	}
-	if len(o) > 0 && o[len(o)-1].include(c, p, since) {
-		return o, true
-	}
-	if c.isRepair() && !isSkip(m) {
+		l.open, c.maySkip = l.open[:from], true
+	case !c.mayBeMistake():
+		l.others = append(l.others[max(len(l.others)-maxLedger, 0):], m.Before.Offset)
+	case count > 0 && l.open[count-1].include(c, p, since):
+		c.maySkip = true
+	case c.isRepair() && !isSkip(m), m.Before.Offset == m.After.Offset && m.Before.Metadata == m.After.Metadata:
 		delete(c.moves, p)
-		return o, false
+	default:
+		l.open = append(l.open[max(count-maxLedger, 0):], &openChange{candidate: c})
 	}
-	return append(o[max(len(o)-maxOpen, 0):], &openChange{change: c}), false
+	if len(l.open) > 0 && l.open.latestMaySkip(p, since) { // it is c, or it may have included c
+		l.open[len(l.open)-1].maySkip = true
+	}
 }
 
 // latestMaySkip reports whether an undo of the latest change would pass records that an earlier one has skipped.
@@ -81,7 +116,7 @@ func (o openChanges) latestMaySkip(p Partition, since time.Time) bool {
 	return !isSkip(m) && slices.ContainsFunc(o[:len(o)-1], func(earlier *openChange) bool {
 		e := earlier.moves[p]
 		isRelated := earlier.first().After(since) || e.After.Offset == m.Before.Offset
-		return isRelated && earlier.Doubt != history.Possible && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
+		return isRelated && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
 	})
 }
 
@@ -90,13 +125,16 @@ func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Off
 func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 
 // include merges the move of a later reset into a recent skip or deletion. An undo of that reset is merged too.
-func (o *openChange) include(c *change, p Partition, since time.Time) (isIncluded bool) {
+func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
 	own, m := o.moves[p], c.moves[p]
-	mayInclude := o.mayBeMistake() && o.first().After(since) && (isSkip(own) || isDeletion(own))
-	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || !c.mayBeMistake() || c.isRepair()) {
+	mayInclude := o.first().After(since) && (isSkip(own) || isDeletion(own))
+	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || c.isRepair()) {
 		return false
 	}
 	o.included = append(o.included, m.Before.Offset)
+	if !c.isRepair() {
+		o.latest = c.first()
+	}
 	if !isDeletion(own) {
 		own.After = m.After
 	}
@@ -105,27 +143,36 @@ func (o *openChange) include(c *change, p Partition, since time.Time) (isInclude
 	return true
 }
 
-// reversedFrom returns the index of the first change that c reverses in a partition, or len(o).
-func (o openChanges) reversedFrom(c *change, p Partition, since time.Time) int {
-	m := c.moves[p]
-	to := m.After.Offset
+// returnsTo returns the index of the change whose previous offset c restores in a partition, or len(o).
+func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
+	if !c.mayBeMistake() && c.Kind != history.Reset { // a consumer that catches up reverses nothing
+		return len(o)
+	}
+	to := c.moves[p].After.Offset
 	for i, earlier := range slices.Backward(o) {
+		if m := earlier.moves[p]; m.Before.Offset == m.After.Offset && m.Before.Metadata != c.moves[p].After.Metadata {
+			continue
+		}
 		// An offset of 0 proves little, because every reset to the start of a log has it.
 		if to >= 0 && to == earlier.moves[p].Before.Offset && (to > 0 || c.isRepair() || earlier.first().After(since)) {
 			return i
 		}
 	}
+	return len(o)
+}
+
+// replacesLatest reports whether c repairs the latest change in a partition, although it sets another offset.
+func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
+	m := c.moves[p]
+	to := m.After.Offset
 	if len(o) == 0 || slices.Contains(o[len(o)-1].included, to) {
-		return len(o)
+		return false
 	}
 	last := o[len(o)-1].moves[p]
 	isClamped := (c.Detail == history.Undone || c.Detail == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
 	skipsNothing := 0 <= to && to < last.Before.Offset
 	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0
-	if isClamped || skipsNothing && (c.isRepair() || replacesDeleted) {
-		return len(o) - 1
-	}
-	return len(o)
+	return isClamped || skipsNothing && (c.isRepair() || replacesDeleted)
 }
 
 func isSameMove(a, b history.Change) bool {
@@ -137,12 +184,7 @@ func (c *change) isRepair() bool {
 	return c.Detail == history.Undone || c.Detail == history.GroupRestored || strings.HasPrefix(c.Detail, history.RestoredTo)
 }
 
+// mayBeMistake is false for guesses, and for kcoord's own catching up after a restore.
 func (c *change) mayBeMistake() bool {
-	switch c.Kind {
-	case history.Reset:
-		return c.Doubt != history.Possible
-	case history.Rewind:
-		return c.Doubt == history.Certain
-	}
-	return (c.Kind == history.OffsetsDeleted || c.Kind == history.GroupDeleted) && c.Detail != history.MayHaveExpired
+	return c.Standing == history.Fact && c.Detail != history.NewerAtBroker
 }

@@ -45,11 +45,17 @@ func TestMistakes(t *testing.T) {
 		"100 reset@op a:90>500; 200 undo@op a:500>90; 300 undo@op a:90>500":     "300*",
 		"5 reset@op a:90>500; 200 reset@op a:500>0":                             "200*!",
 		"5 reset@op a:90>91; 200 reset@op a:500>0":                              "200*",
-		"100 jump a:90>500; 200 reset@op a:600>80":                              "200*!",
+		"100 jump a:90>500; 200 reset@op a:600>80":                              "100",
+		"100 jump? a:0>500; 200 reset@op a:600>0":                               "200*",
+		"100 jump a:90>500; 200 undo@op a:600>200":                              "",
+		"100 newer a:10>50":                                                     "",
+		"100 reset? a:90>500":                                                   "",
+		"100 reset@op a:90>500; 200 single a:550>900; 300 undo@op a:900>550":    "100",
+		"100 reset@op a:90>0 b:90>0; 200 sample b:>95; 300 undo@op a:0>90":      "",
 		"100 reset@op a:->500; 200 reset@op a:500>0":                            "200*",
 		"100 reset@op a:90>500; 200 restore@op a:500>700; 300 reset@op a:700>0": "200! 100",
-		"100 jump a:90>500; 200 reset@op a:600>900; 300 reset@op a:900>0":       "200!",
-		"100 drop a:90>-; 200 expire b:90>-; 300 expired c:90>-":                "",
+		"100 jump a:90>500; 200 reset@op a:600>900; 300 reset@op a:900>0":       "100",
+		"100 drop a:90>-; 200 expire b:90>-; 300 expired c:90>-":                "300* 200",
 	} {
 		events, current := parse(text), map[Partition]int64{}
 		for _, e := range events {

@@ -16,7 +16,7 @@ import (
 
 var kinds = map[string]history.Kind{
 	"sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
-	"undo": history.Reset, "restore": history.Reset, "jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
+	"undo": history.Reset, "newer": history.Reset, "restore": history.Reset, "jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
 }
 
 func number(s string) int64 {
@@ -41,12 +41,12 @@ func parse(text string) (events []history.Event) {
 		case user == "op":
 			e.By = history.Actor{User: user}
 		case isLikely:
-			e.Doubt = history.Likely
+			e.Doubt, e.Standing = history.Likely, history.Suspicion
 		case kind == "single":
-			e.Doubt = history.Possible
+			e.Doubt, e.Standing = history.Possible, history.Suspicion
 		}
 		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
-		e.Detail = map[string]string{"drop": history.TopicDeleted, "undo": history.Undone, "restore": history.RestoredTo + "a time"}[kind]
+		e.Detail = map[string]string{"drop": history.TopicDeleted, "undo": history.Undone, "newer": history.NewerAtBroker, "restore": history.RestoredTo + "a time"}[kind]
 		for _, word := range words[2:] {
 			topic, move, _ := strings.Cut(word, ":")
 			before, after, _ := strings.Cut(move, ">")

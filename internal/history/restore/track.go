@@ -17,21 +17,24 @@ type move struct {
 
 	wentOn     bool // its sender has committed again, as the same member or on the same connection
 	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
-	isFresh    bool // it is too recent for retention to have reached the records that it has read
-	toolRun    *toolRun
+	// isWhileEmpty means that members normally commit the partition, and that the group had none.
+	isWhileEmpty bool
+	isSecondTry  bool // the previous change was such a commit, too
+	toolRun      *toolRun
 
 	usual    int64 // the records in an ordinary commit; 0: unknown
 	pace     int64 // like usual, but at least the steps directly before and after this one
 	expected int64 // like pace, but with the backlog after a pause
 	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
 	isRereading, followsReset bool
-	followsTool               bool // like followsReset, but the state machine has already recorded a Reset or a deletion
-	followsMember             bool // the partition's latest consumer was a member, or is unknown
-	isJump                    bool // it goes much further than before and after
-	isLone                    bool // it has a consumer's client id, but its sender has come once
-	isStranger                bool // like isLone, but its step is ordinary
-	isMinor                   bool // the consumers have since read more records than it has passed
-	crossesStart              bool // its offset was before the present start of the log, and is now after it
+	followsTool               bool              // like followsReset, but the state machine has already recorded a Reset or a deletion
+	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
+	isJump                    bool              // it goes much further than before and after
+	isLone                    bool              // it has a consumer's client id, but its sender has come once
+	isStranger                bool              // like isLone, but its step is ordinary
+	isMinor                   bool              // the consumers have since read more records than it has passed
+	crossesStart              bool              // its offset was before the present start of the log, and is now after it
+	start                     *history.LogStart // the start that it has passed at its time, or nil
 }
 
 func (m *move) isForward() bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
@@ -84,7 +87,7 @@ func (t track) findOutsiders() {
 			continue
 		}
 		m.isOutsider = !m.wentOn
-		if i > 0 && !t[i-1].event.Sender().IsMember() {
+		if i > 0 && t[i-1].event.IsCommit && !t[i-1].event.Sender().IsMember() {
 			continue
 		}
 		last := i
@@ -180,6 +183,44 @@ func (t track) findConsumers(consumers map[client]bool) {
 	}
 }
 
+// findWhileEmpty sets the fields isWhileEmpty and isKeptByTool. Both depend on the partition's earlier committers.
+func (t track) findWhileEmpty(isConsumer func(*move) bool) {
+	const (
+		unknown = iota
+		members
+		assigned
+		tools
+	)
+	usual := unknown
+	for i, m := range t {
+		if !m.event.IsCommit {
+			continue
+		}
+		isTool := hasToolID(m.event)
+		if usual == unknown && m.isOutsider && !isTool { // only a group that has had members records such a Reset
+			usual = members
+		}
+		m.isKeptByTool = usual == tools || usual == unknown && (m.Committer == history.SameCommitter || m.Committer == history.NewSession)
+		isVisitor := m.isOutsider && !isTool || !isConsumer(m)
+		switch {
+		case m.event.Sender().IsMember():
+			if usual == unknown || !isVisitor { // a tool can join, too
+				usual = members
+			}
+		case usual == members && isVisitor:
+			// A member can come and go between two polls, but it would commit leader epochs as before.
+			m.isWhileEmpty = m.event.Source != history.BrokerPoll || m.isBack() || m.dropsEpoch()
+			m.isSecondTry = i > 0 && t[i-1].isWhileEmpty && t[i-1].After.Offset == m.Before.Offset
+		case isTool && (usual == unknown && (m.isFirst() || m.isKeptByTool) || !isVisitor):
+			usual = tools
+		case !isVisitor:
+			usual = assigned
+		}
+	}
+}
+
+func (m *move) dropsEpoch() bool { return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 }
+
 // minRateTime is the shortest time over which a rate means anything.
 const minRateTime = 10 * time.Second
 
@@ -196,14 +237,13 @@ func (m *move) backlog(in time.Duration) int64 {
 func (t track) measure(isConsumer func(*move) bool) {
 	var usual, highest int64
 	var steady *move // the latest move whose sender has gone on for some time
-	followsMember := true
 	for i, m := range t {
 		if i > 0 {
 			m.followsReset = !isConsumer(t[i-1]) && t[i-1].event.Kind != history.Taken && t[i-1].After.Offset == m.Before.Offset
 			m.followsTool = m.followsReset && t[i-1].event.Kind != history.Committed
 		}
 		usual = cmp.Or(m.Usual.Records(), usual)
-		m.usual, m.expected, m.followsMember, m.isRereading = usual, usual, followsMember, m.Before.Offset < highest
+		m.usual, m.expected, m.isRereading = usual, usual, m.Before.Offset < highest
 		if pause := m.event.At.Sub(m.Before.Committed); m.isForward() {
 			m.pace = max(usual, t.stepAfter(i))
 			if i > 0 && t[i-1].leadsTo(m) && t[i-1].isForward() && !t[i-1].isJump {
@@ -228,7 +268,6 @@ func (t track) measure(isConsumer func(*move) bool) {
 			m.isLone = m.step()/history.JumpFactor > m.usual && !m.isRereading &&
 				m.Committer != history.SameCommitter && !isTransaction(m.event) && !t.hasSuccessor(i)
 		}
-		followsMember = m.event.Sender().IsMember()
 		if m.backlog(time.Hour) > 0 {
 			steady = m
 		}
@@ -319,24 +358,22 @@ func (t track) excuseBursts() {
 	}
 }
 
-// isPastDeleted reports whether a move looks like the work of auto.offset.reset.
-func (m *move) isPastDeleted() bool { return m.crossesStart && m.mayBePastDeleted() }
+// hasPassedLost reports whether the offset is known to have been below the start of its log. A start that kcoord saw just after
+// the commit counts only for a large step, because a consumer at the start of a log reads records just before their deletion.
+func (m *move) hasPassedLost() bool {
+	return m.start != nil && (m.start.WasSeenBefore || m.isLarge() && !m.isRereading && !m.followsTool)
+}
 
-// mayBePastDeleted reports whether the start of the log can tell anything about a move. Retention later passes through
-// every ordinary step.
+// isPastDeleted reports whether a move looks like the work of auto.offset.reset.
+func (m *move) isPastDeleted() bool {
+	return m.hasPassedLost() || m.start != nil && !m.isRereading || m.crossesStart && m.mayBePastDeleted()
+}
+
+// mayBePastDeleted reports whether the present start of the log can tell anything about a move. Retention later passes through
+// every step.
 func (m *move) mayBePastDeleted() bool {
-	return m.event.IsCommit && m.isForward() && (m.isLarge() || m.isFresh && !m.isRereading)
+	isRunningMember := m.event.Sender().IsMember() && m.Committer == history.SameCommitter
+	return m.event.IsCommit && m.isForward() && m.isLarge() && !isRunningMember && !IsPurged(m.Topic)
 }
 
 func (m *move) isLarge() bool { return m.step()/2 > m.pace }
-
-// minRetention is the time for which topics are assumed to keep their records.
-const minRetention = time.Hour
-
-// findFresh marks the moves that are younger than minRetention, or than the pause before them. Retention can overtake a
-// consumer only in a pause that exceeds the retention time.
-func (t track) findFresh(now time.Time) {
-	for _, m := range t {
-		m.isFresh = now.Sub(m.event.At) < max(m.event.At.Sub(m.Before.Committed), minRetention)
-	}
-}

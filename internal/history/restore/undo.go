@@ -162,6 +162,7 @@ func joinAny(later []*change, e *change) bool {
 			c.moves[p] = m
 		}
 		c.times = append(c.times, e.At)
+		c.Standing, c.Starts = min(c.Standing, e.Standing), slices.Concat(c.Starts, e.Starts)
 		if e.Doubt < c.Doubt {
 			c.Kind, c.Doubt, c.Detail = e.Kind, e.Doubt, e.Detail
 		}
@@ -178,7 +179,7 @@ func (c *change) includes(e *change) bool {
 	switch pause := c.first().Sub(e.At); {
 	case bothAre(history.Jump):
 		return pause <= maxStagger && (c.Doubt == e.Doubt || c.Detail != muchFurther && e.Detail != muchFurther)
-	case pause > maxPause:
+	case pause > maxPause, c.Detail == pastDeleted, e.Detail == pastDeleted:
 		return false
 	case bothAre(history.Rewind):
 		return true

@@ -1,0 +1,89 @@
+package group
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/test/helpers/slow"
+)
+
+// TestMistakesAreFacts checks the source of the findings about accidents. Ordinary work is never a mistake. An accident that
+// kcoord can prove is exactly one mistake, whose undo returns to the offsets before it and ends it.
+func TestMistakesAreFacts(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) { checkMistakes(t.Fatalf, rapid.Uint64().Draw(t, "seed")) })
+	for seed := range slow.Pick[uint64](100, 3000) {
+		checkMistakes(t.Fatalf, seed)
+	}
+}
+
+func checkMistakes(fail func(string, ...any), seed uint64) {
+	s := beginStory(fail, seed, false)
+	s.run(2+s.IntN(10), func(int) {
+		s.wantNoAccident()
+		if s.IntN(4) == 0 {
+			s.ends[0] += 30 * s.pace // a burst
+		}
+	})
+	s.pause()
+	s.wantNoAccident()
+
+	s.haveAccident()
+	found := s.mistakes()
+	if len(found) > 1 || len(found) == 0 && s.isProvable() {
+		s.fail("the accident has led to %d mistakes", len(found))
+	}
+	if len(found) == 0 || !s.isProvable() {
+		return
+	}
+	undo := SetOffsets{Group: "g", By: history.Actor{User: "alice"}, Detail: history.Undone}
+	plan := restore.UndoAt(s.events(), found[0].Reverses.At, s.current())
+	for p, target := range plan.Targets {
+		undo.Changes = append(undo.Changes, OffsetChange{Topic: "t", Partition: p.Number, Expected: s.stored(p.Number), New: target.Offset})
+	}
+	s.h.Advance(time.Minute)
+	s.ask(undo)
+	for p, offset := range s.before {
+		if s.stored(p) != offset {
+			s.fail("after the undo, partition %d is at %d, not %d", p, s.stored(p), offset)
+		}
+	}
+	if left := s.mistakes(); len(left) > 0 {
+		s.fail("the undo has left %+v", left[0].Reverses)
+	}
+}
+
+func (s *story) hasMembers() bool { return s.style == "members" || s.style == "transactions" }
+
+func (s *story) isProvable() bool {
+	wentBack := slices.ContainsFunc(s.events(), func(e history.Event) bool { return e.GoesBack() })
+	switch s.accident {
+	case "joining tool":
+		return wentBack
+	case "admin tool", "unknown tool":
+		return wentBack || s.hasMembers()
+	case "auto.offset.reset":
+		return s.naming != "admin"
+	}
+	return true
+}
+
+func (s *story) mistakes() []restore.Mistake {
+	return restore.Mistakes(s.events(), time.Time{}, s.current())
+}
+
+func (s *story) wantNoAccident() {
+	if found := s.mistakes(); len(found) > 0 {
+		s.fail("ordinary work is a mistake: %+v", found[0].Reverses)
+	}
+	for _, e := range s.events() {
+		if e.Standing == history.Suspicion && (s.hasMembers() || !strings.Contains(e.Detail, "may have")) {
+			s.fail("the history shows ordinary work as %+v", e)
+		}
+	}
+}

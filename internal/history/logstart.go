@@ -1,0 +1,57 @@
+package history
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// LogStart says that a commit has moved an offset from below the start of its log to that start or further. kcoord saw the
+// start before the commit, or within seconds after it. A later look proves nothing, because retention passes through every commit.
+type LogStart struct {
+	Topic     string
+	Partition int32
+	Commit    time.Time // Event.At of the commit
+	Offset    int64     // the start
+	// WasSeenBefore means that kcoord saw the start while the group still had its old offset.
+	WasSeenBefore bool
+}
+
+// The numbers of the fields. They are stored, so they never change.
+const (
+	fieldStartTopic protowire.Number = iota + 1
+	fieldStartPartition
+	fieldStartCommit
+	fieldStartOffset
+	fieldStartWasSeenBefore
+)
+
+func appendLogStart(b []byte, s LogStart) []byte {
+	b = appendText(b, fieldStartTopic, s.Topic)
+	b = appendInt(b, fieldStartPartition, int64(s.Partition))
+	b = appendInt(b, fieldStartCommit, millis(s.Commit))
+	b = appendInt(b, fieldStartOffset, s.Offset)
+	if s.WasSeenBefore {
+		b = appendInt(b, fieldStartWasSeenBefore, 1)
+	}
+	return b
+}
+
+func decodeLogStart(b []byte) (s LogStart, ok bool) {
+	ok = eachField(b, func(field protowire.Number, n int64, text []byte) bool {
+		switch field {
+		case fieldStartTopic:
+			s.Topic = string(text)
+		case fieldStartPartition:
+			s.Partition = int32(n)
+		case fieldStartCommit:
+			s.Commit = instant(n)
+		case fieldStartOffset:
+			s.Offset = n
+		case fieldStartWasSeenBefore:
+			s.WasSeenBefore = n != 0
+		}
+		return true
+	})
+	return s, ok
+}
