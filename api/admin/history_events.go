@@ -82,6 +82,9 @@ func groupEvent(e history.Event) *adminpb.GroupEvent {
 	if e.EndsLostTime() && !e.Since.IsZero() {
 		out.Detail = "the history lacks the time since " + inspect.FormatEventTime(e.Since)
 	}
+	if e.Standing != history.Fact {
+		out.Suspected = new(true)
+	}
 	if source, isWatched := sourceNames[e.Source]; isWatched {
 		out.Source = &source
 	}

@@ -211,7 +211,9 @@ type GroupEvent struct {
 	Source *string `protobuf:"bytes,8,opt,name=source,proto3,oneof" json:"source,omitempty"`
 	// For an event at the broker: the member that had the partitions of a commit, or one that came or went in a rebalance. It
 	// is not known to be the author.
-	Member        *Actor `protobuf:"bytes,9,opt,name=member,proto3,oneof" json:"member,omitempty"`
+	Member *Actor `protobuf:"bytes,9,opt,name=member,proto3,oneof" json:"member,omitempty"`
+	// The event is a forward commit that may be ordinary work. It causes no finding, but an undo offers it.
+	Suspected     *bool `protobuf:"varint,10,opt,name=suspected,proto3,oneof" json:"suspected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -307,6 +309,13 @@ func (x *GroupEvent) GetMember() *Actor {
 		return x.Member
 	}
 	return nil
+}
+
+func (x *GroupEvent) GetSuspected() bool {
+	if x != nil && x.Suspected != nil {
+		return *x.Suspected
+	}
+	return false
 }
 
 // Actor is a client or an operator. Unknown fields are empty.
@@ -1045,7 +1054,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
 	"historyOff\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xe8\x02\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x99\x03\n" +
 	"\n" +
 	"GroupEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -1056,9 +1065,13 @@ const file_admin_history_proto_rawDesc = "" +
 	"\achanges\x18\x06 \x03(\v2\x1b.kcoord.admin.v1.OffsetMoveR\achanges\x12<\n" +
 	"\trebalance\x18\a \x01(\v2\x1e.kcoord.admin.v1.PastRebalanceR\trebalance\x12\x1b\n" +
 	"\x06source\x18\b \x01(\tH\x00R\x06source\x88\x01\x01\x123\n" +
-	"\x06member\x18\t \x01(\v2\x16.kcoord.admin.v1.ActorH\x01R\x06member\x88\x01\x01B\t\n" +
+	"\x06member\x18\t \x01(\v2\x16.kcoord.admin.v1.ActorH\x01R\x06member\x88\x01\x01\x12!\n" +
+	"\tsuspected\x18\n" +
+	" \x01(\bH\x02R\tsuspected\x88\x01\x01B\t\n" +
 	"\a_sourceB\t\n" +
-	"\a_member\"\xf3\x01\n" +
+	"\a_memberB\f\n" +
+	"\n" +
+	"_suspected\"\xf3\x01\n" +
 	"\x05Actor\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +

@@ -34,6 +34,17 @@ func (e event) IsUndoable() bool {
 	return slices.Contains(undoableKinds, e.GetKind()) || slices.Contains(optionalUndoableKinds, e.GetKind())
 }
 
+// IsWork reports whether the consumers may have read the records that the event has passed. No banner or advice rests on it.
+func (e event) IsWork() bool { return e.GetSuspected() || e.GetDetail() == history.NewerAtBroker }
+
+// Tone returns the color of the event's label.
+func (e event) Tone() string {
+	if e.IsWork() {
+		return "plain"
+	}
+	return tone(e.GetKind())
+}
+
 // EndsGroup reports whether the group was deleted or has expired.
 func (e event) EndsGroup() bool { return strings.HasPrefix(e.GetKind(), "group-") }
 
@@ -129,7 +140,8 @@ func (e event) What() string {
 	case "restored":
 		add(e.GetDetail() != "", "%s", e.GetDetail())
 	default:
-		add(e.GetDetail() != "" && e.GetDetail() != history.Undone, "Cause: %s", e.GetDetail())
+		add(e.GetSuspected(), "%s", e.GetDetail())
+		add(!e.GetSuspected() && e.GetDetail() != "" && e.GetDetail() != history.Undone, "Cause: %s", e.GetDetail())
 	}
 	add(e.GetSource() == "poll" && e.GetKind() != "gap", "kcoord saw this in a poll, so it may have happened earlier")
 	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
@@ -147,11 +159,11 @@ func (e event) effect() string {
 	case kind == "given-back":
 		return "The group stays at the broker, with the offsets that it has there"
 	}
-	return summarize(e.GetChanges(), e.GetDetail() == history.Undone)
+	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && e.GetDetail() != history.Undone)
 }
 
-// summarize says how far some offsets have moved. An undo skips no records, because they were read before.
-func summarize(moves []*adminpb.OffsetMove, isUndo bool) string {
+// summarize says how far some offsets have moved. Only a reset is known to skip the records that it passes.
+func summarize(moves []*adminpb.OffsetMove, skips bool) string {
 	var back, forward, deleted, set int64
 	for _, m := range moves {
 		switch {
@@ -170,10 +182,10 @@ func summarize(moves []*adminpb.OffsetMove, isUndo bool) string {
 		}
 	}
 	add(back, "record", "back")
-	if isUndo {
-		add(forward, "record", "forward")
-	} else {
+	if skips {
 		add(forward, "record", "skipped")
+	} else {
+		add(forward, "record", "forward")
 	}
 	add(deleted, "offset", "removed")
 	add(set, "offset", "added")

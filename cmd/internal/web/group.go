@@ -89,7 +89,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	g.HistoryWarnings, g.HistoryOff, g.IsTruncated = changes.GetWarnings(), changes.GetHistoryOff(), isTruncated
 	g.Events = pageOf(v, "events", newestFirst(exact), 10)
 	samples := progress.GetEvents()
-	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() })
+	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() || e.IsWork() })
 	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
 		g.Undo = g.loadUndo(ctx, change[0])
 	}
@@ -140,12 +140,12 @@ func (g *groupView) Findings() (all []finding) {
 	for _, f := range g.Group.GetFindings() {
 		shown := g.groupFinding(g.ID, f)
 		shown.Noun, shown.Text = "", "The group "+shown.Text
-		switch isUndo := shown.Command == g.undoCommand(); {
+		switch {
 		case shown.Command == g.Command("kcoord groups describe %s", g.ID): // this view shows the same
 			shown.Command = ""
-		case isUndo && g.Undo != nil && g.Undo.Refusal != "": // the plan is more exact than the finding
+		case shown.Command == g.undoCommand() && g.Undo != nil && g.Undo.Refusal != "": // the plan is more exact than the finding
 			shown.Command = ""
-		case isUndo:
+		case shown.isUndo():
 			shown.Note = g.UndoNote()
 		}
 		all = append(all, shown)

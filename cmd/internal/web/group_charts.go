@@ -39,7 +39,7 @@ func (g *groupView) draw(lag *adminpb.ListGroupLagResponse, exact, samples []*ad
 		if r := e.GetRebalance().GetRebalance(); r != nil {
 			mark.Label, mark.Since = "", e.GetAtMs()-r.GetDurationMs() // rebalances come in bursts, which leave no room for labels
 			rebalances = append(rebalances, mark)
-		} else if e.IsUndoable() || e.GetKind() == "gap" {
+		} else if e.IsUndoable() && !e.IsWork() || e.GetKind() == "gap" {
 			changes = append(changes, mark)
 		}
 	}

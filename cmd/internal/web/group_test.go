@@ -72,6 +72,17 @@ func TestUndoNeedsAPlan(t *testing.T) {
 	})
 }
 
+func TestNoBannerForPossibleWork(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["DescribeGroups"], h.answers["PlanRestore"] = described(&pb.DescribedGroup{State: "Stable"}), plan
+		for _, e := range []*pb.GroupEvent{{Kind: "jump", Suspected: new(true)}, {Kind: "reset", Detail: "the broker had newer offsets after a restore"}} {
+			e.AtMs, e.Changes = ago(time.Minute), []*pb.OffsetMove{{Before: new(int64), After: new(int64(61))}}
+			h.answers["ListGroupEvents"] = events(e)
+			h.get("/group?id=a").expect(200, "61 records forward", "!skipped", "!kcoord offsets undo", "!kcoord offsets restore")
+		}
+	})
+}
+
 func TestUndoAppearsOnce(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		const command = "kcoord offsets undo a"

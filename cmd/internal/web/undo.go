@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -62,10 +63,12 @@ func (g *groupView) UndoNote() string {
 	return note
 }
 
-// IsUndoInFindings reports whether a finding already offers the command that undoes the latest change.
+// IsUndoInFindings reports whether a finding already offers an undo.
 func (g *groupView) IsUndoInFindings() bool {
-	return slices.ContainsFunc(g.Findings(), func(f finding) bool { return f.Command == g.undoCommand() })
+	return slices.ContainsFunc(g.Findings(), finding.isUndo)
 }
+
+func (f finding) isUndo() bool { return strings.HasPrefix(f.Command, "kcoord offsets undo ") }
 
 func isCandidates(detail any) bool {
 	_, is := detail.(*adminpb.UndoCandidates)
