@@ -47,6 +47,14 @@ func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]
 	return append(events, current...), err
 }
 
+// TakeHistoryNews returns the events of groups since its previous call. Only the admin API may call it.
+func (n *Node) TakeHistoryNews() history.News { return n.history.TakeNews() }
+
+// AddLogStarts adds to the history the log starts that the commit with a key has passed. There must be at least one.
+func (n *Node) AddLogStarts(ctx context.Context, commit history.Key, starts []history.LogStart) error {
+	return n.history.AddLogStarts(ctx, int(n.groups.Partition(commit.ID)), commit, starts)
+}
+
 // DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
 func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
 	return n.history.Deleted(ctx, func(id string, e history.Event) {

@@ -72,7 +72,14 @@ func (n *Node) scan(shard int, resident, stored []string, visit func(group.Scann
 func (n *Node) OffsetsRetention() time.Duration { return n.groupConfig.Load().Retention }
 
 // UnusualGroups returns the groups of both owners whose history may have a recent reset, or many recent rebalances.
-func (n *Node) UnusualGroups(ctx context.Context) ([]string, error) { return n.history.Unusual(ctx) }
+func (n *Node) UnusualGroups(ctx context.Context) ([]string, error) {
+	return n.history.Unusual(ctx, true)
+}
+
+// OftenRebalancedGroups returns the groups of both owners whose history has many recent rebalances.
+func (n *Node) OftenRebalancedGroups(ctx context.Context) ([]string, error) {
+	return n.history.Unusual(ctx, false)
+}
 
 // storedScan collects the offsets of one stored group after the other. These groups have no members.
 type storedScan struct {

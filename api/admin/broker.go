@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/kcoord/kcoord/api/admin/internal/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
@@ -49,7 +50,7 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 		return &timeline.Finder{Brokers: lags.LogTimes{Client: searches, Metadata: b.info.Metadata}, Precision: precision}
 	}
 	b.logs = &lags.Logs{
-		Brokers: b.info, HasAges: func() bool { return !b.SkipAges },
+		Brokers: b.info, HasAges: func() bool { return !b.SkipAges }, Accidents: accidents.New(b.info),
 		AllAges: finder(0.05), SomeAges: finder(0.005), PastAges: finder(0.2),
 	}
 	return b, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/coordinator"
@@ -63,6 +64,7 @@ func (tickingLogs) Bootstrap(context.Context) string { return "kafka:9092" }
 // newLagService returns a service that has computed nothing yet.
 func (l tickingLogs) newLagService(n *coordinator.Node) *lagService {
 	logs := &lags.Logs{Brokers: l, HasAges: func() bool { return true }, AllAges: &timeline.Finder{Brokers: l}, PastAges: &timeline.Finder{Brokers: l}}
+	logs.Accidents = accidents.New(l)
 	return &lagService{lags: &lags.Service{Inspector: inspect.Of(n), Logs: logs, Cache: &lag.Cache{}}}
 }
 

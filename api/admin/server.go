@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -68,6 +69,8 @@ type Options struct {
 	ClusterVersion func() string
 	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. It may be nil.
 	FeatureNeeds func() []features.Need
+	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents between calls, until Drain.
+	Metrics prometheus.Registerer
 }
 
 // node returns the Node behind Coordinator, or nil if there is none.
@@ -93,6 +96,14 @@ func New(o Options) *Server {
 	broker := cmp.Or(o.Broker, &Broker{})
 	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
 	groupLags := &lags.Service{Inspector: inspector, Logs: broker.logs, Cache: cmp.Or(o.Lag, &lag.Cache{SkipAges: broker.SkipAges})}
+	if broker.logs != nil {
+		tracker := broker.logs.Accidents
+		tracker.Log, inspector.CheckCommits = o.Log, tracker.CheckCommits
+		if o.Metrics != nil {
+			o.Metrics.MustRegister(tracker.Counter)
+			go tracker.Run(s.draining, o.node)
+		}
+	}
 	planner := &plans.Planner{Inspector: inspector, Broker: broker.info}
 	if o.Node.GetWatchesOnly() {
 		planner.ImportRefusal = errWatchesOnly

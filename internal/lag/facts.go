@@ -25,6 +25,7 @@ type Evidence struct {
 	// The keys of these maps are groups.
 	PendingBlockers map[string]*diagnosis.Blocker // their pending offsets block the group
 	Pasts           map[string]*Past
+	Accidents, Gone map[string]*Accident // of the groups that exist, and of the others
 	MirrorProblems  map[string]string
 	Rebalancing     map[string]Rebalancing // only the broker's groups
 	// Failure says why these facts may be incomplete for any group, or is nil.
@@ -59,9 +60,7 @@ func PositionOf(p *diagnosis.Partition) Position {
 // Past is the result of a read of a group's history.
 type Past struct {
 	diagnosis.Past
-	ReadAt time.Time // zero: the history has recent resets or rebalances, but was not read
-	// HasResets means that the read has also looked for resets.
-	HasResets bool
+	ReadAt time.Time // zero: the history has many recent rebalances, but was not read
 	// Emptied is when the last member left, or zero. The scan does not know that of a group that is not in memory.
 	Emptied time.Time
 	// Progress is valid while the group keeps this position and these members.
@@ -119,6 +118,9 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		if g.Members == 0 && g.rebalanced == 0 {
 			f.Rebalanced, retained = past.Emptied, max(retained, millis(past.Emptied))
 		}
+	}
+	if a := e.Accidents[g.ID]; a != nil {
+		a.addTo(&f)
 	}
 	if f.Age >= diagnosis.Late {
 		f.Blocker, f.RecordRetention = e.Blockers[PositionOf(&f.Slowest)], e.firstToExpire(g)

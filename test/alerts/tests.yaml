@@ -29,6 +29,7 @@ tests:
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="g",kind="stuck"}', values: 1+0x60}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="h",kind="no-members"}', values: 1+0x60}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="i",kind="reset"}', values: 1+0x60}
+      - {series: 'kcoord_group_accidents_total{instance="GroupAccident",kind="deleted"}', values: 0+1x60}
       - {series: 'kcoord_watch_complete{instance="WatchIncomplete"}', values: 0+0x60}
       - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: 9+0x60}
       - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: 300+0x60}
@@ -75,6 +76,7 @@ tests:
           - {labels: '{alertname="KcoordGroupBeyondEnd",instance="GroupBeyondEnd"}', value: 1}
           - {labels: '{alertname="KcoordLagIncomplete",instance="LagIncomplete"}', value: 1}
           - {labels: '{alertname="KcoordGroupIsNotConsuming",instance="GroupIsNotConsuming"}', value: 2}
+          - {labels: '{alertname="KcoordGroupAccident",instance="GroupAccident"}', value: 1}
           - {labels: '{alertname="KcoordWatchIncomplete",instance="WatchIncomplete"}', value: 1}
           - {labels: '{alertname="KcoordGroupKeepsRebalancing",instance="GroupKeepsRebalancing"}', value: 1}
           - {labels: '{alertname="KcoordRebalanceStuck",instance="RebalanceStuck"}', value: 1}
@@ -103,6 +105,7 @@ tests:
       - {series: 'kcoord_quarantined_groups{instance="Quarantine"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_quarantined_transactional_ids{instance="Quarantine"}', values: _x10 0 0+0x49}
       - {series: 'kcoord_recovered_panics_total{instance="Panics"}', values: _x10 50+0x50}
+      - {series: 'kcoord_group_accidents_total{instance="GroupAccident",kind="deleted"}', values: _x10 50+0x50}
       - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: _x10 300 0+0x49}
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_replicas_without_sidecar{instance="ReplicasWithoutSidecar"}', values: _x10 1 0+0x49}

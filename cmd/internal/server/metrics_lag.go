@@ -51,13 +51,7 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 		return lines
 	})
 	writeProblems(w, s)
-	writeGroups(w, s, gaugeFindings, func(lines, prefix []byte, g *lag.Group) []byte {
-		facts := s.Facts(g)
-		for _, f := range diagnosis.Diagnose(&facts, g.At()) {
-			lines = appendNumber(append(append(append(lines, prefix...), `",kind="`...), f.Kind...), 1)
-		}
-		return lines
-	})
+	writeFindings(w, s)
 	writeGroups(w, s, gaugeGroupSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
 		if _, isKnown := g.Age(); !isKnown || !s.HasAges {
 			return lines
@@ -85,6 +79,27 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 		}
 		return lines
 	})
+}
+
+// writeFindings writes the findings of all groups, also of those that are gone.
+func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
+	header := gaugeFindings.header()
+	write := func(id string, kind diagnosis.Kind) {
+		if utf8.ValidString(id) {
+			fmt.Fprintf(w, "%s%s{consumergroup=\"%s\",kind=\"%s\"} 1\n", header, gaugeFindings.name, labelEscaper.Replace(id), kind)
+			header = ""
+		}
+	}
+	var g lag.Group
+	for g = range s.Groups() {
+		facts := s.Facts(&g)
+		for _, f := range diagnosis.Diagnose(&facts, g.At()) {
+			write(g.ID, f.Kind)
+		}
+	}
+	for id, kind := range s.Gone() {
+		write(id, kind)
+	}
 }
 
 // writeProblems writes the lost and the unassigned records, and the shards and partitions whose lag is unknown or inexact.

@@ -19,6 +19,9 @@ type hints struct {
 	groups  map[string]*hint
 	pruneAt int // the number of groups from which add prunes them
 
+	news        history.News
+	commitBytes int // of news.Commits
+
 	loading sync.Mutex
 	loaded  int // the number of shards whose stored events were added
 }
@@ -29,8 +32,54 @@ type hint struct {
 	rebalances [diagnosis.MinRebalances]int64 // the latest ones, oldest first
 }
 
-func (h *hint) isUnusual(now int64, rebalance int) bool {
-	return now-h.reset < diagnosis.ResetWindow.Milliseconds() || now-h.rebalances[rebalance] < diagnosis.RebalanceWindow.Milliseconds()
+func (h *hint) hasReset(now int64) bool { return now-h.reset < diagnosis.ResetWindow.Milliseconds() }
+
+// hasRebalances reports whether the group has had so many recent rebalances.
+func (h *hint) hasRebalances(now int64, count int) bool {
+	return now-h.rebalances[len(h.rebalances)-count] < diagnosis.RebalanceWindow.Milliseconds()
+}
+
+const (
+	// maxExpiries is the number of remembered groups from which expiries are left out. A million groups can expire at once.
+	maxExpiries = 10_000
+	// maxCommitBytes limits the commits that wait for TakeNews. The others are not compared with their logs.
+	maxCommitBytes = 16 << 20
+)
+
+// addNew adds an event that this node has just written.
+func (h *hints) addNew(w history.Written) {
+	if w.Kind != entity.Group {
+		return
+	}
+	h.add(w.ID, w.Hint, w.At)
+	if w.Hint == history.IsRebalance {
+		return
+	}
+	w.ID = strings.Clone(w.ID)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if g := h.groups[w.ID]; g != nil && g.hasReset(time.Now().UnixMilli()) { // any later event can change the judgement
+		if h.news.Changed == nil {
+			h.news.Changed = map[string]time.Time{}
+		}
+		if first, has := h.news.Changed[w.ID]; !has || w.At.Before(first) {
+			h.news.Changed[w.ID] = w.At
+		}
+	}
+	if w.Commit != "" && time.Since(w.At) < history.RecentCommit && h.commitBytes < maxCommitBytes {
+		h.news.Commits = append(h.news.Commits, w)
+		h.commitBytes += len(w.Commit) + len(w.ID)
+	}
+}
+
+// TakeNews returns the events since its previous call.
+func (k *Keeper) TakeNews() history.News {
+	h := &k.hints
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	news := h.news
+	h.news, h.commitBytes = history.News{}, 0
+	return news
 }
 
 func (h *hints) add(id string, kind history.Hint, at time.Time) {
@@ -43,11 +92,14 @@ func (h *hints) add(id string, kind history.Hint, at time.Time) {
 		h.prune()
 	}
 	g := h.groups[id]
+	if g == nil && kind == history.IsExpiry && len(h.groups) >= maxExpiries {
+		return
+	}
 	if g == nil {
 		g = &hint{}
 		h.groups[strings.Clone(id)] = g // the id may be part of a large request
 	}
-	if ms := at.UnixMilli(); kind == history.MayBeReset {
+	if ms := at.UnixMilli(); kind != history.IsRebalance {
 		g.reset = max(g.reset, ms)
 	} else if ms > g.rebalances[0] {
 		g.rebalances[0] = ms
@@ -63,20 +115,21 @@ func (h *hints) prune() {
 		h.groups = map[string]*hint{}
 	}
 	now := time.Now().UnixMilli()
-	maps.DeleteFunc(h.groups, func(_ string, g *hint) bool { return !g.isUnusual(now, len(g.rebalances)-1) })
+	maps.DeleteFunc(h.groups, func(_ string, g *hint) bool { return !g.hasReset(now) && !g.hasRebalances(now, 1) })
+	maps.DeleteFunc(h.news.Changed, func(id string, _ time.Time) bool { return h.groups[id] == nil })
 	h.pruneAt = 2*len(h.groups) + 1000
 }
 
-// Unusual returns the groups that may have had a recent reset, or many recent rebalances. The first call reads the stored
-// events. After an error, the result may lack groups, and the next call continues.
-func (k *Keeper) Unusual(ctx context.Context) (ids []string, err error) {
+// Unusual returns the groups with many recent rebalances. With resets, it adds those that may have a recent mistake. The first
+// call reads the stored events. After an error, the result may lack groups, and the next call continues.
+func (k *Keeper) Unusual(ctx context.Context, withResets bool) (ids []string, err error) {
 	err = k.loadHints(ctx)
 	h, now := &k.hints, time.Now().UnixMilli()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.prune()
 	for id, g := range h.groups {
-		if g.isUnusual(now, 0) {
+		if g.hasRebalances(now, diagnosis.MinRebalances) || withResets && g.hasReset(now) {
 			ids = append(ids, id)
 		}
 	}
@@ -109,8 +162,9 @@ func (k *Keeper) loadHints(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		// A walk moves events from the first stream to the others, so this order misses none.
-		if err := k.stores[h.loaded].loadPrefixes([][]byte{history.Events.Prefix(), minorEvents.Prefix(), majorEvents.Prefix()}, add); err != nil {
+		// A walk moves events from the stream Events to the later ones, so this order misses none.
+		prefixes := [][]byte{history.Deletions.Prefix(), history.Events.Prefix(), minorEvents.Prefix(), majorEvents.Prefix()}
+		if err := k.stores[h.loaded].loadPrefixes(prefixes, add); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,7 @@ func (k *Keeper) Spacing(age time.Duration) time.Duration {
 // Written counts an event that a machine has written. It does not wait for the disk.
 func (k *Keeper) Written(w history.Written) {
 	k.grown.Add(diskSize(w.Bytes))
-	k.hints.add(w.ID, w.Hint, w.At)
+	k.hints.addNew(w)
 }
 
 // Stats returns the state of the history. It does not wait.

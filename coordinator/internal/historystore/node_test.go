@@ -295,7 +295,7 @@ func TestUnusualGroupsSurviveACrash(t *testing.T) {
 		w.crash()
 		w.commit("ordinary", 500) // the first commit after a start has an event
 		want("reset")
-		time.Sleep(time.Hour)
+		time.Sleep(24 * time.Hour)
 		want()
 	})
 }

@@ -60,7 +60,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 		return err
 	}
 	if s.progress.source == history.Coordinated { // the first read writes many events, which a later call would have to load
-		if _, err := w.o.History.Unusual(ctx); err != nil {
+		if _, err := w.o.History.Unusual(ctx, false); err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,6 @@ const (
 	// maxAbsence is the time after its last commit or member from which a group counts as abandoned.
 	maxAbsence    = 24 * time.Hour
 	longRebalance = 30 * time.Second
-	// ResetWindow is how long a reset or a deletion of offsets is reported.
-	ResetWindow = time.Hour
 
 	// Rebalances count as repeated if one client has caused MinRebalances within RebalanceWindow, or all clients together
 	// manyRebalances. A restart of one client causes up to four.
@@ -33,18 +31,21 @@ const (
 	NoMembers          Kind = "no-members"
 	RecordsExpireSoon  Kind = "records-expire-soon"
 	OffsetsExpireSoon  Kind = "offsets-expire-soon"
+	WentPastLost       Kind = "went-past-lost-records"
 	WasReset           Kind = "reset"
+	Deleted            Kind = "deleted"
 	FallingBehind      Kind = "falling-behind"
 	RepeatedRebalances Kind = "repeated-rebalances"
 	LongRebalance      Kind = "long-rebalance"
 	NotMirrored        Kind = "not-mirrored"
+	Expired            Kind = "expired"
 	Abandoned          Kind = "abandoned"
 	NotJudged          Kind = "not-judged"
 )
 
 var kinds = []Kind{
-	LostRecords, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WasReset, FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored,
-	Abandoned, NotJudged,
+	LostRecords, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WentPastLost, WasReset, Deleted,
+	FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored, Expired, Abandoned, NotJudged,
 }
 
 // Rank is lower for more serious kinds.
@@ -69,7 +70,7 @@ func Urgency(f *Facts, findings []Finding) int {
 		class = 0
 	case has(NoMembers):
 		class = 1
-	case isRead && worst != NotJudged, worst == WasReset: // consumers are stopped for a reset
+	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == Deleted: // consumers are stopped for a reset
 		class = 2
 	}
 	return class*len(kinds) + worst.Rank()
@@ -95,7 +96,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 		add(OffsetsExpireSoon, f.OffsetRetention.soonFrom())
 	}
 	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
-		add(WasReset, at)
+		add(f.Past.Reset.Kind(), at)
 	}
 	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
 		add(FallingBehind, later(f.arrival(max(f.Age, f.Waited), now), f.Rebalanced, f.Past.Reset.At))
@@ -115,6 +116,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.doubt(now) != noDoubt {
 		add(NotJudged, time.Time{})
 	}
+	slices.SortStableFunc(all, func(a, b Finding) int { return a.Kind.Rank() - b.Kind.Rank() })
 	return all
 }
 

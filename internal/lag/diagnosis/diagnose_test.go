@@ -113,7 +113,7 @@ func TestDiagnose(t *testing.T) {
 		"reset":        {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Forward: 5, CanUndo: true} }, "reset 1m0s", "skipped 5 records. kcoord offsets undo 'a b'"},
 		"caught up":    {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Back: 5} }, "reset 1m0s", "kcoord offsets history"},
 		"a mixed plan": {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Back: 5, Deleted: 2} }, "reset 1m0s", "5 records. The reset also deleted its offsets of 2 partitions."},
-		"an old reset": {func(f *Facts) { f.Past.Reset = Reset{At: ago(hour), Back: 5} }, "", ""},
+		"an old reset": {func(f *Facts) { f.Past.Reset = Reset{At: ago(24 * hour), Back: 5} }, "", ""},
 
 		"a client flaps":     {func(f *Facts) { f.Past.Rebalances = rebalances(8, one, flapping) }, "repeated-rebalances 1m20s", `client "c" has caused 8`},
 		"a rolling restart":  {func(f *Facts) { f.Past.Rebalances = rebalances(20, each, flapping) }, "", ""},

@@ -32,14 +32,8 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case OffsetsExpireSoon:
 		r := &f.OffsetRetention
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
-	case WasReset:
-		r := &f.Past.Reset
-		text, command = r.explain(), commits
-		if r.CanUndo && r.Event != "" {
-			return text + ".", shell.Command("kcoord offsets undo %s --event %s", f.Group, r.Event)
-		} else if r.CanUndo {
-			command = "kcoord offsets undo %s"
-		}
+	case WasReset, WentPastLost, Deleted, Expired:
+		return f.Past.Reset.Explain(f.Group)
 	case FallingBehind:
 		text, command = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(max(f.Age, f.Waited)), records(f.Trend)), commits
 	case RepeatedRebalances:
@@ -101,37 +95,6 @@ func (r *Retention) end(now time.Time) string {
 		return "in " + span(left)
 	}
 	return "at any time"
-}
-
-func (r *Reset) explain() (text string) {
-	by := ""
-	if r.By != "" {
-		by = " by " + r.By
-	}
-	switch {
-	case r.IsGroupDeletion:
-		text = fmt.Sprintf("was deleted%s with its offsets of %s, and exists again", by, partitions(r.Deleted))
-	case r.Back > 0 && r.Forward > 0:
-		text = fmt.Sprintf("was reset%s. Its offsets skipped %s, and went back by %s", by, records(r.Forward), records(r.Back))
-	case r.Forward > 0:
-		text = fmt.Sprintf("was reset%s. Its offsets skipped %s", by, records(r.Forward))
-	case r.Back > 0:
-		text = fmt.Sprintf("was reset%s. Its offsets went back by %s", by, records(r.Back))
-	default:
-		text = fmt.Sprintf("had its offsets of %s deleted%s", partitions(r.Deleted), by)
-	}
-	if r.Deleted > 0 && r.Back+r.Forward > 0 {
-		text += ". The reset also deleted its offsets of " + partitions(r.Deleted)
-	}
-	if r.Deleted > 0 {
-		text += ". A consumer that finds no offset starts where auto.offset.reset says"
-	}
-	if earlier := count(int64(r.Earlier), "earlier change"); r.Earlier > 0 && r.CanUndo {
-		text += ". The undo does not reverse " + earlier
-	} else if r.Earlier > 0 {
-		text += ". The history has " + earlier
-	}
-	return text
 }
 
 func (s storm) explain(now time.Time) string {

@@ -117,21 +117,6 @@ type Progress struct {
 	EarlierOffset int64
 }
 
-// Reset is the latest reset or deletion of offsets that no operator has reversed.
-type Reset struct {
-	At time.Time
-	By string // empty: unknown
-	// If CanUndo is set, these numbers cover only the partitions that the undo changes.
-	Back, Forward int64 // in records
-	Deleted       int   // in partitions
-	// IsGroupDeletion means that the whole group was deleted.
-	IsGroupDeletion bool
-
-	CanUndo bool   // `kcoord offsets undo` would change an offset
-	Event   string // the value of that command's flag --event; empty: it needs none
-	Earlier int    // the number of other such changes within ResetWindow
-}
-
 // Rebalance is a rebalance, or several equal ones.
 type Rebalance struct {
 	At      time.Time

@@ -119,6 +119,15 @@ groups:
           summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` names the cause, when it began, and the next command."
 
+      - alert: KcoordGroupAccident # exclude kind="expired" if throwaway groups are common
+        expr: increase(kcoord_group_accidents_total[15m]) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A group on {{ $labels.instance }} has a new finding of the kind {{ $labels.kind }}."
+          description: "The page and kcoord's log name the group, and the command that undoes the change. `kcoord groups list --only-with-findings` and `kcoord groups deleted` list such groups too."
+
       - alert: KcoordWatchIncomplete
         expr: kcoord_watch_complete == 0
         for: 5m

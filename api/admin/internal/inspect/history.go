@@ -77,7 +77,9 @@ func (in *Inspector) Events(ctx context.Context, topics *topicinfo.Client, id st
 		return events, nil, err
 	}
 	events, warnings, err = in.JudgedEvents(ctx, topics, id, asked.Until, ListPatience)
-	events = slices.DeleteFunc(events, func(e history.Event) bool { return !asked.HasKind(e.Kind) || !asked.Overlaps(e.At, e.At) })
+	events = slices.DeleteFunc(events, func(e history.Event) bool {
+		return e.Standing == history.Ordinary || !asked.HasKind(e.Kind) || !asked.Overlaps(e.At, e.At)
+	})
 	if err != nil || len(q.Kinds) == 0 {
 		return events, warnings, err
 	}
@@ -90,6 +92,11 @@ func (in *Inspector) Events(ctx context.Context, topics *topicinfo.Client, id st
 // JudgedEvents returns all events that concern the offsets of a group, except its samples. If they are too many, it prefers those
 // up to the time until, which may be zero.
 func (in *Inspector) JudgedEvents(ctx context.Context, brokers *topicinfo.Client, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
+	if n := in.Node(); n != nil && in.CheckCommits != nil {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		in.CheckCommits(ctx, n)
+		cancel()
+	}
 	queries := []history.Query{{Kinds: restore.Evidence, WithCurrent: true}}
 	if !until.IsZero() {
 		queries = Around(until.Add(time.Millisecond), queries[0])

@@ -27,6 +27,9 @@ type Coordinator interface {
 
 // Inspector asks the owner of a name.
 type Inspector struct {
+	// CheckCommits compares the latest commits with their logs, so that the history has the result. It may be nil.
+	CheckCommits func(context.Context, *coordinator.Node)
+
 	Coordinator Coordinator
 	// Node returns the Node behind Coordinator. Without HasOwners, it may return nil.
 	Node func() *coordinator.Node

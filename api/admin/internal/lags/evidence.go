@@ -68,11 +68,13 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 	found := s.findSuspects(snapshot)
 	e := lag.Evidence{OwnRetention: lag.Setting{Time: s.node.OffsetsRetention()}, MirrorProblems: found.mirrorProblems}
 	var (
-		wg       sync.WaitGroup
-		panicked [7]error
+		wg          sync.WaitGroup
+		panicked    [8]error
+		accidentErr error
 	)
 	for i, find := range [len(panicked)]func(){
-		func() { e.Pasts, e.Failure = s.readPasts(ctx, snapshot, logs, found.late, previous.Pasts) },
+		func() { e.Pasts, e.Failure = s.readPasts(ctx, snapshot, found.late, previous.Pasts) },
+		func() { e.Accidents, e.Gone, accidentErr = s.findAccidents(ctx, snapshot, logs) },
 		func() { e.RecordRetention = s.logs.RecordRetention(ctx, slices.Collect(maps.Keys(found.lateTopics))) },
 		func() { e.Blockers = blockerFinder{inspect.Of(s.node), s.logs}.blockersAt(ctx, found.positions, logs) },
 		func() { e.PendingBlockers = s.pendingBlockers(ctx, found.silent) },
@@ -96,8 +98,23 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 	}
 	wg.Wait()
 	_, e.SharesUnknown = s.logs.shares.all()
-	e.Failure = cmp.Or(e.Failure, cmp.Or(panicked[:]...))
+	e.Failure = cmp.Or(e.Failure, accidentErr, cmp.Or(panicked[:]...))
 	return e
+}
+
+// findAccidents returns the accidents of the groups in a snapshot, and those of the groups that are gone.
+func (s nodeSource) findAccidents(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges) (all, gone map[string]*lag.Accident, err error) {
+	if snapshot.HasLost {
+		s.logs.Accidents.RememberStarts(logs)
+	}
+	all, err = s.logs.Accidents.Report(ctx, s.node, logs)
+	gone = map[string]*lag.Accident{}
+	for id, a := range all {
+		if _, exists := s.find(snapshot, id); !exists && a.Reset.IsGone {
+			gone[id] = a
+		}
+	}
+	return all, gone, err
 }
 
 // findRebalancing returns the broker's groups that rebalance now.

@@ -54,6 +54,11 @@ func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 	if j.Snapshot != nil && l.MovingTo == "" {
 		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
 	}
+	if j.Snapshot != nil && !v.isShared && l.Members == 0 {
+		if facts, isGone := j.Snapshot.FactsOfGone(l.ID); isGone {
+			return Verdict{facts: facts, at: time.Now()}
+		}
+	}
 	if v.isShared {
 		v.facts, v.at = j.Snapshot.Facts(&v.Lag), v.Lag.At()
 	} else {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/kcoord/kcoord/api/admin/internal/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
@@ -48,7 +49,8 @@ type Brokers interface {
 // Logs provides the facts about the partitions that groups read.
 type Logs struct {
 	Brokers
-	HasAges func() bool // false: the lag in seconds is turned off
+	HasAges   func() bool // false: the lag in seconds is turned off
+	Accidents *accidents.Tracker
 
 	// Each kind of caller has its own Finder, because a Finder keeps only the answers that its latest query needs.
 	AllAges  *timeline.Finder // for all groups at once

@@ -3,18 +3,14 @@ package lags
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -29,16 +25,16 @@ const (
 	maxPastEvents = 200
 )
 
-// readPasts reads the history of the late groups, and of those with recent resets or rebalances. If they are many, it begins
+// readPasts reads the history of the late groups, and of those with many recent rebalances. If they are many, it begins
 // with those that it has not read for the longest time.
-func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
+func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
 	type candidate struct {
 		id        string
 		readAt    int64
 		isUnusual bool
 		past      *lag.Past
 	}
-	unusual, err := s.node.UnusualGroups(context.WithoutCancel(ctx)) // every result needs it, and only the first call is slow
+	unusual, err := s.node.OftenRebalancedGroups(context.WithoutCancel(ctx)) // every result needs it, and only the first call is slow
 	pasts, isUnusual := map[string]*lag.Past{}, make(map[string]bool, len(unusual))
 	var candidates []candidate
 	for i, id := range slices.Concat(unusual, late) {
@@ -51,7 +47,7 @@ func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs 
 				continue
 			}
 			isUnusual[id] = true
-			if c.past == nil || !c.past.HasResets {
+			if c.past == nil {
 				c.past, c.readAt = &lag.Past{}, -1
 			}
 		}
@@ -71,7 +67,7 @@ func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs 
 		readers.Go(func() error {
 			return panics.Catch(func() {
 				g, _ := s.find(snapshot, c.id)
-				c.past, _ = s.readPast(ctx, &g, logs, c.isUnusual) // after an error, the previous result stays
+				c.past, _ = s.readPast(ctx, &g) // after an error, the previous result stays
 			})
 		})
 	}
@@ -85,9 +81,9 @@ func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, logs 
 }
 
 // readPast returns nil after an error.
-func (s nodeSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges, withResets bool) (*lag.Past, error) {
+func (s nodeSource) readPast(ctx context.Context, g *lag.Group) (*lag.Past, error) {
 	slowest := g.Slowest()
-	past := &lag.Past{ReadAt: time.Now(), HasResets: withResets, Position: lag.PositionOf(&slowest), Rebalanced: g.Rebalanced()}
+	past := &lag.Past{ReadAt: time.Now(), Position: lag.PositionOf(&slowest), Rebalanced: g.Rebalanced()}
 	rebalances, err := s.node.GroupHistory(ctx, g.ID, history.Query{Kinds: []history.Kind{history.Rebalanced}, Last: maxPastEvents})
 	if err != nil {
 		return nil, err
@@ -104,22 +100,6 @@ func (s nodeSource) readPast(ctx context.Context, g *lag.Group, logs lag.Ranges,
 		slowest, past.Progress = findStanding(samples, slowest, g.Late(), g.At())
 		past.Position = lag.PositionOf(&slowest)
 		past.MembersSince, past.Reader = membersSince(rebalances, g.At()), s.readerOf(ctx, g, &slowest)
-	}
-	if withResets {
-		events, err := s.node.GroupHistory(ctx, g.ID, history.Query{Kinds: restore.Evidence, WithCurrent: true})
-		if err != nil || len(events) == 0 {
-			return nil, err
-		}
-		last := len(events) - 1
-		judged := restore.Judge(events[:last], events[last], func(topics []string) map[entity.TopicPartition]history.Position {
-			return inspect.LogStarts(logs, topics)
-		})
-		offsets := map[entity.TopicPartition]int64{}
-		for _, c := range events[last].Changes {
-			offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
-		}
-		mistakes := s.withoutDeletedTopics(ctx, restore.Mistakes(judged, g.At().Add(-diagnosis.ResetWindow), offsets), logs)
-		past.Reset, past.ToolCommit = latestReset(mistakes, offsets), latestToolCommit(judged)
 	}
 	return past, nil
 }
@@ -215,99 +195,4 @@ func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) 
 		}
 	}
 	return progress
-}
-
-// withoutDeletedTopics drops the mistakes whose topics are all gone, or were created again. No undo can reverse them.
-func (s nodeSource) withoutDeletedTopics(ctx context.Context, mistakes []restore.Mistake, logs lag.Ranges) []restore.Mistake {
-	unread := map[string]bool{} // no group has offsets in these topics, so the computation lacks them
-	for _, m := range mistakes {
-		for _, c := range m.Reverses.Changes {
-			if logs[c.Topic] == nil {
-				unread[c.Topic] = true
-			}
-		}
-	}
-	var (
-		others lag.Ranges
-		err    error
-	)
-	if len(unread) > 0 {
-		others, err = s.logs.Ranges(ctx, slices.Collect(maps.Keys(unread)))
-	}
-	mayExist := func(c history.Change) bool {
-		log, isKnown := logs[c.Topic][c.Partition]
-		if unread[c.Topic] {
-			log, isKnown = others[c.Topic][c.Partition]
-		}
-		if !isKnown {
-			return err != nil || !unread[c.Topic]
-		}
-		return !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)
-	}
-	return slices.DeleteFunc(mistakes, func(m restore.Mistake) bool { return !slices.ContainsFunc(m.Reverses.Changes, mayExist) })
-}
-
-// latestReset describes the latest mistake that an undo can reverse, or else the latest one.
-func latestReset(mistakes []restore.Mistake, current map[entity.TopicPartition]int64) diagnosis.Reset {
-	for i := range mistakes {
-		if reset := resetOf(mistakes[i:], current); reset.CanUndo {
-			return reset
-		}
-	}
-	if len(mistakes) == 0 {
-		return diagnosis.Reset{}
-	}
-	return resetOf(mistakes, current)
-}
-
-// resetOf describes the first of some mistakes. The others are the earlier ones.
-func resetOf(mistakes []restore.Mistake, current map[entity.TopicPartition]int64) diagnosis.Reset {
-	m := &mistakes[0]
-	reset := diagnosis.Reset{
-		At: m.Reverses.At, By: authorOf(m.Reverses.By), IsGroupDeletion: m.Reverses.Kind == history.GroupDeleted, Earlier: len(mistakes) - 1,
-	}
-	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
-	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool {
-		p := entity.PartitionOf(c.Topic, c.Partition)
-		_, isTarget := m.Targets[p]
-		offset, hasOffset := current[p]
-		return !isTarget || hasOffset && offset == c.Before.Offset
-	})
-	if reset.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime); reset.CanUndo {
-		changes = undone
-	}
-	if !m.IsDefault {
-		reset.Event = inspect.FormatEventTime(reset.At)
-	}
-	for _, c := range changes {
-		if step := c.After.Offset - c.Before.Offset; c.After.Offset < 0 {
-			reset.Deleted++
-		} else {
-			reset.Forward, reset.Back = reset.Forward+max(step, 0), reset.Back+max(-step, 0)
-		}
-	}
-	return reset
-}
-
-// latestToolCommit returns the time of the latest commit that came from no consumer. The events are judged.
-func latestToolCommit(events []history.Event) time.Time {
-	for _, e := range slices.Backward(events) {
-		if e.Kind == history.Reset && e.Doubt != history.Possible {
-			return e.At
-		}
-	}
-	return time.Time{}
-}
-
-// authorOf names an actor in a sentence, or returns "" if it is unknown.
-func authorOf(a history.Actor) string {
-	switch {
-	case a.Principal != "" && a.Principal != "User:ANONYMOUS":
-		return a.Principal
-	case a.User != "":
-		return fmt.Sprintf("user %q", a.User)
-	case a.ClientID != "":
-		return diagnosis.Client{ID: a.ClientID, Host: a.Host}.String()
-	}
-	return ""
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
-	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
@@ -25,18 +23,5 @@ func TestFindStanding(t *testing.T) {
 		if p.Number != want || progress.StillSince.Equal(samples[0].At) != (want == 1) {
 			t.Errorf("at offset %d: %+v, %+v", offset, p, progress)
 		}
-	}
-}
-
-func TestMistakesInDeletedTopics(t *testing.T) {
-	log := map[int32]lag.Range{0: {TopicID: [16]byte{2}}}
-	logs := logsWith(lag.Ranges{"orders": log, "empty": log})
-	var mistakes []restore.Mistake
-	for _, c := range []history.Change{{Topic: "orders"}, {Topic: "gone"}, {Topic: "empty", Before: history.Position{TopicID: [16]byte{1}}}} {
-		mistakes = append(mistakes, restore.Mistake{Result: restore.Result{Reverses: history.Event{Changes: []history.Change{c}}}})
-	}
-	got := nodeSource{logs: logs}.withoutDeletedTopics(t.Context(), mistakes, nil)
-	if len(got) != 1 || got[0].Reverses.Changes[0].Topic != "orders" {
-		t.Error(got)
 	}
 }

@@ -110,6 +110,7 @@ func (s *Service) Survey(ctx context.Context, q Query) (*Survey, error) {
 			v.addShard(groups.([]group.Listed), counted)
 		}
 	}
+	v.addGone(counted)
 	return v, nil
 }
 
@@ -174,6 +175,24 @@ func (v *Survey) addShard(groups []group.Listed, counted []string) {
 		if _, isCounted := slices.BinarySearch(counted, l.ID); !isCounted {
 			r = Row{Listed: inspect.Listed{Listed: l}}
 			v.add(&r)
+		}
+	}
+}
+
+// addGone adds the findings of deleted and expired groups. The broker can still list such a group.
+func (v *Survey) addGone(counted []string) {
+	if v.Snapshot == nil {
+		return
+	}
+	for id := range v.Snapshot.Gone() {
+		if _, isCounted := slices.BinarySearch(counted, id); isCounted || v.Node.HasGroup(id) {
+			continue
+		}
+		r := Row{Listed: inspect.Listed{Listed: group.Listed{ID: id, State: "Dead"}}}
+		verdict := v.Verdict(&r.Listed)
+		if findings := diagnosis.Diagnose(&verdict.facts, verdict.at); len(findings) > 0 {
+			r.rank = diagnosis.Urgency(&verdict.facts, findings)
+			v.addFindings(&r, findings)
 		}
 	}
 }

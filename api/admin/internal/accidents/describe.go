@@ -1,0 +1,172 @@
+package accidents
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+)
+
+// past is the judged history of a group.
+type past struct {
+	events   []history.Event
+	offsets  map[entity.TopicPartition]int64
+	mistakes []restore.Mistake // newest first
+}
+
+func readPast(ctx context.Context, n *coordinator.Node, id string, logs *logCache) (*past, error) {
+	events, err := n.GroupHistory(ctx, id, history.Query{Kinds: restore.Evidence, WithCurrent: true})
+	if err != nil {
+		return nil, err
+	}
+	events, current := events[:len(events)-1], events[len(events)-1]
+	p := &past{offsets: map[entity.TopicPartition]int64{}}
+	for _, c := range current.Changes {
+		p.offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
+	}
+	p.events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
+		ranges, _ := logs.get(ctx, topics) // they only lead to suspicions
+		return inspect.LogStarts(ranges, topics)
+	})
+	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
+	p.mistakes = slices.DeleteFunc(p.mistakes, func(m restore.Mistake) bool { return isHarmless(ctx, &m.Reverses, logs) })
+	return p, nil
+}
+
+// isHarmless reports whether a change concerns only records that are gone anyway. Either their topics were deleted, or an undo
+// has moved the offsets up to the starts of their logs.
+func isHarmless(ctx context.Context, e *history.Event, logs *logCache) bool {
+	ranges, isComplete := logs.get(ctx, topicsOf(e))
+	return !slices.ContainsFunc(e.Changes, func(c history.Change) bool {
+		log, isKnown := ranges[c.Topic][c.Partition]
+		if !isKnown {
+			return !isComplete || ranges[c.Topic] != nil
+		}
+		isClamped := e.Detail == history.Undone && c.After.Offset <= log.Start
+		return !isClamped && !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)
+	})
+}
+
+func topicsOf(e *history.Event) (topics []string) {
+	for _, c := range e.Changes {
+		topics = append(topics, c.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+// accident describes the latest mistake that an undo can reverse, or else the latest one.
+func (p *past) accident() *lag.Accident {
+	a := &lag.Accident{}
+	for i := range p.mistakes {
+		reset := p.describe(i)
+		if i == 0 || reset.CanUndo {
+			a.Reset = reset
+		}
+		if reset.CanUndo || reset.IsGone {
+			break
+		}
+	}
+	for _, e := range p.events {
+		if e.Kind == history.Reset && e.Standing == history.Fact {
+			a.ToolCommit = e.At
+		}
+	}
+	return a
+}
+
+// end returns the event that has ended the group, or nil if the group has had offsets since.
+func (p *past) end() *history.Event {
+	if len(p.offsets) > 0 || len(p.events) == 0 {
+		return nil
+	}
+	last := &p.events[len(p.events)-1]
+	if last.Kind != history.GroupDeleted && last.Kind != history.GroupExpired {
+		return nil
+	}
+	return last
+}
+
+// describe describes the mistake with an index.
+func (p *past) describe(i int) diagnosis.Reset {
+	m := &p.mistakes[i]
+	cause, end := &m.Reverses, p.end()
+	isGone := i == 0 && end != nil
+	if isGone && len(end.Changes) > 0 { // the mistake may be an earlier skip that includes the deletion
+		cause = end
+	}
+	r := diagnosis.Reset{
+		At: cause.At, By: authorOf(cause.By), Earlier: len(p.mistakes) - i - 1,
+		IsGone: isGone, IsGroupDeletion: cause.Kind == history.GroupDeleted, IsRewind: cause.Kind == history.Rewind,
+		IsExpiry: cause.Kind == history.OffsetsExpired || cause.Kind == history.GroupExpired, MayBeExpiry: cause.Detail == history.MayHaveExpired,
+	}
+	if !cause.IsCommit && cause.By == (history.Actor{}) && cause.Source != history.Coordinated && !r.MayBeExpiry {
+		r.Cause = cause.Detail
+	}
+	if !m.IsDefault {
+		r.Event = inspect.FormatEventTime(m.Reverses.At)
+	}
+	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
+	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool { return !p.isChangedByUndo(m, c) })
+	r.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
+	if r.CanUndo {
+		changes = undone
+	}
+	addSizes(&r, changes, m.Reverses.Starts)
+	if r.Lost > 0 && r.Forward == 0 { // the consumer went on at the start of the log
+		r.CanUndo = false
+	}
+	return r
+}
+
+func (p *past) isChangedByUndo(m *restore.Mistake, c history.Change) bool {
+	partition := entity.PartitionOf(c.Topic, c.Partition)
+	_, isTarget := m.Targets[partition]
+	offset, hasOffset := p.offsets[partition]
+	isBack := hasOffset && offset == c.Before.Offset && c.After.Offset != c.Before.Offset
+	return isTarget && !isBack
+}
+
+// addSizes counts the records and the partitions of an accident.
+func addSizes(r *diagnosis.Reset, changes []history.Change, passed []history.LogStart) {
+	starts := map[entity.TopicPartition]int64{}
+	for _, s := range passed {
+		starts[entity.PartitionOf(s.Topic, s.Partition)] = s.Offset
+	}
+	for _, c := range changes {
+		start, hasStart := starts[entity.PartitionOf(c.Topic, c.Partition)]
+		switch from, to := c.Before.Offset, c.After.Offset; {
+		case to < 0:
+			r.Deleted++
+		case hasStart:
+			r.Lost += start - from
+			r.Forward += max(to-start, 0)
+		case to == from:
+			r.Rewritten++
+		case to < from:
+			r.Back += from - to
+		case !r.IsRewind: // the consumer has read the records in its other partitions
+			r.Forward += to - from
+		}
+	}
+}
+
+// authorOf names an actor in a sentence, or returns "" if it is unknown.
+func authorOf(a history.Actor) string {
+	switch {
+	case a.Principal != "" && a.Principal != "User:ANONYMOUS":
+		return a.Principal
+	case a.User != "":
+		return fmt.Sprintf("user %q", a.User)
+	case a.ClientID != "":
+		return diagnosis.Client{ID: a.ClientID, Host: a.Host}.String()
+	}
+	return ""
+}

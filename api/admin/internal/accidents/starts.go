@@ -1,0 +1,105 @@
+package accidents
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// seenStart is the start of a log, and the time at which kcoord first saw it.
+type seenStart struct {
+	offset  int64
+	topicID [16]byte
+	since   time.Time
+}
+
+// RememberStarts stores the starts of logs. Call it while some group has an offset below a start.
+func (t *Tracker) RememberStarts(logs lag.Ranges) {
+	now, starts := time.Now(), map[entity.TopicPartition]seenStart{}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for topic, partitions := range logs {
+		for n, log := range partitions {
+			p := entity.PartitionOf(topic, n)
+			if seen := t.starts[p]; seen.offset == log.Start && seen.topicID == log.TopicID {
+				starts[p] = seen
+			} else if log.Start > 0 {
+				starts[p] = seenStart{log.Start, log.TopicID, now}
+			}
+		}
+	}
+	t.starts = starts
+}
+
+// compareCommits stores the log starts that recent commits have passed. It keeps a commit for the next round if the brokers
+// have not answered.
+//
+// REQUIRES: the turn.
+func (t *Tracker) compareCommits(ctx context.Context, m *term) {
+	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool { return time.Since(w.At) >= history.RecentCommit })
+	if len(m.commits) == 0 {
+		return
+	}
+	topics := map[string]bool{}
+	for _, w := range m.commits {
+		e, _ := history.DecodeEvent([]byte(w.Commit))
+		for _, c := range e.Changes {
+			if mayPassStart(c) {
+				topics[c.Topic] = true
+			}
+		}
+	}
+	logs, isComplete := newLogCache(t.brokers, nil).get(ctx, slices.Collect(maps.Keys(topics)))
+	isUnknown := func(c history.Change) bool {
+		_, isKnown := logs[c.Topic][c.Partition]
+		return !isComplete && !isKnown && mayPassStart(c)
+	}
+	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool {
+		e, _ := history.DecodeEvent([]byte(w.Commit))
+		if passed := t.passedStarts(&e, logs); len(passed) > 0 {
+			return m.node.AddLogStarts(ctx, w.Key, passed) == nil
+		}
+		return !slices.ContainsFunc(e.Changes, isUnknown)
+	})
+}
+
+// mayPassStart ignores a single offset, which is usually a transaction marker.
+func mayPassStart(c history.Change) bool {
+	return c.Before.Offset >= 0 && c.After.Offset > c.Before.Offset+1 && !restore.IsPurged(c.Topic)
+}
+
+// passedStarts returns the log starts that a commit has passed. The logs are newer than the commit.
+func (t *Tracker) passedStarts(e *history.Event, logs lag.Ranges) (passed []history.LogStart) {
+	const slack = 2 * time.Second // for the broker's clock, and for the marker of a transaction
+	heldUntil := e.At.Add(-slack)
+	if e.Source == history.BrokerPoll {
+		heldUntil = e.Since
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range e.Changes {
+		log, isKnown := logs[c.Topic][c.Partition]
+		if !isKnown || !mayPassStart(c) || restore.IsOtherTopic(c.Before.TopicID, log.TopicID) {
+			continue
+		}
+		passes := func(start int64) bool { return c.Before.Offset+1 < start && start <= c.After.Offset }
+		s := history.LogStart{Topic: c.Topic, Partition: c.Partition, Commit: e.At, Offset: log.Start}
+		switch seen := t.starts[entity.PartitionOf(c.Topic, c.Partition)]; {
+		case passes(seen.offset) && seen.topicID == log.TopicID && seen.since.Before(heldUntil):
+			s.Offset, s.WasSeenBefore = seen.offset, true
+		case !passes(log.Start):
+			continue
+		// An application may delete the records that it has committed, and a poll stands for many of its commits.
+		case log.Start == c.After.Offset, e.Source == history.BrokerPoll && c.Committer <= history.SameCommitter:
+			continue
+		}
+		passed = append(passed, s)
+	}
+	return passed
+}

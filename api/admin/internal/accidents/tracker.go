@@ -1,0 +1,271 @@
+// Package accidents turns the mistakes in the history into findings, a counter and log lines. Package restore decides what a
+// mistake is, for the groups of both owners.
+//
+// The history is the only lasting state. After a restart or an election, the findings return, but are not counted again.
+package accidents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+const (
+	// interval is the time between two rounds while no group waits.
+	interval = 2 * time.Second
+	// maxReads is the number of groups whose history one round reads.
+	maxReads = 200
+	// maxRefreshes is the number of groups without new events that a report reads again. Their consumers may have caught up.
+	maxRefreshes = 50
+	// readers run at once, because each read waits for the sync of its shard.
+	readers = 8
+	// roundTimeout limits a round in the background.
+	roundTimeout = 10 * time.Second
+)
+
+var errUnlisted = errors.New("kcoord has not read the recent resets yet")
+
+// Tracker follows the accidents of all groups. It is safe for concurrent use.
+type Tracker struct {
+	Log     zerolog.Logger // set it before the first use
+	Counter *prometheus.CounterVec
+
+	brokers Brokers
+	turn    chan struct{} // a lock for rounds, whose wait can end with a context
+
+	mu     sync.Mutex
+	term   *term
+	starts map[entity.TopicPartition]seenStart
+}
+
+// term is the state for one node. A quorum's leader opens a new node in each term.
+type term struct {
+	node *coordinator.Node
+
+	// The turn guards these fields.
+	groups  map[string]*group
+	queue   []*group // those that must be read
+	commits []history.Written
+
+	// Tracker.mu guards these fields. Writers also have the turn.
+	results  map[string]*lag.Accident // a result never changes
+	isListed bool                     // groups includes those with events from before the node opened
+}
+
+type group struct {
+	id       string
+	isQueued bool
+	readAt   time.Time
+	// newSince is the time of the first event that this node has written since readAt, or zero.
+	newSince time.Time
+	// announced is the time of the latest mistake that was counted.
+	announced, rewindLogged time.Time
+}
+
+// New returns a tracker that logs nothing.
+func New(brokers Brokers) *Tracker {
+	t := &Tracker{Log: zerolog.Nop(), brokers: brokers, turn: make(chan struct{}, 1)}
+	t.Counter = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "kcoord_group_accidents_total", Help: "Accidents of groups, by the kind of their finding.",
+	}, []string{"kind"})
+	for _, kind := range diagnosis.AccidentKinds {
+		t.Counter.WithLabelValues(string(kind)) // an alert needs the value 0 before the first accident
+	}
+	return t
+}
+
+// Run looks for accidents until stop is closed. The function node may return nil.
+func (t *Tracker) Run(stop <-chan struct{}, node func() *coordinator.Node) {
+	for pause := interval; ; {
+		select {
+		case <-stop:
+			return
+		case <-time.After(pause):
+		}
+		pause = interval
+		n := node()
+		if n == nil {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+		began := time.Now()
+		_ = t.inTurn(ctx, n, func(m *term) error { // the next round tries again
+			if t.readQueued(ctx, m, nil) && len(m.queue) > 0 {
+				pause = time.Since(began) // a mass accident must leave time for clients
+			}
+			t.prune(m)
+			return nil
+		})
+		cancel()
+	}
+}
+
+// CheckCommits compares the latest commits with their logs at once.
+func (t *Tracker) CheckCommits(ctx context.Context, n *coordinator.Node) {
+	_ = t.inTurn(ctx, n, func(*term) error { return nil }) // the commits stay suspicions until a later round
+}
+
+// Report returns the groups that have a recent accident or may have one. The logs are current, and may lack topics.
+func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Ranges) (map[string]*lag.Accident, error) {
+	err := t.inTurn(ctx, n, func(m *term) error {
+		err := t.listStored(ctx, m)
+		if len(m.queue) < maxReads {
+			t.enqueueStale(m)
+		}
+		t.readQueued(ctx, m, logs)
+		t.prune(m)
+		return err
+	})
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.term
+	if m == nil || m.node != n {
+		return nil, errUnlisted
+	}
+	if !m.isListed {
+		err = cmp.Or(err, errUnlisted)
+	}
+	return maps.Clone(m.results), err
+}
+
+// inTurn takes the node's news, and then calls do. It does nothing if the context ends before the turn is free.
+func (t *Tracker) inTurn(ctx context.Context, n *coordinator.Node, do func(*term) error) error {
+	select {
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+	case <-ctx.Done():
+		return nil
+	}
+	t.mu.Lock()
+	if t.term == nil || t.term.node != n {
+		t.term = &term{node: n, groups: map[string]*group{}, results: map[string]*lag.Accident{}}
+	}
+	m := t.term
+	t.mu.Unlock()
+	return panics.Try(func() error {
+		t.takeNews(m)
+		t.compareCommits(ctx, m)
+		t.takeNews(m) // with the stored starts
+		return do(m)
+	})
+}
+
+func (t *Tracker) takeNews(m *term) {
+	news := m.node.TakeHistoryNews()
+	m.commits = append(m.commits, news.Commits...)
+	for id, at := range news.Changed {
+		if g := t.enqueue(m, id); g.newSince.IsZero() || at.Before(g.newSince) {
+			g.newSince = at
+		}
+	}
+}
+
+// listStored enqueues the groups with events of earlier starts and leaders.
+func (t *Tracker) listStored(ctx context.Context, m *term) error {
+	if m.isListed {
+		return nil
+	}
+	ids, err := m.node.UnusualGroups(context.WithoutCancel(ctx)) // every report needs it
+	for _, id := range ids {
+		if m.groups[id] == nil {
+			t.enqueue(m, id)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m.isListed = err == nil
+	return err
+}
+
+var unread = &lag.Accident{IsUnread: true}
+
+func (t *Tracker) enqueue(m *term, id string) *group {
+	g := m.groups[id]
+	if g == nil {
+		g = &group{id: id}
+		m.groups[id] = g
+		t.setResult(m, id, unread)
+	}
+	if !g.isQueued {
+		g.isQueued, m.queue = true, append(m.queue, g)
+	}
+	return g
+}
+
+// enqueueStale enqueues the groups with accidents that were not read for the longest time.
+func (t *Tracker) enqueueStale(m *term) {
+	var stale []*group
+	for id, a := range m.results {
+		if g := m.groups[id]; !a.Reset.At.IsZero() && (!a.Reset.IsGone || time.Since(g.readAt) >= time.Minute) {
+			stale = append(stale, g)
+		}
+	}
+	slices.SortFunc(stale, func(a, b *group) int { return a.readAt.Compare(b.readAt) })
+	for _, g := range stale[:min(len(stale), maxRefreshes)] {
+		t.enqueue(m, g.id)
+	}
+}
+
+// readQueued reads the first groups of the queue. A group keeps its result after an error, and goes to the end of the queue.
+func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (hasReadAll bool) {
+	batch := m.queue[:min(len(m.queue), maxReads)]
+	m.queue = m.queue[len(batch):]
+	logs := newLogCache(t.brokers, known)
+	var reading errgroup.Group
+	reading.SetLimit(readers)
+	for _, g := range batch {
+		reading.Go(func() error { return panics.Try(func() error { return t.read(ctx, m, g, logs) }) })
+	}
+	err := reading.Wait()
+	for _, g := range batch {
+		if g.isQueued {
+			m.queue = append(m.queue, g)
+		}
+	}
+	return err == nil
+}
+
+func (t *Tracker) read(ctx context.Context, m *term, g *group, logs *logCache) error {
+	p, err := readPast(ctx, m.node, g.id, logs)
+	if err != nil {
+		return err
+	}
+	t.announce(g, p)
+	t.setResult(m, g.id, p.accident())
+	g.isQueued, g.readAt, g.newSince = false, time.Now(), time.Time{}
+	return nil
+}
+
+func (t *Tracker) setResult(m *term, id string, a *lag.Accident) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m.results[id] = a
+}
+
+// prune forgets the groups whose history says nothing about the present.
+func (t *Tracker) prune(m *term) {
+	since := time.Now().Add(-diagnosis.ResetWindow)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, a := range m.results {
+		if !a.Reset.At.After(since) && !a.ToolCommit.After(since) && !m.groups[id].announced.After(since) && !m.groups[id].isQueued {
+			delete(m.results, id)
+			delete(m.groups, id)
+		}
+	}
+}

@@ -1,0 +1,19 @@
+package historystore
+
+import (
+	"context"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// AddLogStarts stores the log starts that the commit with a key has passed, and waits until they are durable.
+func (k *Keeper) AddLogStarts(ctx context.Context, shard int, commit history.Key, starts []history.LogStart) error {
+	const unusedByJournals = 1 << 61
+	key := commit
+	key.Sequence ^= unusedByJournals
+	e := history.Event{At: starts[0].Commit, Kind: history.Committed, Starts: starts}
+	r := history.Record{Key: key.Bytes(), Value: history.AppendEvent(nil, e)}
+	var b Batch
+	b.AddEvent(r, history.Written{Key: key, Bytes: len(r.Key) + len(r.Value), Hint: history.HintOf(&e)})
+	return k.Write(ctx, shard, &b)
+}
