@@ -28,7 +28,8 @@ type sweeper struct {
 }
 
 func (w *sweeper) run(ctx context.Context) {
-	for wait.Sleep(ctx, sweepTurn) == nil {
+	const phase = tick / 5 // so that the turns fall between the session's ticks
+	for pause := sweepTurn + phase; wait.Sleep(ctx, pause) == nil; pause = sweepTurn {
 		w.s.findStall(ctx)
 		if w.isListDue() {
 			w.plan(ctx)
