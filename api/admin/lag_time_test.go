@@ -245,3 +245,32 @@ func TestLagOverTime(t *testing.T) {
 		}
 	})
 }
+
+// purgedLogs lets a consumer commit and delete all records just before each answer.
+type purgedLogs struct {
+	tickingLogs
+	commit func(offset int64)
+}
+
+func (l purgedLogs) Ranges(context.Context, []string) (lag.Ranges, error) {
+	l.commit(l.end())
+	return lag.Ranges{"orders": {0: {Start: l.end(), End: l.end()}}}, nil
+}
+
+func TestPurgedRecordsAreNotLost(t *testing.T) {
+	withFakeTime(t, func(w *harness, s *lagService) {
+		logs := s.lags.Logs
+		logs.Brokers = purgedLogs{logs.Brokers.(tickingLogs), func(offset int64) { w.commit("purges", 0, offset) }}
+		w.commit("purges", 0, 0)
+		w.commit("sleeps", 0, 0)
+		<-time.After(10 * time.Second)
+		lost := map[string]int64{}
+		snapshot := s.lags.Cache.Fresh(w.t.Context(), lags.Source(w.node, logs))
+		for g := range snapshot.Groups() {
+			lost[g.ID] = g.Lost()
+		}
+		if lost["purges"] != 0 || lost["sleeps"] != 10 || !snapshot.IsComplete() {
+			w.t.Errorf("lost: %v; complete: %t", lost, snapshot.IsComplete())
+		}
+	})
+}
