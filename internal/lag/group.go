@@ -64,11 +64,13 @@ type slowest struct {
 
 // appendTo appends the numbers that readSlowest reads. The commit time is relative to base.
 func (p *slowest) appendTo(v *varints, base int64) {
-	v.add(p.topic, p.partition, p.offset, p.record, p.records, p.age, base-p.committed, int64(p.role))
+	v.add(p.topic, p.partition, p.offset, p.record-p.offset, p.records, p.age, base-p.committed, int64(p.role))
 }
 
 func readSlowest(v *varints, base int64) slowest {
-	return slowest{v.next(), v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next())}
+	p := slowest{v.next(), v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next())}
+	p.record += p.offset
+	return p
 }
 
 func (p *slowest) position(names []string) Position {
@@ -108,18 +110,6 @@ func (g *Group) latePartitions(yield func(slowest) bool) {
 			return
 		}
 	}
-}
-
-// firstCommits returns the earliest known commit of each late offset. A consumer may commit the same offset again and again.
-func (g *Group) firstCommits() map[Position]int64 {
-	if len(g.late) == 0 {
-		return nil
-	}
-	commits := map[Position]int64{}
-	for p := range g.latePartitions {
-		commits[p.position(g.names)] = p.committed
-	}
-	return commits
 }
 
 // sample is an earlier lag.

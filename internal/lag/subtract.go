@@ -2,6 +2,7 @@ package lag
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
@@ -10,9 +11,9 @@ import (
 type subtraction struct {
 	*computation
 	group        Group
-	firstCommits map[Position]int64
-	isLossUnsure bool    // the group's offsets could not be read again
-	partitions   varints // of the current topic
+	wasLate      []Offset // the late partitions in the previous computation, sorted
+	isLossUnsure bool     // the group's offsets could not be read again
+	partitions   varints  // of the current topic
 
 	hasUnassigned bool // in any group so far
 }
@@ -22,7 +23,7 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	var (
 		work                = subtraction{computation: c}
 		g                   = &work.group
-		data                varints
+		data                = make(varints, 0, len(old.data)+len(old.data)/16)
 		entries             []entry
 		hasUnknown, hasLost bool
 	)
@@ -36,7 +37,8 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 		if len(old.groups) > 0 && old.groups[0].id == p.id {
 			previous = old.group(old.groups[0], oldTopics)
 		}
-		work.firstCommits, work.isLossUnsure = previous.firstCommits(), c.losses[p.id].failure != nil
+		work.recall(&previous)
+		work.isLossUnsure = c.losses[p.id].failure != nil
 		for some := range byTopic(entries) {
 			work.addTopic(some)
 		}
@@ -56,6 +58,15 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	defer c.mu.Unlock()
 	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
 	c.HasUnassigned = c.HasUnassigned || work.hasUnassigned
+}
+
+// recall notes the earliest known commit of each late offset. A consumer may commit the same offset again and again.
+func (s *subtraction) recall(previous *Group) {
+	s.wasLate = s.wasLate[:0]
+	for p := range previous.latePartitions {
+		s.wasLate = append(s.wasLate, Offset{previous.names[p.topic], int32(p.partition), p.offset, p.committed})
+	}
+	slices.SortFunc(s.wasLate, compareOffsets)
 }
 
 // addTopic adds the entries of one topic to the group.
@@ -177,8 +188,8 @@ func (s *subtraction) noteWait(e entry, l *log, one Total) (recordAge int64) {
 		return 0
 	}
 	waiting := slowest{e.topic, e.partition, e.offset, w.record, one.records, max(w.likely, 1), e.committed, e.role}
-	if first, isKnown := s.firstCommits[waiting.position(s.topics)]; isKnown {
-		waiting.committed = min(e.committed, first)
+	if was := findOffset(s.wasLate, s.topics[e.topic], int32(e.partition)); was.Offset == e.offset {
+		waiting.committed = min(e.committed, was.Committed)
 	}
 	g.consider(waiting)
 	return waiting.age
