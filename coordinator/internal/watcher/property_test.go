@@ -71,7 +71,6 @@ func (w *world) finish() {
 	got, err := w.offsets()
 	w.check(err)
 	for _, id := range groupIDs {
-		maps.DeleteFunc(got[id], func(_ int32, offset int64) bool { return offset < 0 }) // marks of assigned partitions
 		if want := w.broker.group(id).offsets; !maps.Equal(got[id], want) {
 			w.fatalf("group %s has the offsets %v, but the broker has %v", id, got[id], want)
 		}
