@@ -55,6 +55,14 @@ func (n *Node) AddLogStarts(ctx context.Context, commit history.Key, starts []hi
 	return n.history.AddLogStarts(ctx, int(n.groups.Partition(commit.ID)), commit, starts)
 }
 
+// HistoryPauses returns an event of the kind Gap for each time during which the history was off. They apply to all groups.
+func (n *Node) HistoryPauses() ([]history.Event, error) { return n.history.Pauses() }
+
+// StreamsTopics returns the internal topics that the history knows of a Kafka Streams application, including deleted ones.
+func (n *Node) StreamsTopics(group string) (map[string]history.StreamsTopic, error) {
+	return n.history.StreamsTopics(group + "-")
+}
+
 // DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
 func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
 	return n.history.Deleted(ctx, func(id string, e history.Event) {

@@ -236,6 +236,7 @@ func Open(o Options) (*Node, error) {
 	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets}))
 	n.done.Go(runMirror)
 	n.done.Go(func() { n.history.Run(n.ctx) })
+	n.done.Go(func() { n.history.FollowTopics(n.ctx, o.Catalog) })
 	n.RenewProducerIDs()
 	return n, nil
 }

@@ -46,6 +46,7 @@ type Keeper struct {
 	latestRound      atomic.Int64 // how long it took, in nanoseconds
 	mustWalk         atomic.Bool
 	hints            hints
+	recording        recording
 
 	// Only the walking goroutine uses these fields.
 	grownBeforeWalk int64
@@ -61,6 +62,8 @@ func New(c Config, groups shards.Groups, txns shards.Txns, disk *diskspace.Disk,
 	for _, s := range txns {
 		k.stores = append(k.stores, newStore(s))
 	}
+	k.recording.isOn, k.recording.changed = c.Enabled, make(chan struct{}, 1)
+	k.recording.since.Store(time.Now().UnixMilli())
 	k.Configure(c)
 	return k
 }
@@ -78,6 +81,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { k.keepSampling(ctx) })
 	running.Go(func() { k.keepWalking(ctx) })
+	running.Go(func() { k.keepPauses(ctx) })
 	running.Wait()
 }
 

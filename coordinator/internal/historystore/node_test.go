@@ -262,7 +262,9 @@ func TestTurnedOff(t *testing.T) {
 		w.commit("g", 10)
 		age()
 		w.options.History.Enabled = false
+		began := time.Now()
 		w.crash()
+		synctest.Wait()
 		_, before := w.stored()
 		w.commit("g", 20)
 		w.reset("g", 20, 5)
@@ -272,8 +274,46 @@ func TestTurnedOff(t *testing.T) {
 			w.Errorf("the history has grown from offset %d to %d", before, after)
 		}
 		time.Sleep(2 * day)
-		if bytes, _ := w.stored(); bytes != 0 {
+		const pauseBytes = 20
+		if bytes, _ := w.stored(); bytes != pauseBytes {
 			w.Errorf("%d bytes remain", bytes)
+		}
+		w.options.History.Enabled = true
+		ended := time.Now()
+		for range 2 {
+			w.crash()
+			age()
+			if all, err := w.HistoryPauses(); err != nil || len(all) != 1 || !all[0].Since.Equal(began) || !all[0].At.Equal(ended) {
+				w.Errorf("the pauses are %+v, %v", all, err)
+			}
+		}
+	})
+}
+
+func TestStreamsTopicsChangeWhileKcoordIsDown(t *testing.T) {
+	catalogOf := func(topics ...group.Topic) func() *group.Catalog {
+		c := group.NewCatalog(1, topics)
+		return func() *group.Catalog { return c }
+	}
+	topic := func(name string, id byte) group.Topic {
+		return group.Topic{Name: name, ID: [16]byte{id}, Partitions: 1}
+	}
+	o := options(coordinator.HistoryConfig{})
+	o.Catalog = catalogOf(topic("g-kept-changelog", 1), topic("g-gone-changelog", 2), topic("g-new-changelog", 3), topic("g-input", 4), topic("h-a-changelog", 5))
+	run(t, o, func(w *world) {
+		first := time.Now().UTC()
+		age()
+		second := time.Now().UTC()
+		w.options.Catalog = catalogOf(topic("g-kept-changelog", 1), topic("g-new-changelog", 6))
+		w.crash()
+		age()
+		want := map[string]history.StreamsTopic{
+			"g-kept-changelog": {ID: [16]byte{1}, SeenAt: first},
+			"g-gone-changelog": {ID: [16]byte{2}, SeenAt: first, GoneAt: second},
+			"g-new-changelog":  {ID: [16]byte{6}, SeenAt: second, FormerGoneAt: second},
+		}
+		if got, err := w.StreamsTopics("g"); err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
+			w.Errorf("got %v, %v, want %v", got, err, want)
 		}
 	})
 }

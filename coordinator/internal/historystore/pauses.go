@@ -1,0 +1,128 @@
+package historystore
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/varint"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// pauseStream has one record in the first shard. Its key is the prefix, and its value has two varints for each pause.
+const pauseStream history.Stream = 'o'
+
+// pause is a time during which the history was off, in milliseconds. The field until is 0 while it lasts.
+type pause struct{ since, until int64 }
+
+// recording says whether this node records a history, and since when that is so.
+type recording struct {
+	isOn    bool
+	since   atomic.Int64 // in milliseconds
+	changed chan struct{}
+}
+
+// applyTo returns the stored pauses after this node has begun or ended one.
+func (r *recording) applyTo(stored []pause) []pause {
+	all, since, last := slices.Clone(stored), r.since.Load(), len(stored)-1
+	isPaused := last >= 0 && all[last].until == 0
+	switch {
+	case isPaused && r.isOn:
+		all[last].until = max(since, all[last].since)
+	case isPaused:
+		all[last].since = min(since, all[last].since)
+	case !r.isOn:
+		all = append(all, pause{since: since})
+	}
+	return all
+}
+
+// Passed reports that the watcher has read a change of some time. If the history is off, its pause includes that time, even
+// if kcoord did not run then. Only one goroutine may call it.
+func (k *Keeper) Passed(millis int64) {
+	if r := &k.recording; !r.isOn && millis < r.since.Load() {
+		r.since.Store(millis)
+		wait.Signal(r.changed)
+	}
+}
+
+// Pauses returns a history.Gap for each time during which the history was off. A pause that lasts ends now.
+func (k *Keeper) Pauses() (gaps []history.Event, _ error) {
+	stored, err := k.loadPauses()
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range k.recording.applyTo(stored) {
+		gap := history.Event{Kind: history.Gap, Detail: history.WasOff, Since: time.UnixMilli(p.since), At: time.UnixMilli(p.until)}
+		if p.until == 0 {
+			gap.At = time.Now()
+		}
+		gaps = append(gaps, gap)
+	}
+	return gaps, nil
+}
+
+func (k *Keeper) loadPauses() (all []pause, err error) {
+	err = k.stores[0].scan(pauseStream.Prefix(), pauseStream.Prefix(), func(_, value []byte) error {
+		for r := (varint.Reader{Rest: value}); len(r.Rest) > 0; {
+			all = append(all, pause{since: r.Int(), until: r.Int()})
+		}
+		return nil
+	})
+	return all, err
+}
+
+// keepPauses stores the start or the end of a pause. It logs no failure, because the walks have the same ones.
+func (k *Keeper) keepPauses(ctx context.Context) {
+	for ctx.Err() == nil {
+		var retry <-chan time.Time
+		if k.storePauses(ctx) != nil {
+			retry = time.After(k.config.Load().SampleInterval)
+		}
+		select {
+		case <-retry:
+		case <-k.recording.changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (k *Keeper) storePauses(ctx context.Context) error {
+	stored, err := k.loadPauses()
+	if err != nil {
+		return err
+	}
+	expiry := k.limits(0).expiry
+	all := slices.DeleteFunc(k.recording.applyTo(stored), func(p pause) bool { return p.until != 0 && p.until < expiry })
+	if slices.Equal(all, stored) {
+		return nil
+	}
+	if len(stored) == 0 { // a history that has never begun has no hole
+		if has, err := k.hasGroupRecords(); err != nil || !has {
+			return err
+		}
+	}
+	var value []byte
+	for _, p := range all {
+		value = binary.AppendVarint(binary.AppendVarint(value, p.since), p.until)
+	}
+	return k.stores[0].put(ctx, []history.Record{{Key: pauseStream.Prefix(), Value: value}})
+}
+
+func (k *Keeper) hasGroupRecords() (bool, error) {
+	prefix := []byte(history.KeyPrefix)
+	for _, s := range k.stores[:len(k.groups)] {
+		err := s.scan(prefix, prefix, func(_, _ []byte) error { return errPageFull })
+		if errors.Is(err, errPageFull) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}

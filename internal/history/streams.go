@@ -1,0 +1,26 @@
+package history
+
+import (
+	"strings"
+	"time"
+)
+
+// StreamsTopic is an internal topic of a Kafka Streams application. The times say when kcoord has noticed something.
+type StreamsTopic struct {
+	ID     [16]byte
+	SeenAt time.Time // first, with this id
+	GoneAt time.Time // zero while the topic exists
+	// FormerGoneAt is the GoneAt of the previous topic with this name, or zero.
+	FormerGoneAt time.Time
+}
+
+// IsStreamsTopic reports whether a name ends like those of the topics that kafka-streams-application-reset deletes. They
+// begin with the group's id and a hyphen.
+func IsStreamsTopic(name string) bool {
+	for _, suffix := range [...]string{"-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"} {
+		if strings.HasSuffix(name, suffix) {
+			return true
+		}
+	}
+	return strings.HasSuffix(name, "-topic") && strings.Contains(name, "-KTABLE-FK-JOIN-SUBSCRIPTION-")
+}
