@@ -16,7 +16,7 @@ func positionOf(o *state.Offset) history.Position {
 	return history.Position{Offset: o.Offset, Committed: o.Committed, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, TopicID: o.TopicID}
 }
 
-// changesOf returns the partitions whose committed offsets the records move, in order. g is nil if the group has no records yet.
+// changesOf returns the partitions whose positions the records change, in order. g is nil if the group has no records yet.
 func changesOf(g *state.Group, recs []state.Record) []history.Change {
 	var all []history.Change
 	for i := range slices.Backward(recs) { // the last record of a partition counts
@@ -40,7 +40,7 @@ func changesOf(g *state.Group, recs []state.Record) []history.Change {
 	}
 	slices.SortStableFunc(all, compareChanges)
 	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
-	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.Offset == c.After.Offset })
+	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.IsSame(c.After) })
 }
 
 func compareChanges(a, b history.Change) int {

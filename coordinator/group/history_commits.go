@@ -48,6 +48,7 @@ func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (cause
 	for i := range recs {
 		o, last := &recs[i].Offset, committedOffset(g, &recs[i])
 		c.HasClientTime = !o.Committed.Equal(m.now)
+		c.Edit = history.EditOf(last.LeaderEpoch, o.LeaderEpoch, last.Metadata, o.Metadata)
 		var cause history.Cause
 		o.Habit, cause = last.Habit.Follow(&c, last.Offset, o.Offset, last.Committed)
 		causes |= cause
@@ -90,8 +91,11 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	m.writeCommit(e.id, ev, out)
 }
 
-// writeCommit writes the event of a commit, unless it has moved no offset. Only a Reset has its kind already.
+// writeCommit writes the event of a commit, unless it has no changes. Only a Reset has its kind already.
 func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
+	if ev.Kind != history.Reset { // an application may change its own metadata
+		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
+	}
 	add := m.journal.Add
 	switch {
 	case len(ev.Changes) == 0:

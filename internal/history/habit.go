@@ -49,10 +49,13 @@ type Commit struct {
 	IsPending bool
 	// HasClientTime means that the client has chosen the time of the offset, as version 1 of OffsetCommit allows.
 	HasClientTime bool
+	// Edit matters only if the offset stays.
+	Edit Edit
 }
 
 // Habit says who commits a partition, and how far. It selects the commits that get an event: those that move the offset
-// back, come from another committer than before, or move much further than before. It judges nothing: see restore.Judge.
+// back, come from another committer than before, or move much further than before. It also selects a tool's Edit.
+// It judges nothing: see restore.Judge.
 //
 // In kcoord's own groups, a Habit is soft state. The zero value means unknown, so the first commit after a restart
 // has an event.
@@ -85,7 +88,7 @@ const (
 	byMember habitFlags = 1 << iota
 	isDated             // see Context.IsDated
 	hasClientTime
-	hasMoved // the latest commit has moved the offset
+	hasMoved // the latest commit has moved the offset, or is a tool's Edit
 	isNoted  // the latest commit has an event
 	// The commit after an event shows whether the sender keeps committing, and at which pace. So the limits do not apply to it.
 	awaitsHandover // record the next commit if it has another committer
@@ -135,10 +138,15 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 	} else if !c.IsPending {
 		h.flags |= isDated
 	}
-	if from == to { // a consumer repeats the offset of a reset until it reads a record, and must not be taken for its sender
+	var cause Cause
+	switch {
+	case from != to:
+		cause = h.causeOf(c, from, to)
+	case from >= 0 && h.isEditOfTool(c):
+		cause = isHandover | LooksLikeTool
+	default: // a consumer repeats the offset of a reset until it reads a record, and must not be taken for its sender
 		return h, 0
 	}
-	cause := h.causeOf(c, from, to)
 	if 0 <= from && from < to && cause&LooksLikeTool == 0 {
 		h.step = h.step.follow(StepOf(to - from))
 	}
@@ -149,10 +157,27 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 	return h, cause
 }
 
+// isEditOfTool judges a commit that keeps the offset. Some applications replace their metadata with each commit, also
+// without being members. A tool that knows nothing of the metadata erases it.
+func (h *Habit) isEditOfTool(c *Commit) bool {
+	if c.Edit == NoEdit || c.IsPending || h.handovers >= maxTools {
+		return false
+	}
+	relation := h.relationTo(c.By.client, c.By.session, c.By.isMember)
+	if relation == SameCommitter {
+		return c.By.isTool && c.Edit == ErasesMetadata
+	}
+	return h.isTool(c, relation) || !c.By.isMember && c.Edit == ErasesMetadata
+}
+
+func (h *Habit) isTool(c *Commit, relation Relation) bool {
+	isOutsider := c.HadMembers && (h.flags&byMember != 0 || relation == UnknownCommitter)
+	return !c.IsPending && (c.By.isTool || isOutsider)
+}
+
 func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
 	relation := h.relationTo(c.By.client, c.By.session, c.By.isMember)
-	isOutsider := c.HadMembers && (h.flags&byMember != 0 || relation == UnknownCommitter)
-	isTool := !c.IsPending && (c.By.isTool || isOutsider)
+	isTool := h.isTool(c, relation)
 	var limit uint8
 	switch {
 	case isTool && relation != SameCommitter:

@@ -9,3 +9,26 @@ func (p Position) IsSame(other Position) bool {
 	isSameTopic := p.TopicID == other.TopicID || p.TopicID == [16]byte{} || other.TopicID == [16]byte{}
 	return isSameTopic && p.Offset == other.Offset && p.LeaderEpoch == other.LeaderEpoch && p.Metadata == other.Metadata
 }
+
+// KeepsOffset reports whether a change concerns at most the other parts of the position.
+func KeepsOffset(c Change) bool { return c.Before.Offset == c.After.Offset }
+
+// Edit says what a commit does to the leader epoch and the metadata of a position.
+type Edit uint8
+
+const (
+	NoEdit Edit = iota
+	Replaces
+	ErasesMetadata
+)
+
+// EditOf compares the leader epochs and the metadata before and after a commit.
+func EditOf(epochBefore, epochAfter int32, metadataBefore, metadataAfter string) Edit {
+	switch {
+	case metadataBefore != "" && metadataAfter == "":
+		return ErasesMetadata
+	case epochBefore != epochAfter || metadataBefore != metadataAfter:
+		return Replaces
+	}
+	return NoEdit
+}

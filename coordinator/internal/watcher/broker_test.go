@@ -216,6 +216,7 @@ func (b *broker) set(change func()) {
 type brokerGroup struct {
 	groupmeta.GroupMetadataValue
 	offsets map[int32]int64
+	values  map[int32]*groupmeta.OffsetCommitValue
 }
 
 func (g brokerGroup) exists() bool { return g.Generation > 0 || len(g.offsets) > 0 }
@@ -252,14 +253,15 @@ func (b *broker) groups() map[string]brokerGroup {
 			}
 			g := all[key.GroupID()]
 			if g.offsets == nil {
-				g.offsets = map[int32]int64{}
+				g.offsets, g.values = map[int32]int64{}, map[int32]*groupmeta.OffsetCommitValue{}
 			}
 			value, _, _ := groupmeta.DecodeValue(key.Type(), r.Value)
 			switch key := key.(type) {
 			case *groupmeta.OffsetCommitKey:
 				delete(g.offsets, key.Partition)
 				if value != nil {
-					g.offsets[key.Partition] = value.(*groupmeta.OffsetCommitValue).Offset
+					g.values[key.Partition] = value.(*groupmeta.OffsetCommitValue)
+					g.offsets[key.Partition] = g.values[key.Partition].Offset
 				}
 			case *groupmeta.GroupMetadataKey:
 				g.GroupMetadataValue = (groupmeta.GroupMetadataValue{})
@@ -345,7 +347,7 @@ func (b *broker) newFake() *clustertest.Broker {
 		}
 		var offsets []cluster.Offset
 		for p, offset := range g.offsets {
-			offsets = append(offsets, cluster.Offset{Topic: topic, Partition: p, Offset: offset, LeaderEpoch: -1})
+			offsets = append(offsets, cluster.Offset{Topic: topic, Partition: p, Offset: offset, LeaderEpoch: g.values[p].LeaderEpoch, Metadata: g.values[p].Metadata})
 		}
 		fake.Groups[id], fake.Offsets[id] = shown, clustertest.OffsetsOf(offsets...)
 	}

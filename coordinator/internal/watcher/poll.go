@@ -281,7 +281,7 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 		if !isFirstSight {
 			e.committed = st.at
 		}
-		if _, o := g.find(p.Topic, p.Partition); o == nil || o.offset != p.Offset {
+		if _, o := g.find(p.Topic, p.Partition); o == nil || o.offset != p.Offset || o.editTo(&e.offset) != history.NoEdit {
 			st.entries = append(st.entries, e)
 		}
 	}

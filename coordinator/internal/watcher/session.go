@@ -42,8 +42,9 @@ type session struct {
 	round   round
 	written recentWrites
 
-	catalog *kgroup.Catalog // see followCatalog
-	stall   stall
+	catalog     *kgroup.Catalog // see followCatalog
+	stall       stall
+	hasCaughtUp bool // see learnTopicIDs
 
 	follower
 	poller
@@ -80,6 +81,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	for {
 		err := s.work(fetching, &fetches)
 		if err == nil {
+			s.learnTopicIDs(ctx)
 			select {
 			case f := <-s.results:
 				err = s.receive(ctx, f)
@@ -148,6 +150,9 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 	st := s.begin(name, g, p.number, millis(r.Timestamp))
 	st.mayLackPast = p.gap != nil && !p.gap.isPassed
 	st.isQuiet = st.isQuiet || millis(r.Timestamp) <= s.progress.readUntil
+	if st.at > 0 {
+		s.o.History.Passed(int64(st.at))
+	}
 	if st.g != nil && !st.mayLackPast {
 		s.sampleBacklog(st.g, st.at)
 	}
@@ -186,7 +191,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 	return step{
 		g: g, at: max(min(at, s.now), g.latest), previous: g.latest, topics: s.o.Catalog(), authors: &s.authors,
-		isRecent: s.now.since(at) < recent, isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
+		isRecent: s.hasCaughtUp && s.now.since(at) < recent, isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
 	}
 }
 

@@ -32,6 +32,7 @@ type step struct {
 	isPending, isOfTxn bool // the entries are added to a transaction, or their transaction commits
 	note               *note
 	deleted            []history.Change
+	formerIDs          map[string][16]byte // see replaceID
 	turnover
 
 	// These are the results of apply.
@@ -201,11 +202,13 @@ func (s *step) commitOutside(entries []entry) {
 const maxPause = 10 * time.Minute
 
 // streak returns the number of the series of commits to which a commit belongs. It replaces the connection, which the log
-// does not name. A rewind, a jump or a long pause begins a new streak.
+// does not name. A rewind, a jump, a long pause or the erasure of metadata begins a new streak.
 func (s *step) streak(entries []entry) (streak uint8) {
 	for i := range entries {
 		_, o := s.g.find(entries[i].topic, entries[i].partition)
-		if step := entries[i].offset.offset - o.offset; step != 0 && (step < 0 || o.habit.IsJump(step) || s.at.since(o.committed) > maxPause) {
+		step := entries[i].offset.offset - o.offset
+		onlyErases := step == 0 && o.editTo(&entries[i].offset) == history.ErasesMetadata
+		if onlyErases || step != 0 && (step < 0 || o.habit.IsJump(step) || s.at.since(o.committed) > maxPause) {
 			s.g.streaks++
 			return s.g.streaks
 		}
@@ -214,6 +217,26 @@ func (s *step) streak(entries []entry) (streak uint8) {
 		}
 	}
 	return streak
+}
+
+func (o *offset) editTo(next *offset) history.Edit {
+	return history.EditOf(o.leaderEpoch, next.leaderEpoch, o.metadata, next.metadata)
+}
+
+// replaceID sets the id of a topic, and returns the one from before the step.
+func (s *step) replaceID(t *topicOffsets, id [16]byte) [16]byte {
+	former, isReplaced := s.formerIDs[t.name]
+	if !isReplaced {
+		former = t.id
+	}
+	if former != id && former != [16]byte{} {
+		if s.formerIDs == nil {
+			s.formerIDs = map[string][16]byte{}
+		}
+		s.formerIDs[t.name] = former
+	}
+	t.id = id
+	return former
 }
 
 // follow applies the commit of one sender, and emits an event if it is unusual.
@@ -229,6 +252,7 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 		next.reader, next.streak = o.reader, streak
 		isNew := o.at < 0 && o.offset == history.None
 		c.HasClientTime = !s.isOfTxn && s.at.since(e.committed).Abs() > time.Minute
+		c.Edit = o.editTo(&next)
 		habit, cause := o.habit.Follow(&c, o.offset, next.offset, o.committed.time())
 		switch {
 		case isPlan:
@@ -242,16 +266,20 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 			next.habit, causes, s.hasReplaced = habit, causes|cause, s.hasReplaced || !isNew
 		}
 		e.offset, *o = *o, next
-		e.topicID, t.id = t.id, e.topicID
+		e.topicID = s.replaceID(t, e.topicID)
 	}
 	if causes == 0 && !isPlan {
 		return
 	}
 	e := history.Event{Kind: history.Committed, IsCommit: true, Presumed: presumed, Changes: s.changes(entries, causes)}
+	isReset := isPlan || causes&history.LooksLikeTool != 0
+	if !isReset { // an application may change its own metadata
+		e.Changes = slices.DeleteFunc(e.Changes, history.KeepsOffset)
+	}
 	switch {
 	case len(e.Changes) == 0:
 		return
-	case isPlan, causes&history.LooksLikeTool != 0:
+	case isReset:
 		e.Kind = history.Reset
 	case slices.ContainsFunc(e.Changes, func(c history.Change) bool { return c.After.Offset < c.Before.Offset }):
 		e.Kind = history.Rewind
@@ -284,9 +312,9 @@ func compareChanges(a, b history.Change) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// merged sorts changes, keeps the first one of each partition, and removes those that move nothing.
+// merged sorts changes, keeps the first one of each partition, and removes those that change nothing.
 func merged(all []history.Change) []history.Change {
 	slices.SortStableFunc(all, compareChanges)
 	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
-	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.Offset == c.After.Offset })
+	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.IsSame(c.After) })
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // Brokers before Kafka 4.2 store no topic ids with offsets. They delete the offsets of a deleted topic, so a current offset
-// belongs to the topic that exists now. The catalog may be some seconds old, so a group gets an id only from a new answer.
+// belongs to the topic that exists now. The catalog may be some seconds old, so a recent commit gets an id only from a new answer.
 
 // topicFact is the brokers' answer about a topic.
 type topicFact struct {
@@ -120,6 +120,37 @@ func (s *session) addTopicIDs(ctx context.Context, g *group) {
 		}
 		if id := s.findTopicID(ctx, t.name, max(g.latest, s.now.add(-recent)).time()); id != t.id {
 			g.topics[i].id, g.isDirty = id, true
+		}
+	}
+}
+
+// learnTopicIDs completes the ids of all groups when the session has caught up. Earlier records get no id, because their topic
+// may have been created again before kcoord started. The catalog is new enough for a group without recent changes.
+func (s *session) learnTopicIDs(ctx context.Context) {
+	if s.hasCaughtUp || s.currentAt().IsZero() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.now, s.hasCaughtUp = now(), true
+	ctx, cancel := context.WithTimeout(ctx, factTimeout) // the rounds do the rest
+	defer cancel()
+	for _, shard := range s.groups {
+		for _, g := range shard {
+			if s.now.since(g.latest) >= recent {
+				s.addListedIDs(g)
+			} else if ctx.Err() == nil {
+				s.addTopicIDs(ctx, g)
+			}
+		}
+	}
+}
+
+func (s *session) addListedIDs(g *group) {
+	for i, t := range g.topics {
+		if s.lacksID(t) {
+			listed, _ := s.o.Catalog().ByName(t.name)
+			g.topics[i].id, g.isDirty = listed.ID, true
 		}
 	}
 }
