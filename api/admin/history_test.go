@@ -26,8 +26,9 @@ func TestRolesInRestore(t *testing.T) {
 	if err != nil || len(deleted.GetGroups()) != 1 || deleted.GetGroups()[0].GetBy().GetPrincipal() != "Token:ops" {
 		t.Fatal(deleted, err)
 	}
-	resp, err := past.PlanRestore(viewer, &adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}})
-	if err != nil || len(resp.GetWarnings()) != 1 {
+	// This node knows no topic ids, so the plan needs force.
+	resp, err := past.PlanRestore(viewer, &adminpb.PlanRestoreRequest{Group: "g", Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}, Force: true})
+	if err != nil || len(resp.GetWarnings()) != 2 {
 		t.Fatal(resp, err)
 	}
 	if _, err := offsets.ApplyOffsets(viewer, resp.GetPlan()); status.Code(err) != codes.PermissionDenied {

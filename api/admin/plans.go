@@ -63,7 +63,9 @@ func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanResto
 }
 
 func restoreOf(req *adminpb.PlanRestoreRequest) *plans.Restore {
-	r := &plans.Restore{Group: req.GetGroup(), Partitions: selectionOf(req.GetPartitions()), MayAskBroker: req.GetBroker(), AllowMembers: req.GetAllowMembers()}
+	r := &plans.Restore{
+		Group: req.GetGroup(), Partitions: selectionOf(req.GetPartitions()), MayAskBroker: req.GetBroker(), AllowMembers: req.GetAllowMembers(), Force: req.GetForce(),
+	}
 	switch target := req.GetTarget().(type) {
 	case *adminpb.PlanRestoreRequest_Undo:
 		r.Moment = plans.BeforeLatestChange

@@ -779,7 +779,10 @@ type PlanRestoreRequest struct {
 	// Make the plan even if the group has members. ApplyOffsets refuses it until they have left.
 	AllowMembers bool `protobuf:"varint,7,opt,name=allow_members,json=allowMembers,proto3" json:"allow_members,omitempty"`
 	// Return a plan with "at_broker" if the broker owns the group, or if the group has ended there.
-	Broker        bool `protobuf:"varint,8,opt,name=broker,proto3" json:"broker,omitempty"`
+	Broker bool `protobuf:"varint,8,opt,name=broker,proto3" json:"broker,omitempty"`
+	// Make the plan even if a topic may have been created again, the history does not cover the time, or a Streams application
+	// has lost internal topics. Each of these refusals becomes a warning.
+	Force         bool `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -881,6 +884,13 @@ func (x *PlanRestoreRequest) GetAllowMembers() bool {
 func (x *PlanRestoreRequest) GetBroker() bool {
 	if x != nil {
 		return x.Broker
+	}
+	return false
+}
+
+func (x *PlanRestoreRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
 	}
 	return false
 }
@@ -1114,7 +1124,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12&\n" +
-	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\xa2\x02\n" +
+	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\xb8\x02\n" +
 	"\x12PlanRestoreRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -1125,7 +1135,8 @@ const file_admin_history_proto_rawDesc = "" +
 	"\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12$\n" +
 	"\rundo_event_ms\x18\x06 \x01(\x03H\x00R\vundoEventMs\x12#\n" +
 	"\rallow_members\x18\a \x01(\bR\fallowMembers\x12\x16\n" +
-	"\x06broker\x18\b \x01(\bR\x06brokerB\b\n" +
+	"\x06broker\x18\b \x01(\bR\x06broker\x12\x14\n" +
+	"\x05force\x18\t \x01(\bR\x05forceB\b\n" +
 	"\x06target\"e\n" +
 	"\x0eUndoCandidates\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.GroupEventR\x06events\x12\x1e\n" +

@@ -40,7 +40,7 @@ type HistoryClient interface {
 	//	NOT_FOUND            the history has no such state
 	//	UNAVAILABLE          the broker does not answer
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
-	//	                     UndoCandidates), the offsets at the time are unknown, or a topic was created again
+	//	                     UndoCandidates), or the plan may do harm (see "force")
 	PlanRestore(ctx context.Context, in *PlanRestoreRequest, opts ...grpc.CallOption) (*PlanRestoreResponse, error)
 }
 
@@ -98,7 +98,7 @@ type HistoryServer interface {
 	//	NOT_FOUND            the history has no such state
 	//	UNAVAILABLE          the broker does not answer
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
-	//	                     UndoCandidates), the offsets at the time are unknown, or a topic was created again
+	//	                     UndoCandidates), or the plan may do harm (see "force")
 	PlanRestore(context.Context, *PlanRestoreRequest) (*PlanRestoreResponse, error)
 	mustEmbedUnimplementedHistoryServer()
 }

@@ -59,13 +59,19 @@ func lastKnown(events []history.Event) (known map[Partition]Target, listedAt tim
 			if e.Kind == history.GivenBack {
 				c.After = c.Before // the offset lives on at the broker
 			}
-			if e.Kind == history.Progress && known[p].Offset == c.After.Offset {
-				c.After.Metadata = known[p].Metadata // samples have none
+			if e.Kind == history.Progress && isSampleOf(c.After, known[p].Position) {
+				c.After.Metadata = known[p].Metadata
 			}
 			known[p] = Target{Position: c.After, KnownAt: e.At, IsSample: true}
 		}
 	}
 	return known, listedAt
+}
+
+// isSampleOf reports whether a sample shows a position. Samples have no metadata.
+func isSampleOf(sample, p history.Position) bool {
+	sample.Metadata = p.Metadata
+	return sample.IsSame(p)
 }
 
 // improve corrects the last known positions with the events since the time at, up to each partition's first exact change.
@@ -141,8 +147,7 @@ func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 func LostTime(events []history.Event, at time.Time) history.Event {
 	var latest time.Time
 	for _, e := range events {
-		isAfterPoll := e.Source == history.BrokerPoll && at.Before(e.At) && e.GoesBack() // it may have gone back before the time
-		if e.EndsLostTime() && !at.After(e.At) || isAfterPoll {
+		if e.EndsLostTime() && !at.After(e.At) || at.Before(e.At) && isUndatedChange(e) {
 			if e.Since.IsZero() {
 				e.Since = latest
 			}
@@ -153,4 +158,12 @@ func LostTime(events []history.Event, at time.Time) history.Event {
 		latest = e.At
 	}
 	return history.Event{}
+}
+
+// isUndatedChange reports whether an event has a span of time, in which the offsets did something else than advance.
+func isUndatedChange(e history.Event) bool {
+	if e.Since.IsZero() && e.Source != history.BrokerPoll || len(e.Changes) == 0 || isTopicDeletion(e) {
+		return false
+	}
+	return e.GoesBack() || slices.ContainsFunc(e.Changes, losesOffset) || hasNoAuthor(e)
 }

@@ -60,10 +60,20 @@ func isEnd(e history.Event) bool {
 	return e.Kind == history.GroupDeleted || e.Kind == history.GroupExpired
 }
 
+func mayBeExpiry(e history.Event) bool {
+	return e.Kind == history.OffsetsExpired || e.Kind == history.GroupExpired || hasNoAuthor(e)
+}
+
+// hasNoAuthor reports whether the broker itself may have made a change.
+func hasNoAuthor(e history.Event) bool {
+	return e.Source != history.Coordinated && !e.IsCommit && e.By == history.Actor{}
+}
+
 // Deleted returns the last offsets of a group before its latest deletion or expiry. Reverses is zero if there was none.
 //
 // Offsets expire one by one before their group does, and a group without offsets expires soon. So Deleted goes back from
-// the end until it finds offsets, and includes those that have expired before them.
+// the end until it finds offsets, and includes those that have expired before them. The broker does not say why it has removed an
+// offset, so every removal without a known author may be an expiry.
 func Deleted(events []history.Event, current map[Partition]int64) Result {
 	r := Result{Targets: map[Partition]Target{}}
 	lost, isSeen := map[Partition]history.Change{}, map[Partition]bool{}
@@ -79,7 +89,7 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 		if last.Kind != 0 && isEnd(e) && !isSameStep {
 			break // an earlier group of the same id
 		}
-		counts := last.Kind == 0 || isSameStep || e.Kind == history.OffsetsExpired && (last.Kind == e.Kind || last.Kind == history.GroupExpired)
+		counts := last.Kind == 0 || isSameStep || mayBeExpiry(e) && mayBeExpiry(last)
 		for _, c := range e.Changes {
 			p := partitionOf(c)
 			if counts && !isSeen[p] && c.After.Offset == history.None && c.Before.Offset >= 0 && !isTopicDeletion(e) {
@@ -100,15 +110,25 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 	return r
 }
 
-// TopicDeletions returns when the history last saw the deletion of each topic.
-func TopicDeletions(events []history.Event) map[string]time.Time {
-	deleted := map[string]time.Time{}
+// Missing returns the partitions that have lost their offsets, and get none from the result of Undo or Deleted. Losses before
+// the reversed change count only if that is a loss too, because offsets expire one by one.
+func Missing(events []history.Event, r Result, current map[Partition]int64) []Partition {
+	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
+	missing := map[Partition]bool{}
 	for _, e := range events {
+		if !slices.Contains(Changes, e.Kind) || e.Detail == history.Undone || e.At.Before(r.Reverses.At) && !reversesLoss {
+			continue
+		}
 		for _, c := range e.Changes {
-			if isTopicDeletion(e) {
-				deleted[c.Topic] = e.At
+			p := partitionOf(c)
+			_, hasOffset := current[p]
+			_, hasTarget := r.Targets[p]
+			if losesOffset(c) && !hasOffset && !hasTarget {
+				missing[p] = true
 			}
 		}
 	}
-	return deleted
+	return slices.SortedFunc(maps.Keys(missing), Partition.Compare)
 }
+
+func losesOffset(c history.Change) bool { return c.Before.Offset >= 0 && c.After.Offset < 0 }

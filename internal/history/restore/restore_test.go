@@ -40,6 +40,8 @@ func parse(text string) (events []history.Event) {
 		switch {
 		case user == "op":
 			e.By = history.Actor{User: user}
+		case user == "broker":
+			e.By, e.Source = history.Actor{}, history.BrokerLog
 		case isLikely:
 			e.Doubt, e.Standing = history.Likely, history.Suspicion
 		case kind == "single":
@@ -126,7 +128,13 @@ func TestRules(t *testing.T) {
 		{"undo: a new offset", Undo, "1 reset a:->9 b:->9", "a=9 b=12", "a=-1 kept:b"},
 		{"undo: a consumer after a deletion", Undo, "1 delete a:5>-", "a=12", "a=5 continued:a"},
 		{"undo: a group that expired empty", Undo, "1 expire a:5>-; 2 expired", "", "a=5"},
+		{"undo: not kcoord's catching up", Undo, "1 reset a:2>90; 60 newer a:90>95", "a=95", "a=2 continued:a"},
+		{"undo: nothing but catching up", Undo, "60 newer a:90>95", "a=95", "a=90"},
+		{"undo: a suspicion after a skip", Undo, "1 reset a:2>90; 60 single a:90>95", "a=95", "a=2 continued:a"},
+		{"undo: a suspicion elsewhere", Undo, "1 reset a:2>90; 60 single b:90>95", "a=90 b=95", "maybe:1 maybe:60"},
+		{"undo: a suspicion during a replay", Undo, "1 reset a:90>2; 60 single a:2>50", "a=50", "maybe:1 maybe:60"},
 
+		{"deleted: the broker does not say why", Deleted, "1 delete@broker b:3>-; 40 expire@broker c:4>-; 90 deleted@broker a:5>-", "", "a=5 b=3 c=4"},
 		{"deleted: never", Deleted, "1 delete a:5>-", "", ""},
 		{"deleted: not the offsets that expired long before", Deleted, "1 expire b:3>-; 90 deleted a:5>-", "", "a=5"},
 		{"deleted: offsets expire one by one", Deleted, "1 delete c:1>-; 2 expire b:3>-; 90 expired a:5>-", "", "a=5 b=3"},

@@ -28,6 +28,9 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 	all := changesIn(events)
 	var open []int // the changes that have left something to undo
 	for i, c := range all {
+		if c.Detail == history.NewerAtBroker { // it only repeats the consumers' work
+			continue
+		}
 		isRedo := c.Detail == history.Undone && i > 0 // an undo is a candidate only while it is the latest change
 		if !isRedo && len(c.reverse(current).Targets) > 0 {
 			open = append(open, i)
@@ -48,8 +51,36 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 		return all[0].reverse(current)
 	case len(open) == 1 && all[open[0]].Doubt != history.Possible:
 		return reverseOne(all, open[0], current)
+	case oldestCoversAll(all, open, current):
+		return reverseOne(all, open[len(open)-1], current)
 	}
 	return candidates(all, open)
+}
+
+// oldestCoversAll reports whether only weak suspicions have followed a certain change within maxIncident, and an undo of that
+// change goes back at least as far as theirs. It then skips no record, whichever of them the operator means.
+func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
+	oldest := all[open[len(open)-1]]
+	if oldest.Doubt != history.Certain {
+		return false
+	}
+	targets := oldest.reverse(current).Targets
+	for p, t := range targets {
+		if now, has := current[p]; t.Offset < 0 || has && t.Offset > now {
+			return false
+		}
+	}
+	for _, i := range open[:len(open)-1] {
+		if all[i].Doubt != history.Possible || all[i].At.Sub(oldest.At) >= maxIncident {
+			return false
+		}
+		for p, m := range all[i].moves {
+			if t, has := targets[p]; !has || t.Offset > m.Before.Offset {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // UndoAt is like Undo, for the change that has an event at a time.
@@ -207,7 +238,7 @@ func (c *change) reverse(current map[Partition]int64) Result {
 		case has && before < 0:
 			r.Created = append(r.Created, p)
 			continue
-		case 0 <= after && after < before && before <= now:
+		case 0 <= after && after <= before && before <= now:
 			r.CaughtUp = append(r.CaughtUp, p)
 			continue
 		default:

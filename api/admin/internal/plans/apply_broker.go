@@ -126,6 +126,7 @@ func readBack(ctx context.Context, b cluster.Brokers, s *submission, failure err
 	}
 	current := offsetsByPartition(offsets)
 	missing := differing(s.Changes, current, func(c group.OffsetChange) int64 { return c.New })
+	missing = append(missing, withOtherMetadata(s.Changes, offsets)...)
 	refusal, isRefused := errors.AsType[*kerr.Error](failure)
 	isRefused = isRefused && !refusal.Retriable
 	switch {
@@ -140,6 +141,23 @@ func readBack(ctx context.Context, b cluster.Brokers, s *submission, failure err
 	_, reason := refusalAtBroker(cmp.Or(failure, errors.New("another client has committed meanwhile")))
 	return status.Errorf(codes.Aborted, "the broker lacks %d of the %d changes of group %q, such as that of %s-%d, so check it with kcoord offsets list: %s",
 		len(missing), len(s.Changes), s.Group, missing[0].Topic, missing[0].Partition, reason)
+}
+
+// withOtherMetadata returns the changes that keep their offset, if the broker lacks their metadata. Their offset cannot show
+// whether they were written.
+func withOtherMetadata(changes []group.OffsetChange, offsets []cluster.Offset) (all []group.OffsetChange) {
+	unmoved := map[entity.TopicPartition]group.OffsetChange{}
+	for _, c := range changes {
+		if c.New == c.Expected {
+			unmoved[entity.PartitionOf(c.Topic, c.Partition)] = c
+		}
+	}
+	for _, o := range offsets {
+		if c, has := unmoved[o.TopicPartition()]; has && o.Offset == c.New && o.Metadata != c.Metadata {
+			all = append(all, c)
+		}
+	}
+	return all
 }
 
 // refusalAtBroker says what to do about the error of a write.

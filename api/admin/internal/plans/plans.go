@@ -50,6 +50,19 @@ type Change struct {
 	Metadata, Note string
 }
 
+// keeps reports whether a change leaves the whole position as it is. now may be nil.
+func (c *Change) keeps(now *cluster.Offset) bool {
+	return now != nil && c.New != nil && *c.New == now.Offset && c.Metadata == now.Metadata && orMinusOne(c.LeaderEpoch) == max(now.LeaderEpoch, -1)
+}
+
+// keepPosition makes a change commit the current position again.
+func (c *Change) keepPosition(now *cluster.Offset) {
+	c.New, c.LeaderEpoch, c.Metadata = new(now.Offset), nil, now.Metadata
+	if now.LeaderEpoch >= 0 {
+		c.LeaderEpoch = new(now.LeaderEpoch)
+	}
+}
+
 // readGroup reads a group for a plan. If mayAskBroker is false, a group of the broker is an error.
 func (pl *Planner) readGroup(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.Inspector.GroupWithOffsets(ctx, id, mayAskBroker)

@@ -52,6 +52,9 @@ type Reset struct {
 // futureAfter is how far a caller's clock may be ahead.
 const futureAfter = 5 * time.Second
 
+// metadataNote explains a change whose offset stays.
+const metadataNote = "its metadata changes"
+
 const offlineNote = "the log is unknown: the partition is offline, or its broker does not answer"
 
 // resetPlanner has the facts that a plan needs.
@@ -104,6 +107,7 @@ func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 		}
 		plan.Changes = append(plan.Changes, *c)
 	}
+	keepUnmoved(plan.Changes, g.Offsets, req.Target == Set)
 	// Ask the group whether it allows the deletion. Its members only protect the offsets of topics that they read.
 	if req.Target == Delete && !req.AllowMembers {
 		if _, err := pl.submit(ctx, plan, history.Actor{}, true); err != nil {
@@ -111,6 +115,30 @@ func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 		}
 	}
 	return plan, nil
+}
+
+// keepUnmoved lets the offsets that stay keep their leader epochs and metadata. With isExact, the request has named these
+// parts, so it may replace them.
+func keepUnmoved(changes []Change, committed []cluster.Offset, isExact bool) {
+	unmoved := map[entity.TopicPartition]*Change{}
+	for i, c := range changes {
+		if c.New != nil && c.Current != nil && *c.New == *c.Current {
+			unmoved[entity.PartitionOf(c.Topic, c.Partition)] = &changes[i]
+		}
+	}
+	for i, now := range committed {
+		c := unmoved[now.TopicPartition()]
+		switch {
+		case c == nil:
+		case !isExact && now.Metadata != "":
+			c.keepPosition(&committed[i])
+			c.Note = cmp.Or(c.Note, "it keeps its metadata")
+		case c.Metadata != now.Metadata:
+			c.Note = cmp.Or(c.Note, metadataNote)
+		case c.LeaderEpoch == nil:
+			c.keepPosition(&committed[i])
+		}
+	}
 }
 
 // newPlanner collects the facts for a plan from the broker.

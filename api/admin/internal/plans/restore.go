@@ -1,7 +1,6 @@
 package plans
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,6 +26,8 @@ type restoreFacts struct {
 	Warnings  []string
 	// IsWatching means that the history covers the groups of the broker.
 	IsWatching bool
+	// StreamsTopics has the internal topics whose names begin with the group's id.
+	StreamsTopics map[string]history.StreamsTopic
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 }
@@ -38,11 +39,14 @@ type restorePlanner struct {
 	current map[entity.TopicPartition]*cluster.Offset
 	topics  map[string]restoreTopic // known once the targets are chosen
 	result  *RestorePlan
+
+	risks    []risk
+	isForced bool
 }
 
 // planRestore returns the plan for a request, with its warnings.
 func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
-	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, current: map[entity.TopicPartition]*cluster.Offset{}}
+	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, isForced: req.Force, current: map[entity.TopicPartition]*cluster.Offset{}}
 	p.result = &RestorePlan{Plan: Plan{Group: p.group}, Warnings: f.Warnings}
 	offsets := map[entity.TopicPartition]int64{}
 	for _, o := range f.Committed {
@@ -74,16 +78,23 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	if r.Reverses.Kind != 0 {
 		p.result.Reverses = r.Reverses
 		p.warnIfInGap(r.Reverses.At)
+		p.warnOf(restore.Missing(inspect.SelectPartitions(f.Events, p.wanted), r, offsets),
+			"the plan leaves out %s, whose offsets were removed at another time: consumers will start there where auto.offset.reset says")
 	}
 	if f.IsOff {
 		p.warn("history.enable is false, so the history lacks later changes, and this change cannot be undone from it")
+	}
+	if err := p.checkStreamsState(r.Targets); err != nil {
+		return nil, err
 	}
 	return p.result, p.fitToTopics(r, req.Moment == AtTime)
 }
 
 // warnIfInGap warns if the offsets before a change are only the last ones that kcoord has read.
 func (p *restorePlanner) warnIfInGap(at time.Time) {
-	isAround := func(e history.Event) bool { return e.Kind == history.Gap && e.Since.Before(at) && !e.At.Before(at) }
+	isAround := func(e history.Event) bool {
+		return e.Kind == history.Gap && e.Detail != history.WasOff && e.Since.Before(at) && !e.At.Before(at)
+	}
 	if i := slices.IndexFunc(p.Events, isAround); i >= 0 {
 		p.warn("the broker has compacted the commits before the change, so the plan has the offsets of %s, and consumers may read records again",
 			inspect.FormatEventTime(p.Events[i].Since))
@@ -168,7 +179,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	hasFollowed := func(kind history.Kind) bool {
 		return slices.ContainsFunc(p.Events, func(e history.Event) bool { return e.Kind == kind && e.At.After(r.Reverses.At) })
 	}
-	if hasFollowed(history.Gap) {
+	if hasFollowed(history.Gap) && !p.IsOff {
 		p.warn("the history has a gap since the change, so it may lack later changes")
 	}
 	if !p.IsWatching && r.Reverses.Source == history.Coordinated && (hasFollowed(history.Taken) || hasFollowed(history.GivenBack)) {
@@ -184,10 +195,22 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	if committed := slices.DeleteFunc(r.Continued, func(tp entity.TopicPartition) bool { return p.current[tp] == nil }); len(committed) > 0 {
 		p.warn("the group has committed %s since the change, and the plan replaces these offsets", partitionNames(committed))
 	}
+	p.warnOf(p.withNewMetadata(r.Reverses.Changes), "the group has committed other metadata for %s since the change, and the plan replaces it")
 	p.warnOf(r.CaughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
 	p.warnOf(r.Created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
 	p.result.Plan.Reason = history.Undone
 	return nil
+}
+
+// withNewMetadata returns the partitions that still have the offset after their change, but other metadata.
+func (p *restorePlanner) withNewMetadata(changes []history.Change) (found []entity.TopicPartition) {
+	for _, c := range changes {
+		tp := entity.PartitionOf(c.Topic, c.Partition)
+		if now := p.current[tp]; now != nil && now.Offset == c.After.Offset && now.Metadata != c.After.Metadata {
+			found = append(found, tp)
+		}
+	}
+	return found
 }
 
 func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (restore.Result, error) {
@@ -207,37 +230,56 @@ func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (resto
 // maxClockSkew is how far the caller's clock may be ahead.
 const maxClockSkew = time.Second
 
-const byRecordTime = "go by the time of the records with `kcoord offsets reset --to-datetime`"
-
-var lostCauses = map[history.Kind]string{
-	history.Restored: "kcoord was restored, and", history.Gap: "the broker has compacted commits before kcoord read them, so kcoord",
-}
-
 func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int64) (restore.Result, error) {
 	r := restore.At(p.Events, at, offsets)
 	isUnwanted := func(tp entity.TopicPartition) bool { return !p.wanted.Has(tp.Topic, tp.Number) }
 	maps.DeleteFunc(r.Targets, func(tp entity.TopicPartition, _ restore.Target) bool { return isUnwanted(tp) })
 	unknown := slices.DeleteFunc(r.Unknown, isUnwanted)
-	lost := restore.LostTime(p.Events, at)
+	hole, isInHole := p.holeAt(at)
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", inspect.FormatEventTime(at), inspect.FormatEventTime(now))
-	case lost.Kind != 0:
-		return r, status.Errorf(codes.FailedPrecondition, "%s does not know the offsets of group %q between %s and %s: choose another time, or %s",
-			cmp.Or(lostCauses[lost.Kind], "the offsets went back between two polls, so kcoord"), p.group, inspect.FormatEventTime(lost.Since), inspect.FormatEventTime(lost.At), byRecordTime)
+	case isInHole && len(r.Targets) == 0: // there is no plan that could be forced
+		return r, status.Error(codes.FailedPrecondition, hole.String())
+	case isInHole:
+		p.risks = append(p.risks, hole)
 	case len(r.Targets) == 0 && len(p.Events) > 0 && !p.Events[0].At.Before(at):
 		return r, p.notFound("offsets from before %s, because it begins at %s", inspect.FormatEventTime(at), inspect.FormatEventTime(p.Events[0].At))
 	case len(r.Targets) == 0:
 		return r, p.notFound("offsets for %s", inspect.FormatEventTime(at))
-	case len(unknown) > 0: // their consumers would skip records
-		return r, status.Errorf(codes.FailedPrecondition, "kcoord does not know the offsets of group %q for %s at %s: name the other partitions with --topic, or %s",
-			p.group, partitionNames(unknown), inspect.FormatEventTime(at), byRecordTime)
 	}
+	if len(unknown) > 0 { // their consumers would skip records
+		p.risks = append(p.risks, risk{
+			cause:  fmt.Sprintf("kcoord does not know the offsets of group %q for %s at %s", p.group, partitionNames(unknown), inspect.FormatEventTime(at)),
+			advice: "name the other partitions with --topic, or " + byRecordTime,
+		})
+	}
+	p.warnOf(p.withUnknownMetadata(r.Targets, at), "the history lacks the metadata of %s at that time: the plan has none, or that of another commit of the same offset")
 	if restore.WasUnwatched(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
 	p.result.Plan.Reason = history.RestoredTo + inspect.FormatEventTime(at)
 	return r, nil
+}
+
+// withUnknownMetadata returns the partitions whose application uses metadata, if their targets may lack that of the time.
+func (p *restorePlanner) withUnknownMetadata(targets map[entity.TopicPartition]restore.Target, at time.Time) (found []entity.TopicPartition) {
+	used := partitionSet{}
+	for _, e := range p.Events {
+		for _, c := range e.Changes {
+			if c.Before.Metadata != "" || c.After.Metadata != "" {
+				used.add(c.Topic, c.Partition)
+			}
+		}
+	}
+	for tp, t := range targets {
+		usesMetadata := used[tp.Topic][tp.Number] || p.current[tp] != nil && p.current[tp].Metadata != ""
+		if usesMetadata && (t.IsSample || t.Committed.After(at)) {
+			found = append(found, tp)
+		}
+	}
+	slices.SortFunc(found, entity.TopicPartition.Compare)
+	return found
 }
 
 func (p *restorePlanner) warnOf(partitions []entity.TopicPartition, format string) {

@@ -36,6 +36,8 @@ type Restore struct {
 	Time       time.Time
 
 	MayAskBroker, AllowMembers bool
+	// Force turns the refusal of a risk into a warning.
+	Force bool
 }
 
 // RestorePlan is the result of PlanRestore.
@@ -88,6 +90,9 @@ func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan,
 	if g.IsAtBroker {
 		f.Warnings = append(f.Warnings, inspect.SampledWarning(n)...)
 	}
+	if err := pl.addSharedHistory(id, &f); err != nil {
+		return nil, inspect.HistoryStatus(ctx, err)
+	}
 	resp, err := planRestore(req, f)
 	if err != nil {
 		return nil, err
@@ -131,6 +136,22 @@ func (pl *Planner) addEvents(ctx context.Context, req *Restore, f *restoreFacts)
 		until = req.Time.Add(time.Second) // see restore.UndoAt
 	}
 	f.Events, f.Warnings, err = pl.Inspector.JudgedEvents(ctx, pl.Broker, req.Group, until, pl.Broker.Timeout)
+	return err
+}
+
+// addSharedHistory reads the parts of the history that belong to no single group.
+func (pl *Planner) addSharedHistory(id string, f *restoreFacts) error {
+	if len(f.Events) == 0 {
+		return nil
+	}
+	n := pl.Inspector.Node()
+	pauses, err := n.HistoryPauses()
+	if err != nil {
+		return err
+	}
+	f.Events = append(pauses, f.Events...)
+	slices.SortStableFunc(f.Events, func(a, b history.Event) int { return a.At.Compare(b.At) })
+	f.StreamsTopics, err = n.StreamsTopics(id)
 	return err
 }
 

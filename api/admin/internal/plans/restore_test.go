@@ -27,8 +27,9 @@ func TestPlanAgainstTopics(t *testing.T) {
 		want string
 	}{
 		{lost("b", 20, id), "a=15/3/m b=20/3/m"},
-		{lost("b", 10, [16]byte{}), "a=15/3/m b=10/3/m"},
-		{lost("b", 9, id), "a=15/3/m b=10/0/m the broker has deleted records of b-0"},
+		{lost("b", 10, id), "a=15/3/m b=10/3/m"},
+		{lost("b", 10, [16]byte{}), `FailedPrecondition the old offsets of group "g" have no topic id, so kcoord cannot tell whether topic b was`},
+		{lost("b", 9, id), "a=15/3/m b=10/0/ the broker has deleted records of b-0"},
 		{lost("b", 21, id), "a=15/3/m b=21/3/m the log of b-0 ends before"},
 		{lost("gone", 15, id), "a=15/3/m the plan leaves out gone-0"},
 		{lost("b", 15, [16]byte{2}), `FailedPrecondition the old offsets of group "g" do not fit topic b, which was deleted and created again: to restore only the other topics, add --topic a`},
@@ -108,7 +109,7 @@ func TestRestoreSkipsNothing(t *testing.T) {
 	event := func(second int64, kind history.Kind, offsets map[int32]int64) history.Event {
 		e := history.Event{At: time.Unix(second, 0), Kind: kind}
 		for p, offset := range offsets {
-			e.Changes = append(e.Changes, history.Change{Topic: "t", Partition: p, After: history.Position{Offset: offset}})
+			e.Changes = append(e.Changes, history.Change{Topic: "t", Partition: p, After: history.Position{Offset: offset, TopicID: [16]byte{1}}})
 		}
 		return e
 	}
@@ -129,7 +130,7 @@ func TestRestoreSkipsNothing(t *testing.T) {
 		"a time before the backup": {[]history.Event{sample, restored}, []int32{0}, 55, "0=15 2=16"},
 	} {
 		f := restoreFacts{Events: c.events, Topics: func([]string) (map[string]restoreTopic, error) {
-			return map[string]restoreTopic{"t": {Partitions: 4, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}, 1: {Start: 10, End: 20}}}}, nil
+			return map[string]restoreTopic{"t": {ID: [16]byte{1}, Partitions: 4, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}, 1: {Start: 10, End: 20}}}}, nil
 		}}
 		if c.lostSince > 0 {
 			f.Events[1].Since = time.Unix(c.lostSince, 0)

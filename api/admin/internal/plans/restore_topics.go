@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -38,6 +37,10 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 	}
 	slices.SortFunc(partitions, entity.TopicPartition.Compare)
 	if p.topics, err = p.Topics(topicsOf(partitions)); err != nil {
+		return err
+	}
+	p.checkIdentities(r.Targets)
+	if err := p.refuseRisks(); err != nil {
 		return err
 	}
 	if isJump {
@@ -98,12 +101,11 @@ func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Ta
 // addChanges checks the targets against the broker's topics, and adds them to the plan.
 func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Target) error {
 	partitions := slices.SortedFunc(maps.Keys(targets), entity.TopicPartition.Compare)
-	deletedAt := restore.TopicDeletions(p.Events)
-	var missing, recreated, usable, before, after, deleted, started, unchecked, startless []entity.TopicPartition
+	var missing, usable, before, bare, after, deleted, started, unchecked, startless []entity.TopicPartition
 	differs := false
 	for _, tp := range partitions {
 		t, now := targets[tp], p.current[tp]
-		topic, hasTopic := p.topics[tp.Topic]
+		topic := p.topics[tp.Topic]
 		log, isOnline := topic.Logs[tp.Number]
 		c := &Change{Topic: tp.Topic, Partition: tp.Number}
 		if now != nil {
@@ -111,9 +113,6 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 		}
 		switch {
 		case t.Offset < 0 && now == nil:
-			continue
-		case hasTopic && !t.IsStart && (!deletedAt[tp.Topic].Before(t.KnownAt) || restore.IsOtherTopic(t.TopicID, topic.ID)):
-			recreated = append(recreated, tp)
 			continue
 		case t.Offset < 0:
 			deleted = append(deleted, tp)
@@ -128,33 +127,41 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 			unchecked = append(unchecked, tp)
 		case t.IsStart:
 			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
-		case t.Offset < log.Start: // with this offset, a consumer might jump to the end
+		case t.Offset < log.Start && !restoresOnlyMetadata(t, now): // with this offset, a consumer might jump to the end
 			before = append(before, tp)
-			c.New, c.Metadata, c.Note = &log.Start, t.Metadata, fmt.Sprintf("offset %d is before the log", t.Offset)
+			c.New, c.Note = &log.Start, fmt.Sprintf("offset %d is before the log", t.Offset)
+			if t.Metadata != "" {
+				bare = append(bare, tp)
+			}
 		default:
 			setPosition(c, t, now)
 			if t.Offset > log.End {
 				after, c.Note = append(after, tp), fmt.Sprintf("offset %d is after the log", t.Offset)
 			}
 		}
+		isAtStart := isOnline && now != nil && now.Offset == log.Start
+		if isAtStart && (t.IsStart || 0 <= t.Offset && t.Offset < log.Start) {
+			c.keepPosition(now)
+		}
 		if topic.ID != [16]byte{} {
 			c.TopicID = new(formatTopicID(topic.ID))
 		}
-		differs = differs || now == nil || c.New == nil || *c.New != now.Offset
+		differs = differs || !c.keeps(now)
 		usable, p.result.Plan.Changes = append(usable, tp), append(p.result.Plan.Changes, *c)
 	}
 	switch {
-	case recreated != nil:
-		return p.recreatedError(topicsOf(recreated), topicsOf(usable))
 	case !differs && startless != nil:
 		return status.Errorf(codes.Unavailable, "the start of %s is unknown, because its leader does not answer: try again later", partitionNames(startless))
 	case usable == nil && missing != nil:
 		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", partitionNames(missing), p.group)
+	case !differs && before != nil:
+		return status.Errorf(codes.NotFound, "the old offsets of %s are no longer in the log, and group %q is already at its start: nothing was changed", partitionNames(before), p.group)
 	case !differs:
 		return status.Errorf(codes.NotFound, "group %q already has these offsets: nothing was changed", p.group)
 	}
 	p.warnOf(missing, "the plan leaves out %s, which the broker no longer has")
 	p.warnOf(before, "the broker has deleted records of %s that the group had not read: the plan uses the start of the log")
+	p.warnOf(bare, "the plan does not restore the metadata of %s, because it belongs to the old offset")
 	p.warnOf(after, "the log of %s ends before the restored offset: consumers will start where auto.offset.reset says")
 	p.warnOf(deleted, "the group had no offset for %s: consumers will start where auto.offset.reset says")
 	p.warnOf(started, "the group had no offset for %s at that time: the plan uses the start of the log, so that no record is skipped")
@@ -163,9 +170,16 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 	return nil
 }
 
-// setPosition sets the new offset of a change. A sample may lack the metadata, so an offset that stays keeps its own.
+// restoresOnlyMetadata reports whether a target has the current offset with other metadata. Some applications keep their state
+// there, with a constant offset that need not be in the log.
+func restoresOnlyMetadata(t restore.Target, now *cluster.Offset) bool {
+	return now != nil && now.Offset == t.Offset && t.Metadata != "" && t.Metadata != now.Metadata
+}
+
+// setPosition sets the new position of a change. A sample may lack the metadata or have an older one, so it does not replace
+// a position with the same offset, unless that has lost its metadata.
 func setPosition(c *Change, t restore.Target, now *cluster.Offset) {
-	if now != nil && now.Offset == t.Offset && t.Metadata == "" {
+	if t.IsSample && now != nil && now.Offset == t.Offset && (t.Metadata == "" || now.Metadata != "") {
 		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata
 	}
 	c.New, c.Metadata = &t.Offset, t.Metadata
@@ -174,15 +188,7 @@ func setPosition(c *Change, t restore.Target, now *cluster.Offset) {
 	}
 	if t.IsSample {
 		c.Note = "as of " + inspect.FormatEventTime(t.KnownAt)
+	} else if now != nil && now.Offset == t.Offset && now.Metadata != t.Metadata {
+		c.Note = metadataNote
 	}
-}
-
-func (p *restorePlanner) recreatedError(recreated, others []string) error {
-	others = slices.DeleteFunc(others, func(t string) bool { return slices.Contains(recreated, t) })
-	advice := "choose new offsets with `kcoord offsets reset`"
-	if len(others) > 0 {
-		advice = "to restore only the other topics, add --topic " + strings.Join(others, " --topic ") // the broker's names need no quotes
-	}
-	return status.Errorf(codes.FailedPrecondition, "the old offsets of group %q do not fit %s, which was deleted and created again: %s",
-		p.group, "topic "+strings.Join(recreated, " and topic "), advice)
 }

@@ -18,6 +18,7 @@ import (
 type restoreFlags struct {
 	Group string   `arg:"" help:"Group id."`
 	Topic []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Change only this topic, optionally with partitions. May be repeated."`
+	Force bool     `help:"Make the plan even if a topic may have been created again, the history does not cover the time, or a Streams application has lost its state. Consumers may then skip records."`
 	cli.ChangeFlags
 }
 
@@ -65,7 +66,7 @@ func (r *RestoreGroup) Run(ctx context.Context, a *cli.AdminFlags) error {
 // restore prints a plan with its warnings, and applies it if that is confirmed. As data, it prints only the plan, so that
 // kcoord offsets apply can read it.
 func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanRestoreRequest) (err error) {
-	req.Group, req.AllowMembers, req.Broker = f.Group, f.DryRun, true
+	req.Group, req.AllowMembers, req.Broker, req.Force = f.Group, f.DryRun, true, f.Force
 	if req.Partitions, err = cli.ParseTopics(f.Topic); err != nil {
 		return err
 	}
