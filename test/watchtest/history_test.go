@@ -54,12 +54,11 @@ func (g group) history(n *rig.Node) *adminpb.ListGroupEventsResponse {
 	return resp
 }
 
-// changes returns the group's events without samples and rebalances. It also leaves out the single commit of a member
-// that stops soon after it has got a partition.
+// changes returns the group's events without samples and rebalances.
 func (g group) changes(n *rig.Node) []*adminpb.GroupEvent {
 	g.t.Helper()
 	return slices.DeleteFunc(g.history(n).GetEvents(), func(e *adminpb.GroupEvent) bool {
-		return e.GetKind() == "rebalanced" || e.GetKind() == "single-commit" && e.GetMember() != nil
+		return e.GetKind() == "rebalanced"
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
@@ -33,7 +34,7 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 		if g.IsAtBroker {
 			found.hasMembersAtBroker = found.hasMembersAtBroker || g.Members > 0
 			found.hasIdleAtBroker = found.hasIdleAtBroker || g.Members == 0 && g.IsLate()
-		} else if problem := s.node.MirrorStatus(g.ID).Problem; problem != "" {
+		} else if problem := lastingProblem(s.node.MirrorStatus(g.ID)); problem != "" {
 			found.mirrorProblems[g.ID] = problem
 		}
 		if silent, is := silentGroupOf(&g); is {
@@ -59,6 +60,15 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 		}
 	}
 	return found
+}
+
+// lastingProblem returns the problem of a group's mirror, unless the restart of a broker may explain it.
+func lastingProblem(s coordinator.MirrorStatus) string {
+	const brokerRestart = 2 * time.Minute
+	if s.Bypass == "" && s.Age < brokerRestart {
+		return ""
+	}
+	return s.Problem
 }
 
 // Investigate implements lag.Investigator. With healthy groups, it reads no history and sends at most one request to each broker.

@@ -67,7 +67,10 @@ func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 		}
 		v.facts, v.at = diagnosis.Facts{Group: l.ID, Lost: v.Lag.Lost(), Unjudged: j.whyMissing(l)}, time.Now()
 	}
-	v.facts.MirrorProblem = l.MirrorProblem
+	v.facts.MirrorProblem = ""
+	if l.MirrorProblem != "" {
+		v.facts.MirrorProblem = lastingProblem(j.Node.MirrorStatus(l.ID))
+	}
 	return v
 }
 

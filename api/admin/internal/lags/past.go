@@ -88,7 +88,7 @@ func (s nodeSource) readPast(ctx context.Context, g *lag.Group) (*lag.Past, erro
 	if err != nil {
 		return nil, err
 	}
-	past.Rebalances = recentRebalances(rebalances, g.At())
+	past.Rebalances = recentRebalances(rebalances, hasTopics(g), g.At())
 	if n := len(rebalances); n > 0 && rebalances[n-1].Rebalance != nil && rebalances[n-1].Rebalance.MemberCount == 0 {
 		past.Emptied = rebalances[n-1].At
 	}
@@ -127,9 +127,21 @@ func (s nodeSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Par
 	return c
 }
 
-func recentRebalances(events []history.Event, now time.Time) (recent []diagnosis.Rebalance) {
+func hasTopics(g *lag.Group) bool {
+	for range g.AllTopics() {
+		return true
+	}
+	return false
+}
+
+// recentRebalances returns the rebalances that can be a fault. In a group without topics, they must change the members,
+// because Connect's workers rebalance twice for each new connector.
+func recentRebalances(events []history.Event, hasTopics bool, now time.Time) (recent []diagnosis.Rebalance) {
 	for _, e := range events {
 		if e.Rebalance == nil || now.Sub(e.At) >= diagnosis.RebalanceWindow {
+			continue
+		}
+		if !hasTopics && len(e.Rebalance.Joined)+len(e.Rebalance.Left) == 0 {
 			continue
 		}
 		by := e.By

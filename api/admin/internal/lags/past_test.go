@@ -25,3 +25,11 @@ func TestFindStanding(t *testing.T) {
 		}
 	}
 }
+
+func TestRebalancesOfWorkers(t *testing.T) {
+	now := time.Now()
+	events := []history.Event{{At: now, Rebalance: &history.Rebalance{Joined: []string{"a"}}}, {At: now, Rebalance: &history.Rebalance{}}}
+	if workers, consumers := recentRebalances(events, false, now), recentRebalances(events, true, now); len(workers) != 1 || len(consumers) != 2 {
+		t.Errorf("%v and %v", workers, consumers)
+	}
+}
