@@ -21,7 +21,7 @@ type comparison struct {
 	takenAt    millis
 	entries    []entry  // sorted; without negative offsets
 	memberIDs  []string // sorted
-	hasRecords bool     // other than committed offsets
+	hasRecords bool     // other than offsets
 	revision   uint32
 
 	answer         // the latest one
@@ -70,7 +70,7 @@ func (s *session) isKcoords(id string) bool {
 }
 
 func (c *comparison) copyGroup(g *group) {
-	c.hasRecords, c.revision = g.kind != noKind || len(g.pending) > 0, g.revision
+	c.hasRecords, c.revision = g.kind != noKind, g.revision
 	for t, o := range g.all {
 		if o.offset >= 0 {
 			c.entries = append(c.entries, entry{topic: t.name, offset: *o})
