@@ -32,11 +32,7 @@ func (t *Tracker) announce(g *group, p *past) {
 			r.Event = inspect.FormatEventTime(m.Reverses.At)
 		}
 		text, command := r.Explain(g.id)
-		field := "next"
-		if r.CanUndo || r.IsGone {
-			field = "undo"
-		}
-		t.Log.Warn().Str("group", g.id).Str("kind", string(r.Kind())).Str("finding", "The group "+text).Str(field, command).
+		t.Log.Warn().Str("group", g.id).Str("kind", string(r.Kind())).Str("finding", "The group "+text).Str("next", command).
 			Msg("the offsets of a group have changed in an unusual way")
 	}
 }
