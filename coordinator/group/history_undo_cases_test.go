@@ -40,6 +40,7 @@ func TestUndoCases(t *testing.T) {
 		"a jump with one deleted head":         {"member app 100/100 200/200 300/300 400/400 4800/4800 4900/4900; start 450/0", "400/400", exact},
 		"a jump beside retention":              {"member app 100/100 200/200 300/300 400/400 500/4800 600/4900; start 450/0", "400/400", lists},
 		"only one partition is overtaken":      {"member app 100/100 200/200 300/300 4800/400 4900/500; start 450/0", "300", exact},
+		"a member's burst after the accident":  {"member app 10 20; reset 900; wait 2; member app 910 920 930 5000 5010", "20", exact},
 		"each process commits once":            {"member app 10 20; reset 900; member app 910 920; wait 2" + strings.Repeat("; member app +10 +10; member app +10; wait 1", 6), "20", exact},
 	} {
 		t.Run(name, func(t *testing.T) {

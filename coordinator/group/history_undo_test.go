@@ -386,7 +386,10 @@ func (s *story) events() []history.Event {
 	}
 	for _, e := range events { // as the admin API does just after each commit
 		for _, c := range e.Changes {
-			if start := s.starts[c.Partition]; e.IsCommit && s.startsMoved.Sub(e.At) < history.RecentCommit && 0 <= c.Before.Offset && c.Before.Offset < start && start < c.After.Offset {
+			if !e.IsCommit || int(c.Partition) >= len(s.starts) || s.startsMoved.Sub(e.At) >= history.RecentCommit {
+				continue
+			}
+			if start := s.starts[c.Partition]; 0 <= c.Before.Offset && c.Before.Offset < start && start < c.After.Offset {
 				events = append(events, history.Event{At: e.At, Kind: history.Committed, Starts: []history.LogStart{{Topic: "t", Partition: c.Partition, Commit: e.At, Offset: start}}})
 			}
 		}

@@ -25,7 +25,19 @@ const (
 //
 // If the latest change may be ordinary work, the operator may mean an earlier one. The result then has only Candidates.
 func Undo(events []history.Event, current map[Partition]int64) Result {
-	all := changesIn(events)
+	r := choose(changesIn(slices.DeleteFunc(slices.Clone(events), isBurst)), current)
+	if len(r.Targets) == 0 && len(r.Candidates) == 0 && slices.ContainsFunc(events, isBurst) {
+		return choose(changesIn(events), current)
+	}
+	return r
+}
+
+// isBurst reports whether an event is a large step of a running member. It must not hide an accident.
+func isBurst(e history.Event) bool {
+	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Detail == muchFurther && e.Sender().IsMember()
+}
+
+func choose(all []*change, current map[Partition]int64) Result {
 	var open []int // the changes that have left something to undo
 	for i, c := range all {
 		if c.Detail == history.NewerAtBroker { // it only repeats the consumers' work
