@@ -82,9 +82,9 @@ type Standing uint8
 const (
 	// Fact is the only standing on which findings, alerts and advice rest.
 	Fact Standing = iota
-	// Suspicion is a forward commit that may have skipped records. The history shows it, and its Detail says "may have".
+	// Suspicion is a commit that may be an accident. The history shows it, and its Detail says "may have".
 	Suspicion
-	// Ordinary is a consumer's forward commit. Only an undo offers it, because a tool can behave like a consumer.
+	// Ordinary is a consumer's work. Only an undo offers it, because a tool can behave like a consumer.
 	Ordinary
 )
 

@@ -212,7 +212,7 @@ type GroupEvent struct {
 	// For an event at the broker: the member that had the partitions of a commit, or one that came or went in a rebalance. It
 	// is not known to be the author.
 	Member *Actor `protobuf:"bytes,9,opt,name=member,proto3,oneof" json:"member,omitempty"`
-	// The event is a forward commit that may be ordinary work. It causes no finding, but an undo offers it.
+	// The event is a commit that may be ordinary work. It causes no finding, but an undo offers it.
 	Suspected     *bool `protobuf:"varint,10,opt,name=suspected,proto3,oneof" json:"suspected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -12,6 +12,7 @@
 //
 //	the commit                                                       kind                  standing
 //	reaches an empty group that normally has members                 Reset                 fact
+//	goes back a little, and the consumer makes up for it             Rewind                ordinary
 //	goes back                                                        Reset or Rewind       fact
 //	has a tool's client id, and follows a consumer's commits         Reset                 fact, unless a member sent it
 //	passes a log start that kcoord saw at that time                  Jump                  fact

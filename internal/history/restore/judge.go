@@ -17,7 +17,7 @@ const (
 	mayBeDeleted = "the broker may have deleted the next records"
 	cameOnce     = "it may have been a tool, because it committed only once"
 	mayBeWork    = "it may have been a tool, or an application with a tool's client id"
-	muchFurther  = "it may have skipped records, or read a burst"
+	muchFurther  = "it may have been a burst, or a skip"
 	smallStep    = "it may have been a tool, but the step has the usual size"
 	betweenPolls = "a consumer may have read these records between two polls"
 )
@@ -69,6 +69,9 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 			e.Doubt = history.Likely
 		case e.IsCommit && ms.any(func(m *move) bool { return m.Before.Offset != m.After.Offset }):
 			e = ms.ofCommit(e, ms.any(isConsumer))
+			if e.Kind == history.Rewind {
+				e = ms.excuseRetry(e, current.At)
+			}
 		}
 		if e.Kind != history.Committed {
 			judged = append(judged, e)
@@ -197,6 +200,8 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 	switch {
 	case v.any((*move).isFarBack):
 		e.Kind = history.Reset
+	case v.any((*move).isBack) && e.Sender().IsMember():
+		e.Kind, e.Doubt = history.Rewind, history.Likely
 	case v.any((*move).isBack):
 		e.Kind, e.Doubt = history.Reset, history.Likely
 	case v.any((*move).isPastDeleted):

@@ -32,6 +32,7 @@ type move struct {
 	isJump                    bool              // it goes much further than before and after
 	isLone                    bool              // it has a consumer's client id, but its sender has come once
 	isStranger                bool              // like isLone, but its step is ordinary
+	mayBeRetry, isMadeUp      bool              // it goes back a little; the consumer has since reached its previous offset
 	isMinor                   bool              // the consumers have since read more records than it has passed
 	crossesStart              bool              // its offset was before the present start of the log, and is now after it
 	start                     *history.LogStart // the start that it has passed at its time, or nil
@@ -278,6 +279,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 			usual = min(progress, history.MinJump)
 		}
 	}
+	t.findRetries()
 	t.excuseBursts()
 	t.findStrangers()
 }

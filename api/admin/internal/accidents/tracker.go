@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -105,7 +106,7 @@ func (t *Tracker) Run(stop <-chan struct{}, node func() *coordinator.Node) {
 		ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
 		began := time.Now()
 		_ = t.inTurn(ctx, n, func(m *term) error { // the next round tries again
-			if t.readQueued(ctx, m, nil) && len(m.queue) > 0 {
+			if t.readQueued(ctx, m, nil) && len(m.queue) >= maxReads {
 				pause = time.Since(began) // a mass accident must leave time for clients
 			}
 			t.prune(m)
@@ -221,7 +222,7 @@ func (t *Tracker) enqueueStale(m *term) {
 	}
 }
 
-// readQueued reads the first groups of the queue. A group keeps its result after an error, and goes to the end of the queue.
+// readQueued reads the first groups of the queue. A group goes to its end after an error, or with an undecided event.
 func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (hasReadAll bool) {
 	batch := m.queue[:min(len(m.queue), maxReads)]
 	m.queue = m.queue[len(batch):]
@@ -247,7 +248,9 @@ func (t *Tracker) read(ctx context.Context, m *term, g *group, logs *logCache) e
 	}
 	t.announce(g, p)
 	t.setResult(m, g.id, p.accident())
-	g.isQueued, g.readAt, g.newSince = false, time.Now(), time.Time{}
+	if !slices.ContainsFunc(p.events, restore.IsUndecided) {
+		g.isQueued, g.readAt, g.newSince = false, time.Now(), time.Time{}
+	}
 	return nil
 }
 
