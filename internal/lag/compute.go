@@ -146,6 +146,7 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	if previous == nil {
 		previous = &Snapshot{shards: make([]shard, len(c.shards))}
 	}
+	c.outage = previous.outage.follow(c.Snapshot, timeOf(c.now))
 	c.followArrivals(previous.arrivals)
 	rereader, _ := source.(Rereader)
 	if rereader != nil {

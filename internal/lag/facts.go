@@ -119,6 +119,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 			f.Rebalanced, retained = past.Emptied, max(retained, millis(past.Emptied))
 		}
 	}
+	s.outage.excuse(&f, g.At())
 	if a := e.Accidents[g.ID]; a != nil {
 		a.addTo(&f)
 	}

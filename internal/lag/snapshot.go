@@ -27,6 +27,7 @@ type Snapshot struct {
 	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
 	BrokerEndsUnknown error
 
+	outage   outage
 	evidence Evidence
 	unjudged map[string]string // the reasons that the scan has found, by group
 	arrivals map[timeline.Partition]arrivals

@@ -1,0 +1,41 @@
+package lag
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+)
+
+// outage is the latest time in which brokers did not answer. Consumers could not work then, so it does not make them late.
+type outage struct {
+	first, last time.Time // of the computations that have seen it
+	isRunning   bool
+}
+
+// follow returns the outage after one more computation. The watcher's problems continue an outage, but begin none, because
+// each start has them.
+func (o outage) follow(s *Snapshot, now time.Time) outage {
+	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
+	switch {
+	case o.isRunning && (lacksEnds || s.BrokerUnknown != nil):
+		o.last = now
+	case lacksEnds:
+		o = outage{first: s.Began, last: now, isRunning: true}
+	default:
+		o.isRunning = false
+	}
+	return o
+}
+
+// excuse lets the wait of a group's records begin when the outage has ended, unless its offset had stood before. A long outage
+// excuses nothing, because it usually concerns only some partitions.
+func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
+	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause || now.Sub(o.last) >= 2*diagnosis.Late {
+		return
+	}
+	before := o.first.Add(-diagnosis.Late)
+	hadStood := now.Add(-f.Age).Before(before) && f.Slowest.Committed.Before(before)
+	if !hadStood && f.WaitingSince.Before(o.last) {
+		f.WaitingSince = o.last
+	}
+}
