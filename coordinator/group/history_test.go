@@ -264,7 +264,7 @@ func TestScriptsLoseNoReset(t *testing.T) {
 			h.Advance(5 * time.Millisecond)
 			h.do("tool", &CommitBy{Commit{r}, NewSender(history.Actor{ClientID: tc.client}, connection)})
 		}
-		resets := slices.DeleteFunc(s.events(), func(e history.Event) bool { return e.Kind != history.Reset })
+		resets := slices.DeleteFunc(s.events(), func(e history.Event) bool { return e.Kind != history.Reset && e.Kind != history.SingleCommit })
 		if want := int(tc.partitions * tc.rounds); len(resets) != want {
 			t.Errorf("%s: %d resets, not %d", tc.name, len(resets), want)
 		}
