@@ -3,12 +3,8 @@
 package ecosystem
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,10 +29,10 @@ func TestConnect(t *testing.T) {
 	file, err := os.Create(input)
 	rig.Check(t, err)
 	defer file.Close()
-	putConnector(t, rest, "source", rig.Settings{
+	rig.PutConnector(t, rest, "source", rig.Settings{
 		"connector.class": "FileStreamSource", "file": input, "topic": "lines",
 	})
-	putConnector(t, rest, "sink", rig.Settings{
+	rig.PutConnector(t, rest, "sink", rig.Settings{
 		"connector.class": "FileStreamSink", "file": output, "topics": "lines", "consumer.override.isolation.level": "read_committed",
 	})
 
@@ -66,45 +62,13 @@ func TestConnect(t *testing.T) {
 func startWorker(t *testing.T, c *cluster, more rig.Settings) (*rig.Process, string) {
 	t.Helper()
 	rest := "http://" + freeport.Address()
-	settings := rig.Settings{
-		"bootstrap.servers": c.address, "group.id": "workers", "listeners": rest, "exactly.once.source.support": "enabled",
-		"plugin.discovery": "service_load",
-		"key.converter":    "org.apache.kafka.connect.storage.StringConverter",
-		"value.converter":  "org.apache.kafka.connect.storage.StringConverter",
-
-		"config.storage.topic": "configs", "config.storage.replication.factor": "1",
-		"offset.storage.topic": "offsets", "offset.storage.replication.factor": "1", "offset.storage.partitions": "1",
-		"status.storage.topic": "statuses", "status.storage.replication.factor": "1", "status.storage.partitions": "1",
-
-		// The defaults would take minutes to commit offsets and to move tasks.
-		"offset.flush.interval.ms": "1000", "scheduled.rebalance.max.delay.ms": "0", "consumer.session.timeout.ms": "10000",
-	}
+	settings := rig.WorkerSettings(c.address, "workers", rest)
+	settings["exactly.once.source.support"] = "enabled"
+	settings["consumer.session.timeout.ms"] = "10000" // the group notices a killed worker sooner
 	maps.Copy(settings, more)
 	properties := rig.WriteProperties(t, settings)
 	return rig.Background(t, "the worker at "+rest,
 		rig.Java(t.Context(), connectJars(t), "org.apache.kafka.connect.cli.ConnectDistributed", properties)), rest
-}
-
-// putConnector creates a connector. Workers refuse requests while they start or rebalance.
-func putConnector(t *testing.T, rest, name string, config rig.Settings) {
-	t.Helper()
-	body, err := json.Marshal(config)
-	rig.Check(t, err)
-	rig.Retry(t, "connector "+name, func() error {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, rest+"/connectors/"+name+"/config", bytes.NewReader(body))
-		rig.Check(t, err)
-		req.Header.Set("Content-Type", "application/json")
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		text, err := io.ReadAll(resp.Body)
-		if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated {
-			return fmt.Errorf("%s: %s", resp.Status, text)
-		}
-		return err
-	})
 }
 
 // awaitLines waits until a file has a number of different lines, and returns them in the order of their first

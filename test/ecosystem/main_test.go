@@ -16,11 +16,10 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// connectJars returns a class path with Connect, its file connectors and MirrorMaker. The version is the newest
-// one for which Maven provides all three.
+// connectJars returns a class path with Connect, its file connectors and MirrorMaker.
 func connectJars(t *testing.T) string {
 	t.Helper()
-	classPath, err := rig.JavaClient("4.3.1", "connect-file", "connect-mirror")
+	classPath, err := rig.JavaClient(rig.ConnectVersion, "connect-file", "connect-mirror")
 	rig.Check(t, err)
 	return classPath
 }

@@ -126,7 +126,7 @@ func startApplications(c *cluster) *applications {
 	worker, rest := startWorker(t, c, rig.Settings{"inter.worker.key.ttl.ms": "3000"})
 	file, err := os.Create(filepath.Join(dir, "input"))
 	rig.Check(t, err)
-	putConnector(t, rest, "source", rig.Settings{"connector.class": "FileStreamSource", "file": file.Name(), "topic": "lines"})
+	rig.PutConnector(t, rest, "source", rig.Settings{"connector.class": "FileStreamSource", "file": file.Name(), "topic": "lines"})
 
 	a := &applications{t: t, worker: worker, sums: c.newReader("sums"), lines: c.newReader("lines")}
 	var isStopped atomic.Bool
