@@ -44,6 +44,9 @@ func (o *observer) report(at time.Time, step string, group, text string) {
 func (o *observer) checkMetrics() {
 	at, step := time.Now(), *o.site.step.Load()
 	page, err := o.scrape()
+	if o.site.t.Context().Err() != nil { // the test's cleanup may have killed the broker
+		return
+	}
 	if err != nil {
 		if o.isNew("scrape", step) {
 			o.site.t.Errorf("%s, after the %s: %v", o, step, err)
@@ -51,7 +54,8 @@ func (o *observer) checkMetrics() {
 		return
 	}
 	isBrokerAway := o.site.outage.covers(at)
-	if polls := page.values["kcoord_watch_sampled"] == 1; polls != (o.mode == polled) && !isBrokerAway && o.isNew("mode", step) {
+	mayChangeMode := isBrokerAway || o.site.apps[0].startup.covers(at)
+	if polls := page.values["kcoord_watch_sampled"] == 1; polls != (o.mode == polled) && !mayChangeMode && o.isNew("mode", step) {
 		o.site.t.Errorf("FALSE at %s (%s, after the %s): kcoord_watch_sampled is %t", formatTime(at), o, step, polls)
 	}
 

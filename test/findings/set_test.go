@@ -83,6 +83,10 @@ func (s *site) javaConsumer(program string, size int, more rig.Settings, topics 
 
 func (s *site) librdkafkaConsumer(program string, size int, more rig.Settings, topics ...string) *app {
 	settings := rig.Settings{"auto.offset.reset": "earliest", "fetch.wait.max.ms": "5000"}
+	if more["group.protocol"] == "" {
+		// If its session ends while the broker is away, it joins as a new member, and the rebalance waits for the old one.
+		settings["session.timeout.ms"] = "120000"
+	}
 	return &app{host: s.python, program: program, size: size, topics: topics, settings: merge(settings, more)}
 }
 
