@@ -33,6 +33,9 @@ func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause || now.Sub(o.last) >= 2*diagnosis.Late {
 		return
 	}
+	if f.RebalancingSince.After(o.first) { // it waits for the sessions of members that could not leave
+		f.RebalancingSince = time.Time{}
+	}
 	before := o.first.Add(-diagnosis.Late)
 	hadStood := now.Add(-f.Age).Before(before) && f.Slowest.Committed.Before(before)
 	if !hadStood && f.WaitingSince.Before(o.last) {
