@@ -88,19 +88,21 @@ func (s *story) wantNoAccident() {
 	}
 }
 
-func TestLateRetries(t *testing.T) {
+func TestMistakeCases(t *testing.T) {
 	for steps, want := range map[string]int{
-		"member app 100 110 120 110":                            0,
-		"member app 100 110 120 110; wait 1":                    1,
-		"member app 100 110 120 110 120; wait 1":                0,
-		"member app 100 110 120 130 120 110 140":                0,
-		"member app 100 110 120 900 120 900; wait 1":            0,
-		"member app 100 110 120 10 60 130; wait 1":              1,
-		"member app 100 110 120; assign script 110":             1,
-		"member app 100 110 120; reset 110; member app 130 140": 1,
+		"member app 10 20 30; start 200; member app 900 910":                           1,
+		"member app 10 20 30; start 200; member app 900 910; assign adminclient-1 200": 0,
+		"member app 100 110 120 110":                                                   0,
+		"member app 100 110 120 110; wait 1":                                           1,
+		"member app 100 110 120 110 120; wait 1":                                       0,
+		"member app 100 110 120 130 120 110 140":                                       0,
+		"member app 100 110 120 900 120 900; wait 1":                                   0,
+		"member app 100 110 120 10 60 130; wait 1":                                     1,
+		"member app 100 110 120; assign script 110":                                    1,
+		"member app 100 110 120; reset 110; member app 130 140":                        1,
 	} {
 		s := newStory(t.Fatalf, 0)
-		s.ends = make([]int64, 1)
+		s.ends, s.starts = make([]int64, 1), make([]int64, 1)
 		for step := range strings.SplitSeq(steps, "; ") {
 			s.play(strings.Fields(step))
 		}

@@ -169,11 +169,11 @@ func (v verdict) ofCommit(e history.Event, isConsumer bool) history.Event {
 // standing decides what kcoord may claim about a commit that has its final kind.
 func (v verdict) standing(e *history.Event) history.Standing {
 	isSameConnection := e.Source == history.Coordinated && !v.any(func(m *move) bool { return m.Committer != history.SameCommitter })
-	hasEpochs := e.Source != history.Coordinated && v.any(func(m *move) bool { return m.After.LeaderEpoch >= 0 })
+	hasEpochs := !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.After.LeaderEpoch >= 0 })
 	switch {
 	case v.any((*move).isBack), e.Detail == pastDeleted, e.Kind == history.Reset && e.Detail == "":
 		return history.Fact
-	case e.Detail == mayBeDeleted, e.Source == history.BrokerPoll && v.any((*move).dropsEpoch):
+	case e.Detail == mayBeDeleted, e.Source == history.BrokerPoll && e.Kind == history.Jump && v.any((*move).dropsEpoch):
 		return history.Suspicion
 	case e.Sender().IsMember() && !e.Sender().HasToolID(), isTransaction(v[0].event), isSameConnection, hasEpochs:
 		return history.Ordinary

@@ -172,7 +172,10 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 	isClamped := (c.Detail == history.Undone || c.Detail == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
 	skipsNothing := 0 <= to && to < last.Before.Offset
 	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0
-	return isClamped || skipsNothing && (c.isRepair() || replacesDeleted)
+	isAtPassedStart := slices.ContainsFunc(o[len(o)-1].Starts, func(s history.LogStart) bool {
+		return s.Topic == p.Topic && s.Partition == p.Number && s.Offset == to
+	})
+	return isClamped || isAtPassedStart || skipsNothing && (c.isRepair() || replacesDeleted)
 }
 
 func isSameMove(a, b history.Change) bool {

@@ -220,7 +220,10 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 	}
 }
 
-func (m *move) dropsEpoch() bool { return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 }
+// dropsEpoch ignores the topics of Kafka Streams, whose own commits there have a leader epoch only sometimes.
+func (m *move) dropsEpoch() bool {
+	return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 && !IsPurged(m.Topic)
+}
 
 // minRateTime is the shortest time over which a rate means anything.
 const minRateTime = 10 * time.Second
