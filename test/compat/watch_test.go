@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -105,6 +106,15 @@ func newWatch(t *testing.T, dir string) *watch {
 		kfake.BrokerConfigs(map[string]string{"log.retention.ms": "-1"}))
 	rig.Check(t, err)
 	t.Cleanup(broker.Close)
+	// The fake's coordinator knows nothing of that log, so it must not contradict it.
+	broker.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		broker.KeepControl()
+		resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+		for _, g := range req.(*kmsg.OffsetFetchRequest).Groups {
+			resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: kerr.GroupAuthorizationFailed.Code})
+		}
+		return resp, nil, true
+	})
 	address := rig.Address(broker.ListenAddrs()[0])
 	return &watch{
 		t: t, broker: broker, logID: broker.TopicInfo(offsetsTopic).TopicID,

@@ -98,7 +98,8 @@ func (o *observer) checkHistory() error {
 			if slices.Contains(ordinaryEvents, e.GetKind()) || !o.isNew(a.group, e.GetKind(), e.GetAtMs(), e.GetDetail()) {
 				continue
 			}
-			if e.GetSuspected() && strings.Contains(e.GetDetail(), "may have") && !a.hasMembers() {
+			mayBeSuspected := !a.hasMembers() || e.GetKind() == "rewind" // librdkafka retries old commits
+			if e.GetSuspected() && strings.Contains(e.GetDetail(), "may have") && mayBeSuspected {
 				o.site.t.Logf("SUSPICION (%s): group %s: %s", o, a.group, formatEvent(e))
 			} else {
 				o.report(at, step, a.group, "event "+formatEvent(e))

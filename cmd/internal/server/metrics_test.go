@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/processlog"
@@ -35,6 +36,12 @@ func describeMetrics(t *testing.T) []string {
 	all := &recordingRegistry{}
 	k := kafka.New(kafka.Options{Metrics: all, Upstream: &upstream.Broker{}})
 	t.Cleanup(func() { _ = k.Shutdown(t.Context()) })
+	broker, err := admin.NewBroker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	admin.New(admin.Options{Broker: broker, Metrics: all}).Drain(t.Context())
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
 	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), watchMetrics(nil), featureMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{}, layoutMetrics{})
