@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// A poll follows the previous one after pollInterval, or after pollFactor times as long as that one took.
+	// A poll follows the previous one after pollInterval, or after up to pollFactor times as long as that one took.
 	pollInterval = 10 * time.Second
 	pollFactor   = 10
 	// A waiter for all groups causes a poll if the latest one took less than cheapPoll.
@@ -30,10 +30,11 @@ const (
 
 // poller is the part of a session that asks the coordinators.
 type poller struct {
-	pollAt   time.Time
-	polledAt time.Time // the start of the latest poll that has listed all groups
-	pollTook time.Duration
-	answered uint64 // the waiters up to this ticket have had their poll
+	pollAt    time.Time
+	polledAt  time.Time // the start of the latest poll that has listed all groups
+	pollTook  time.Duration
+	pollPause time.Duration
+	answered  uint64 // the waiters up to this ticket have had their poll
 }
 
 // pollIfDue polls all groups if that is due, and otherwise those of waiters.
@@ -155,10 +156,16 @@ func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error
 		}
 		s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second)
 		if l.err == nil {
-			s.polledAt, s.pollAt = began, time.Now().Add(max(pollInterval, pollFactor*s.pollTook))
+			s.pollPause = nextPause(s.pollPause, s.pollTook)
+			s.polledAt, s.pollAt = began, time.Now().Add(s.pollPause)
 		}
 	})
 	return nil
+}
+
+// nextPause returns the time until the next poll. It grows only gradually, because a poll is also slow while a broker restarts.
+func nextPause(previous, took time.Duration) time.Duration {
+	return max(pollInterval, min(pollFactor*took, previous*3/2))
 }
 
 func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error {
