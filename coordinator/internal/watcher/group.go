@@ -55,6 +55,8 @@ type group struct {
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
 	isDirty  bool
 	isStored bool
+	// identifiedAt is when the brokers last gave one of its topics an id that its records lack. It is not stored.
+	identifiedAt millis
 }
 
 type topicOffsets struct {

@@ -53,6 +53,16 @@ func TestOnlyOffsetsThatKcoordHasSeenGetTopicIDs(t *testing.T) {
 	})
 }
 
+func TestLateTopicIDProvesNothing(t *testing.T) {
+	withScript(t, func(t *testing.T, s *script, play func(string)) {
+		play("commit other 0=1; start; broker down; commit g 0=300; delete g; broker up; sleep 2s; sync")
+		ends := s.events("g", history.Query{Kinds: []history.Kind{history.GroupDeleted}})
+		if len(ends) != 1 || ends[0].Changes[0].Before.TopicID != [16]byte{} {
+			t.Errorf("%+v", ends)
+		}
+	})
+}
+
 func TestPauseIncludesTheRecordsBeforeItsStart(t *testing.T) {
 	withScript(t, func(t *testing.T, s *script, play func(string)) {
 		play("start; commit g 0=50; sync; stop")

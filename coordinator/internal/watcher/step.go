@@ -67,6 +67,9 @@ func (s *step) remove(topic string, partition int32) {
 		s.g.lostUntil = s.at
 	}
 	if c, had := s.g.remove(topic, partition); had {
+		if s.at < s.g.identifiedAt { // the id may be that of a topic that was created after this deletion
+			c.Before.TopicID = [16]byte{}
+		}
 		s.deleted = append(s.deleted, c)
 	}
 }

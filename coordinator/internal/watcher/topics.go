@@ -93,6 +93,7 @@ func (s *session) identifyTopics(ctx context.Context, st *step, at time.Time) {
 			}
 			if listed, _ := st.topics.ByName(name); id == none || listed.ID != none && listed.ID != id {
 				id = cmp.Or(s.findTopicID(ctx, name, at), id)
+				st.g.identifiedAt = s.now
 			}
 		}
 		e.topicID = id
@@ -119,7 +120,7 @@ func (s *session) addTopicIDs(ctx context.Context, g *group) {
 			continue
 		}
 		if id := s.findTopicID(ctx, t.name, max(g.latest, s.now.add(-recent)).time()); id != t.id {
-			g.topics[i].id, g.isDirty = id, true
+			g.topics[i].id, g.isDirty, g.identifiedAt = id, true, s.now
 		}
 	}
 }
@@ -150,7 +151,7 @@ func (s *session) addListedIDs(g *group) {
 	for i, t := range g.topics {
 		if s.lacksID(t) {
 			listed, _ := s.o.Catalog().ByName(t.name)
-			g.topics[i].id, g.isDirty = listed.ID, true
+			g.topics[i].id, g.isDirty, g.identifiedAt = listed.ID, true, s.now
 		}
 	}
 }
