@@ -13,13 +13,15 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 
 // The details of the events that Judge has found. All but the first are suspicions.
 const (
-	pastDeleted  = "the broker had deleted the next records"
-	mayBeDeleted = "the broker may have deleted the next records"
-	cameOnce     = "it may have been a tool, because it committed only once"
-	mayBeWork    = "it may have been a tool, or an application with a tool's client id"
-	muchFurther  = "it may have been a burst, or a skip"
-	smallStep    = "it may have been a tool, but the step has the usual size"
-	betweenPolls = "a consumer may have read these records between two polls"
+	pastDeleted   = "the broker had deleted the next records"
+	mayBeDeleted  = "the broker may have deleted the next records"
+	cameOnce      = "it may have been a tool, because it committed only once"
+	mayBeWork     = "it may have been a tool, or an application with a tool's client id"
+	muchFurther   = "it may have been a burst, or a skip"
+	smallStep     = "it may have been a tool, but the step has the usual size"
+	mayBeAssigned = "it may have been a script, or the consumers may have changed to assign()"
+	mayBeOwnEdit  = "a consumer may have changed its own metadata"
+	betweenPolls  = "a consumer may have read these records between two polls"
 )
 
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
@@ -72,6 +74,8 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 			if e.Kind == history.Rewind {
 				e = ms.excuseRetry(e, current.At)
 			}
+		case e.IsCommit && e.Source != history.Coordinated && !e.Sender().HasToolID():
+			e.Standing, e.Detail = history.Suspicion, mayBeOwnEdit
 		}
 		if e.Kind != history.Committed {
 			judged = append(judged, e)
@@ -151,6 +155,9 @@ func (v verdict) ofCommit(e history.Event, isConsumer bool) history.Event {
 		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an undo may mean both
 			e.Doubt = history.Likely
 		}
+		return e
+	case v.any(func(m *move) bool { return m.replacesMembers }) && !v.any((*move).isBack):
+		e.Doubt, e.Standing, e.Detail = history.Possible, history.Suspicion, mayBeAssigned
 		return e
 	case isConsumer:
 		e = v.ofConsumer(e)

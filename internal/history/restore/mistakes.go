@@ -9,7 +9,7 @@ import (
 )
 
 // Mistake is a change of offsets that is a fact, and that no operator has reversed. Its Result is the one that an undo of it gets. A skip
-// includes the later resets of its partitions, because only an undo of the skip recovers the records.
+// includes the resets that directly follow it, because only an undo of the skip recovers the records.
 type Mistake struct {
 	Result
 	// IsDefault means that Undo chooses it. HasUniqueTime means that UndoAt finds it by the time Reverses.At.
@@ -76,7 +76,9 @@ type openChanges []*openChange
 
 type openChange struct {
 	*candidate
-	included []int64 // the offsets before the later resets that it includes
+	included    []int64 // the offsets before the later resets that it includes
+	offset      int64   // after the latest of them
+	wasDeletion bool
 }
 
 // add records the move of c in a partition. It deletes the partition from the changes that c reverses, and from c itself unless
@@ -103,20 +105,19 @@ func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 	case c.isRepair() && !isSkip(m), m.Before.Offset == m.After.Offset && m.Before.Metadata == m.After.Metadata:
 		delete(c.moves, p)
 	default:
-		l.open = append(l.open[max(count-maxLedger, 0):], &openChange{candidate: c})
+		l.open = append(l.open[max(count-maxLedger, 0):], &openChange{candidate: c, offset: m.After.Offset, wasDeletion: isDeletion(m)})
 	}
-	if len(l.open) > 0 && l.open.latestMaySkip(p, since) { // it is c, or it may have included c
+	if len(l.open) > 0 && l.open.latestMaySkip(p) {
 		l.open[len(l.open)-1].maySkip = true
 	}
 }
 
 // latestMaySkip reports whether an undo of the latest change would pass records that an earlier one has skipped.
-func (o openChanges) latestMaySkip(p Partition, since time.Time) bool {
+func (o openChanges) latestMaySkip(p Partition) bool {
 	m := o[len(o)-1].moves[p]
 	return !isSkip(m) && slices.ContainsFunc(o[:len(o)-1], func(earlier *openChange) bool {
 		e := earlier.moves[p]
-		isRelated := earlier.first().After(since) || e.After.Offset == m.Before.Offset
-		return isRelated && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
+		return earlier.offset == m.Before.Offset && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
 	})
 }
 
@@ -124,10 +125,11 @@ func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Off
 
 func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 
-// include merges the move of a later reset into a recent skip or deletion. An undo of that reset is merged too.
+// include merges the move of a later reset into a recent skip or deletion, unless consumers have worked in between.
+// An undo of that reset is merged too.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
 	own, m := o.moves[p], c.moves[p]
-	mayInclude := o.first().After(since) && (isSkip(own) || isDeletion(own))
+	mayInclude := m.Before.Offset == o.offset && o.first().After(since) && (isSkip(own) || isDeletion(own))
 	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || c.isRepair()) {
 		return false
 	}
@@ -135,7 +137,8 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 	if !c.isRepair() {
 		o.latest = c.first()
 	}
-	if !isDeletion(own) {
+	o.offset = m.After.Offset
+	if !o.wasDeletion {
 		own.After = m.After
 	}
 	o.moves[p] = own

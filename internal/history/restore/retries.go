@@ -12,14 +12,17 @@ import (
 // retryGrace is how long such a step back may stand before it counts as a rewind. Consumers commit every five seconds by default.
 const retryGrace = 8 * time.Second
 
-const mayBeRetry = "it may have been the late retry of an earlier commit"
+const (
+	mayBeRetry = "it may have been the late retry of an earlier commit"
+	madeUp     = mayBeRetry + ", and the consumer has caught up"
+)
 
 // IsUndecided reports whether a judged event can become a fact without any further event.
 func IsUndecided(e history.Event) bool {
 	return e.Standing == history.Suspicion && e.Detail == mayBeRetry
 }
 
-// findRetries sets the fields mayBeRetry and isMadeUp.
+// findRetries sets the fields mayBeRetry, isOneStep and isMadeUp.
 func (t track) findRetries() {
 	const mostRetries = 16 // in a row
 	for i, m := range t {
@@ -27,7 +30,8 @@ func (t track) findRetries() {
 			continue
 		}
 		repeatsPrevious := i > 0 && t[i-1].leadsTo(m) && t[i-1].Before.Offset == m.After.Offset
-		m.mayBeRetry = repeatsPrevious || m.step()/history.JumpFactor < m.usual
+		m.isOneStep = repeatsPrevious || m.step()/2 < m.usual
+		m.mayBeRetry = m.isOneStep || m.step()/history.JumpFactor < m.usual
 		for _, later := range t[i:min(i+mostRetries, len(t))] {
 			if !later.event.IsCommit {
 				break
@@ -42,7 +46,10 @@ func (v verdict) excuseRetry(e history.Event, now time.Time) history.Event {
 	switch {
 	case !v.any((*move).isBack), v.any(func(m *move) bool { return m.isBack() && !m.mayBeRetry }):
 	case !v.any(func(m *move) bool { return m.isBack() && !m.isMadeUp }):
-		e.Standing = history.Ordinary
+		e.Standing, e.Detail = history.Ordinary, madeUp
+		if v.any(func(m *move) bool { return m.isBack() && !m.isOneStep }) {
+			e.Standing = history.Suspicion
+		}
 	case now.Sub(e.At) < retryGrace:
 		e.Standing, e.Detail = history.Suspicion, mayBeRetry
 	}

@@ -18,9 +18,10 @@ type move struct {
 	wentOn     bool // its sender has committed again, as the same member or on the same connection
 	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
 	// isWhileEmpty means that members normally commit the partition, and that the group had none.
-	isWhileEmpty bool
-	isSecondTry  bool // the previous change was such a commit, too
-	toolRun      *toolRun
+	isWhileEmpty    bool
+	replacesMembers bool // like isWhileEmpty, but its sender has gone on like a consumer
+	isSecondTry     bool // the previous change was such a commit, too
+	toolRun         *toolRun
 
 	usual    int64 // the records in an ordinary commit; 0: unknown
 	pace     int64 // like usual, but at least the steps directly before and after this one
@@ -32,7 +33,8 @@ type move struct {
 	isJump                    bool              // it goes much further than before and after
 	isLone                    bool              // it has a consumer's client id, but its sender has come once
 	isStranger                bool              // like isLone, but its step is ordinary
-	mayBeRetry, isMadeUp      bool              // it goes back a little; the consumer has since reached its previous offset
+	mayBeRetry, isOneStep     bool              // it goes back by a few commits, or by one
+	isMadeUp                  bool              // the consumer has since reached its previous offset
 	isMinor                   bool              // the consumers have since read more records than it has passed
 	crossesStart              bool              // its offset was before the present start of the log, and is now after it
 	start                     *history.LogStart // the start that it has passed at its time, or nil
@@ -203,6 +205,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 		}
 		m.isKeptByTool = usual == tools || usual == unknown && (m.Committer == history.SameCommitter || m.Committer == history.NewSession)
 		isVisitor := m.isOutsider && !isTool || !isConsumer(m)
+		m.replacesMembers = usual == members && !isVisitor && m.event.Kind == history.Reset && m.event.Source != history.BrokerPoll
 		switch {
 		case m.event.Sender().IsMember():
 			if usual == unknown || !isVisitor { // a tool can join, too
