@@ -102,6 +102,7 @@ func New(o Options) *Server {
 		if o.Metrics != nil {
 			o.Metrics.MustRegister(tracker.Counter)
 			go tracker.Run(s.draining, o.node)
+			go tracker.FollowStarts(s.draining, o.node, broker.info.TopicNames)
 		}
 	}
 	planner := &plans.Planner{Inspector: inspector, Broker: broker.info}

@@ -15,9 +15,11 @@ import (
 
 // hints remembers the groups with recent resets and rebalances, so that a diagnosis need not read the history of all groups.
 type hints struct {
-	mu      sync.Mutex
-	groups  map[string]*hint
-	pruneAt int // the number of groups from which add prunes them
+	mu       sync.Mutex
+	groups   map[string]*hint
+	pruneAt  int // the number of groups from which add prunes them
+	prunedAt time.Time
+	expiries int // the number of groups with isExpiry
 
 	news        history.News
 	commitBytes int // of news.Commits
@@ -29,6 +31,7 @@ type hints struct {
 // hint has times in milliseconds since 1970.
 type hint struct {
 	reset      int64
+	isExpiry   bool                           // an expiry has added the group
 	rebalances [diagnosis.MinRebalances]int64 // the latest ones, oldest first
 }
 
@@ -40,7 +43,7 @@ func (h *hint) hasRebalances(now int64, count int) bool {
 }
 
 const (
-	// maxExpiries is the number of remembered groups from which expiries are left out. A million groups can expire at once.
+	// maxExpiries limits the groups that are remembered because of an expiry. A million groups can expire at once.
 	maxExpiries = 10_000
 	// maxCommitBytes limits the commits that wait for TakeNews. The others are not compared with their logs.
 	maxCommitBytes = 16 << 20
@@ -88,15 +91,18 @@ func (h *hints) add(id string, kind history.Hint, at time.Time) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.groups) >= h.pruneAt {
+	if len(h.groups) >= h.pruneAt || time.Since(h.prunedAt) > time.Hour {
 		h.prune()
 	}
 	g := h.groups[id]
-	if g == nil && kind == history.IsExpiry && len(h.groups) >= maxExpiries {
+	if g == nil && kind == history.IsExpiry && h.expiries >= maxExpiries {
 		return
 	}
 	if g == nil {
-		g = &hint{}
+		g = &hint{isExpiry: kind == history.IsExpiry}
+		if g.isExpiry {
+			h.expiries++
+		}
 		h.groups[strings.Clone(id)] = g // the id may be part of a large request
 	}
 	if ms := at.UnixMilli(); kind != history.IsRebalance {
@@ -115,7 +121,15 @@ func (h *hints) prune() {
 		h.groups = map[string]*hint{}
 	}
 	now := time.Now().UnixMilli()
-	maps.DeleteFunc(h.groups, func(_ string, g *hint) bool { return !g.hasReset(now) && !g.hasRebalances(now, 1) })
+	h.expiries = 0
+	for id, g := range h.groups {
+		if !g.hasReset(now) && !g.hasRebalances(now, 1) {
+			delete(h.groups, id)
+		} else if g.isExpiry {
+			h.expiries++
+		}
+	}
+	h.prunedAt = time.Now()
 	maps.DeleteFunc(h.news.Changed, func(id string, _ time.Time) bool { return h.groups[id] == nil })
 	h.pruneAt = 2*len(h.groups) + 1000
 }

@@ -108,7 +108,7 @@ func (r *Reset) explainRest() (text string) {
 		return text
 	}
 	if r.Lost > 0 && r.Forward > 0 {
-		text += fmt.Sprintf(". With auto.offset.reset=latest, it has also skipped up to %s after them", records(r.Forward))
+		text += fmt.Sprintf(". If it uses auto.offset.reset=latest, it has also skipped up to %s after them", records(r.Forward))
 	}
 	if r.Deleted > 0 && r.Back+r.Forward > 0 {
 		text += ". The reset also deleted its offsets of " + partitions(r.Deleted)

@@ -20,6 +20,7 @@ type past struct {
 	events   []history.Event
 	offsets  map[entity.TopicPartition]int64
 	mistakes []restore.Mistake // newest first
+	logs     lag.Ranges        // of their topics, as far as they are known
 }
 
 func readPast(ctx context.Context, n *coordinator.Node, id string, logs *logCache) (*past, error) {
@@ -38,6 +39,11 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, logs *logCach
 	})
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
 	p.mistakes = slices.DeleteFunc(p.mistakes, func(m restore.Mistake) bool { return isHarmless(ctx, &m.Reverses, logs) })
+	var topics []string
+	for _, m := range p.mistakes {
+		topics = append(topics, topicsOf(&m.Reverses)...)
+	}
+	p.logs, _ = logs.get(ctx, topics)
 	return p, nil
 }
 
@@ -94,7 +100,7 @@ func (p *past) end() *history.Event {
 	return last
 }
 
-// describe describes the mistake with an index.
+// describe returns the facts for the finding about p.mistakes[i].
 func (p *past) describe(i int) diagnosis.Reset {
 	m := &p.mistakes[i]
 	cause, end := &m.Reverses, p.end()
@@ -130,7 +136,7 @@ func (p *past) isChangedByUndo(m *restore.Mistake, c history.Change) bool {
 	partition := entity.PartitionOf(c.Topic, c.Partition)
 	_, isTarget := m.Targets[partition]
 	offset, hasOffset := p.offsets[partition]
-	isBack := hasOffset && offset == c.Before.Offset && c.After.Offset != c.Before.Offset
+	isBack := hasOffset && offset == max(c.Before.Offset, p.logs[c.Topic][c.Partition].Start) && c.After.Offset != c.Before.Offset
 	return isTarget && !isBack
 }
 

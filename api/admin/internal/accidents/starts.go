@@ -6,10 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // seenStart is the start of a log, and the time at which kcoord first saw it.
@@ -19,28 +21,56 @@ type seenStart struct {
 	since   time.Time
 }
 
-// RememberStarts stores the starts of logs. Call it while some group has an offset below a start.
+// startsInterval is the time between two questions for the starts of all logs.
+const startsInterval = time.Minute
+
+// FollowStarts remembers the starts of all logs until stop is closed. So a loss is known even if nobody has computed the lag.
+func (t *Tracker) FollowStarts(stop <-chan struct{}, node func() *coordinator.Node, topics func(context.Context) ([]string, error)) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-time.After(startsInterval):
+		}
+		if n := node(); n != nil && n.HasHistory() {
+			_ = panics.Catch(func() { t.refreshStarts(topics) }) // the next round tries again
+		}
+	}
+}
+
+func (t *Tracker) refreshStarts(list func(context.Context) ([]string, error)) {
+	ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+	defer cancel()
+	topics, err := list(ctx)
+	if err != nil {
+		return
+	}
+	logs, err := t.brokers.Ranges(ctx, topics)
+	t.RememberStarts(logs)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.starts, func(p entity.TopicPartition, _ seenStart) bool { return err == nil && logs[p.Topic] == nil })
+}
+
+// RememberStarts stores the current starts of some logs.
 func (t *Tracker) RememberStarts(logs lag.Ranges) {
-	now, starts := time.Now(), map[entity.TopicPartition]seenStart{}
+	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, partitions := range logs {
 		for n, log := range partitions {
 			p := entity.PartitionOf(topic, n)
-			if seen := t.starts[p]; seen.offset == log.Start && seen.topicID == log.TopicID {
-				starts[p] = seen
-			} else if log.Start > 0 {
-				starts[p] = seenStart{log.Start, log.TopicID, now}
+			if seen := t.starts[p]; log.Start > 0 && (seen.offset != log.Start || seen.topicID != log.TopicID) {
+				t.starts[p] = seenStart{log.Start, log.TopicID, now}
 			}
 		}
 	}
-	t.starts = starts
 }
 
 // compareCommits stores the log starts that recent commits have passed. It keeps a commit for the next round if the brokers
 // have not answered.
 //
-// REQUIRES: the turn.
+// REQUIRES: roundLock held.
 func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool { return time.Since(w.At) >= history.RecentCommit })
 	if len(m.commits) == 0 {

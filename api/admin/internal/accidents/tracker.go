@@ -46,8 +46,8 @@ type Tracker struct {
 	Log     zerolog.Logger // set it before the first use
 	Counter *prometheus.CounterVec
 
-	brokers Brokers
-	turn    chan struct{} // a lock for rounds, whose wait can end with a context
+	brokers   Brokers
+	roundLock chan struct{} // a channel, so that a wait for it can end with a context
 
 	mu     sync.Mutex
 	term   *term
@@ -58,12 +58,12 @@ type Tracker struct {
 type term struct {
 	node *coordinator.Node
 
-	// The turn guards these fields.
+	// Tracker.roundLock guards these fields.
 	groups  map[string]*group
 	queue   []*group // those that must be read
 	commits []history.Written
 
-	// Tracker.mu guards these fields. Writers also have the turn.
+	// Tracker.mu guards these fields. Writers also hold roundLock.
 	results  map[string]*lag.Accident // a result never changes
 	isListed bool                     // groups includes those with events from before the node opened
 }
@@ -80,7 +80,7 @@ type group struct {
 
 // New returns a tracker that logs nothing.
 func New(brokers Brokers) *Tracker {
-	t := &Tracker{Log: zerolog.Nop(), brokers: brokers, turn: make(chan struct{}, 1)}
+	t := &Tracker{Log: zerolog.Nop(), brokers: brokers, roundLock: make(chan struct{}, 1), starts: map[entity.TopicPartition]seenStart{}}
 	t.Counter = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "kcoord_group_accidents_total", Help: "Accidents of groups, by the kind of their finding.",
 	}, []string{"kind"})
@@ -105,7 +105,7 @@ func (t *Tracker) Run(stop <-chan struct{}, node func() *coordinator.Node) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
 		began := time.Now()
-		_ = t.inTurn(ctx, n, func(m *term) error { // the next round tries again
+		_ = t.round(ctx, n, func(m *term) error { // the next round tries again
 			if t.readQueued(ctx, m, nil) && len(m.queue) >= maxReads {
 				pause = time.Since(began) // a mass accident must leave time for clients
 			}
@@ -118,12 +118,12 @@ func (t *Tracker) Run(stop <-chan struct{}, node func() *coordinator.Node) {
 
 // CheckCommits compares the latest commits with their logs at once.
 func (t *Tracker) CheckCommits(ctx context.Context, n *coordinator.Node) {
-	_ = t.inTurn(ctx, n, func(*term) error { return nil }) // the commits stay suspicions until a later round
+	_ = t.round(ctx, n, func(*term) error { return nil }) // the commits stay suspicions until a later round
 }
 
 // Report returns the groups that have a recent accident or may have one. The logs are current, and may lack topics.
 func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Ranges) (map[string]*lag.Accident, error) {
-	err := t.inTurn(ctx, n, func(m *term) error {
+	err := t.round(ctx, n, func(m *term) error {
 		err := t.listStored(ctx, m)
 		if len(m.queue) < maxReads {
 			t.enqueueStale(m)
@@ -144,11 +144,11 @@ func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Rang
 	return maps.Clone(m.results), err
 }
 
-// inTurn takes the node's news, and then calls do. It does nothing if the context ends before the turn is free.
-func (t *Tracker) inTurn(ctx context.Context, n *coordinator.Node, do func(*term) error) error {
+// round takes the node's news, and then calls do. It does nothing if the context ends during another round.
+func (t *Tracker) round(ctx context.Context, n *coordinator.Node, do func(*term) error) error {
 	select {
-	case t.turn <- struct{}{}:
-		defer func() { <-t.turn }()
+	case t.roundLock <- struct{}{}:
+		defer func() { <-t.roundLock }()
 	case <-ctx.Done():
 		return nil
 	}

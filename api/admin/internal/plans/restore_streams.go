@@ -37,8 +37,8 @@ func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]res
 	case deleted != nil:
 		names := table.List(deleted, len(deleted), 5, func(name string) string { return name })
 		p.risks = append(p.risks, risk{
-			cause:  fmt.Sprintf("internal topics of the Streams application %q were deleted (%s), so it would go on from the old offsets without its state", p.group, names),
-			advice: "let it read its input from the start, which computes the state again",
+			cause:  fmt.Sprintf("topics that are named like internal topics of a Streams application %q were deleted (%s), and that application would go on from the old offsets without its state", p.group, names),
+			advice: "if the topics belong to this group, let it read its input from the start, which computes the state again",
 		})
 	case !wasKnown && (len(internal) > 0 || p.hasStreamsMetadata()):
 		p.warn("the group seems to be a Streams application, and kcoord cannot tell whether changelog topics were deleted since it had these offsets: " +

@@ -101,7 +101,7 @@ func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Ta
 // addChanges checks the targets against the broker's topics, and adds them to the plan.
 func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Target) error {
 	partitions := slices.SortedFunc(maps.Keys(targets), entity.TopicPartition.Compare)
-	var missing, usable, before, bare, after, deleted, started, unchecked, startless []entity.TopicPartition
+	var missing, usable, before, withoutMetadata, after, deleted, started, unchecked, startless []entity.TopicPartition
 	differs := false
 	for _, tp := range partitions {
 		t, now := targets[tp], p.current[tp]
@@ -131,7 +131,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 			before = append(before, tp)
 			c.New, c.Note = &log.Start, fmt.Sprintf("offset %d is before the log", t.Offset)
 			if t.Metadata != "" {
-				bare = append(bare, tp)
+				withoutMetadata = append(withoutMetadata, tp)
 			}
 		default:
 			setPosition(c, t, now)
@@ -161,7 +161,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 	}
 	p.warnOf(missing, "the plan leaves out %s, which the broker no longer has")
 	p.warnOf(before, "the broker has deleted records of %s that the group had not read: the plan uses the start of the log")
-	p.warnOf(bare, "the plan does not restore the metadata of %s, because it belongs to the old offset")
+	p.warnOf(withoutMetadata, "the plan does not restore the metadata of %s, because it belongs to the old offset")
 	p.warnOf(after, "the log of %s ends before the restored offset: consumers will start where auto.offset.reset says")
 	p.warnOf(deleted, "the group had no offset for %s: consumers will start where auto.offset.reset says")
 	p.warnOf(started, "the group had no offset for %s at that time: the plan uses the start of the log, so that no record is skipped")
