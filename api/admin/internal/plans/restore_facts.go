@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -152,7 +154,25 @@ func (pl *Planner) addSharedHistory(id string, f *restoreFacts) error {
 	f.Events = append(pauses, f.Events...)
 	slices.SortStableFunc(f.Events, func(a, b history.Event) int { return a.At.Compare(b.At) })
 	f.StreamsTopics, err = n.StreamsTopics(id)
+	for topic := range f.StreamsTopics {
+		if hasLongerGroup(n, id, topic) {
+			delete(f.StreamsTopics, topic)
+		}
+	}
 	return err
+}
+
+// hasLongerGroup reports whether an internal topic begins with the id of another group, as "app-v2-store-changelog" does for "app".
+func hasLongerGroup(n *coordinator.Node, id, topic string) bool {
+	for end := len(id) + 1; end < strings.LastIndex(topic, "-"); end++ {
+		if topic[end] != '-' {
+			continue
+		}
+		if _, isWatched := n.Watcher().Find(topic[:end]); isWatched || n.HasGroup(topic[:end]) {
+			return true
+		}
+	}
+	return false
 }
 
 // topics describes those topics that exist. A partition without a leader must not block the others.
