@@ -156,7 +156,7 @@ groups:
           description: "A consumer may be stuck at its first record, or nobody reads these partitions. `kcoord groups describe {{ $labels.consumergroup }}` shows the partitions and their members."
 
       - alert: KcoordLagIncomplete # unless the two alerts above cover all causes
-        expr: kcoord_lag_unread_shards > 0 or kcoord_lag_complete == 0 unless on (instance) (kcoord_group_lag_unknown_partitions unless on (instance) kcoord_group_lag_unknown_partitions{reason!~"no_commit|beyond_end"})
+        expr: kcoord_lag_unread_shards > 0 or kcoord_lag_complete == 0 unless on (instance) (kcoord_group_lag_unknown_partitions unless on (instance) kcoord_group_lag_unknown_partitions{reason!~"no_commit|no_ack|beyond_end"})
         for: 5m
         labels:
           severity: warning

@@ -24,6 +24,9 @@ func (a *activity) Committed() time.Time { return timeOf(a.committed) }
 // Rebalanced returns the time of the latest change of the members, or the zero time.
 func (a *activity) Rebalanced() time.Time { return timeOf(a.rebalanced) }
 
+// IsShare reports whether the group is a share group.
+func (a *activity) IsShare() bool { return a.isShare }
+
 // RetainedSince returns Scanned.RetainedSince.
 func (a *activity) RetainedSince() time.Time { return timeOf(a.retainedSince) }
 

@@ -43,7 +43,7 @@ func (a arrivals) with(r Range, askedAt, now int64) arrivals {
 	return next
 }
 
-// thinned returns a copy in which neighbours are merged. A late span may be as long as it is old, so a month needs a few dozen.
+// thinned returns a copy in which neighbours are merged. Older spans may be longer, so a month needs only a few dozen.
 func thinned(spans []arrival, now int64) []arrival {
 	kept := append(make([]arrival, 0, len(spans)+1), spans[0])
 	for _, s := range spans[1:] {
@@ -89,7 +89,7 @@ func (c *computation) followArrivals(previous map[timeline.Partition]arrivals) {
 		for number, l := range logs {
 			if l != nil {
 				p := timeline.Partition{Topic: c.topics[topic], Number: int32(number)}
-				l.arrivals = c.arrivals[p].with(l.Range, millis(c.Began), c.now)
+				l.arrivals = previous[p].with(l.Range, millis(c.Began), c.now)
 				c.arrivals[p] = l.arrivals
 			}
 		}

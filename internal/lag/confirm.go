@@ -28,7 +28,7 @@ type Suspect struct {
 // claim is the state on which a severe finding rests.
 type claim struct {
 	hasMembers bool
-	value      int64 // the number of deleted offsets, or the offset that stands
+	value      int64 // the number of deleted offsets, or the stuck offset
 }
 
 // check is the result of a second read.
@@ -50,27 +50,28 @@ var errNotReread = errors.New("the group has just changed")
 
 // inquiry collects and checks claims.
 type inquiry struct {
-	checks, previous checks
-	live, idle       []Suspect // with and without members
+	checks, previous       checks
+	unconfirmed, confirmed []Suspect
 }
 
-// add adds a claim. Once confirmed, it outlasts a failed read. Without members it is not checked again, so dead groups cost no requests.
+// add adds a claim. A confirmed claim stays valid if a later read fails.
+// Without members it is not checked again, so dead groups cost no requests.
 func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker, a.isShare}
 	if !q.previous.confirms(id, c.claim) {
 		c.failure = errNotReread
 	}
 	q.checks[id] = c
-	if c.hasMembers {
-		q.live = append(q.live, s)
-	} else if c.failure != nil {
-		q.idle = append(q.idle, s)
+	if c.failure != nil {
+		q.unconfirmed = append(q.unconfirmed, s)
+	} else if c.hasMembers {
+		q.confirmed = append(q.confirmed, s)
 	}
 }
 
 // run reads the groups again. The function holds reports whether a group still agrees with its claim.
 func (q *inquiry) run(source Rereader, began time.Time, holds func(shard int, again *Scanned) bool) checks {
-	suspects := append(q.live, q.idle...)
+	suspects := append(q.unconfirmed, q.confirmed...) // the time may not suffice for all
 	if len(suspects) == 0 {
 		return q.checks
 	}

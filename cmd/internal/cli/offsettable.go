@@ -69,7 +69,7 @@ func HasLost[T interface{ GetLostRecords() int64 }](row T) bool { return row.Get
 const lostNote = "LOST counts the records that the broker deleted before the group committed them."
 
 // PrintLagNotes explains the values of OffsetTable that do not follow from the offsets, and why some are missing.
-func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnknown string) error {
+func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnknown string, isShare bool) error {
 	note := func(format string, applies func(*adminpb.PartitionOffset) bool) {
 		var topics []string
 		for _, o := range offsets {
@@ -93,7 +93,7 @@ func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnkno
 		})
 	note("No member subscribes to %s, so the records there do not count as lag.\n", (*adminpb.PartitionOffset).GetUnsubscribed)
 	note("Only markers or aborted records follow some offsets in %s. They are no lag.\n", func(o *adminpb.PartitionOffset) bool {
-		return o.Lag != nil && o.GetLag() == 0 && !o.GetUnsubscribed() && max(o.GetOffset(), o.GetStartOffset()) < o.GetEndOffset()
+		return !isShare && o.Lag != nil && o.GetLag() == 0 && !o.GetUnsubscribed() && max(o.GetOffset(), o.GetStartOffset()) < o.GetEndOffset()
 	})
 	note("kcoord's account may not read %s, so markers and aborted records count as lag, and LAG-TIME is an estimate.\n", (*adminpb.PartitionOffset).GetReadDenied)
 	return a.PrintEndsUnknown(endsUnknown)

@@ -42,11 +42,12 @@ func explainUnassigned(g *adminpb.DescribedGroup, partitions []*adminpb.Partitio
 		u.Text += fmt.Sprintf(" The broker has already deleted %s there.", table.Count(lost, "unread record"))
 	}
 	if !partitions[0].GetUnsubscribed() {
-		u.Text += " The members subscribe to the topic. If no rebalance runs, restart one of them."
+		u.Text += " The members subscribe to the topic. If this lasts, restart a member."
 		return u
 	}
 	u.Text += " If a consumer has stopped, start it again. If the group has left the topic on purpose, delete its offsets there."
 	if g.GetType() != "share" {
+		u.Text += " kcoord then shows that change as a finding for a day."
 		u.Command = shell.Command("kcoord offsets delete %s --topic %s", g.GetGroup(), topic)
 	}
 	return u

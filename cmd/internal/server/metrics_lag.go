@@ -25,7 +25,7 @@ var (
 	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Single deleted offsets that a group had not committed. They are usually transaction markers. Absent if there are none."}
 	gaugeUnassigned       = lagGauge{"kcoord_group_unassigned_records", "consumergroup,topic", "Records that wait in partitions that no member has, although the group has members. Absent if there are none."}
 	gaugeUnassignedLost   = lagGauge{"kcoord_group_unassigned_lost_records", "consumergroup,topic", "Unread records that were deleted in a topic that no member of the group subscribes to. Absent if there are none."}
-	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, beyond_end, no_end or no_age. Absent if there are none."}
+	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, no_ack (share groups), beyond_end, no_end or no_age. Absent if there are none."}
 	gaugeFindings         = lagGauge{"kcoord_group_findings", "consumergroup,kind", "1 for each finding of a group. Absent for a healthy group."}
 	gaugeDenied           = lagGauge{"kcoord_lag_read_denied_partitions", "", "Partitions with lag that kcoord's account may not read. Their markers and aborted records count as lag."}
 	gaugeUnread           = lagGauge{"kcoord_lag_unread_shards", "", "Shards with groups whose offsets could not be read. The other metrics of the lag lack these groups."}
@@ -119,6 +119,9 @@ func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	}
 	writeGroups(w, s, gaugeUnknown, func(lines, prefix []byte, g *lag.Group) []byte {
 		reasons := [...]string{"no_commit", "beyond_end", "no_end", "no_age"}
+		if g.IsShare() { // the broker reports a start offset only after the first acknowledgement
+			reasons[0] = "no_ack"
+		}
 		for i, n := range [...]int{g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge} {
 			if n > 0 {
 				lines = appendNumber(append(append(append(lines, prefix...), `",reason="`...), reasons[i]...), int64(n))

@@ -17,7 +17,7 @@
 // and the keeper adds what is written afterwards. A walk runs every few hours, and when the history has grown much. If
 // the history is too large, a second pass trims each name to its share: see shares.
 //
-// # Records of no name
+// # Records that belong to no group
 //
 // The first shard also has the times during which the history was off, and the internal topics of Streams applications. Plans
 // need both. Walks do not read or count these records.

@@ -43,7 +43,7 @@ func (s *session) beginComparisons(ids []string) (all []*comparison) {
 		return nil
 	}
 	for _, id := range ids {
-		if s.isKcoords(id) {
+		if g := s.find(id); s.isKcoords(id) || g != nil && now().since(g.refusedAt) < time.Minute { // brokers log each refusal
 			continue
 		}
 		c := &comparison{id: id, partition: s.partitionOf(id), takenAt: now()}
@@ -55,7 +55,8 @@ func (s *session) beginComparisons(ids []string) (all []*comparison) {
 	return all
 }
 
-// isKcoords reports whether kcoord has a group, or whether the broker has at most the mirror's copy of a deleted one.
+// isKcoords reports whether kcoord has a group. It is also true after kcoord has deleted it, because the broker may still have
+// the mirror's copy.
 func (s *session) isKcoords(id string) bool {
 	isOwn, _, err := s.o.Owner(id)
 	if isOwn || err != nil {

@@ -153,6 +153,7 @@ func (g *group) removePending(topic string, partition int32) {
 	for i := range g.pending {
 		g.pending[i].entries = slices.DeleteFunc(g.pending[i].entries, func(e entry) bool { return e.topic == topic && e.partition == partition })
 	}
+	g.pending = slices.DeleteFunc(g.pending, func(p pendingOffsets) bool { return len(p.entries) == 0 })
 }
 
 // remove deletes an offset. It returns the change if there was one.

@@ -156,7 +156,9 @@ func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error
 		}
 		s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second)
 		if l.err == nil {
-			s.pollPause = nextPause(s.pollPause, s.pollTook)
+			if s.pollPause == 0 || failure == nil || isRefusal(failure) || errors.Is(failure, errHiddenTopic) { // a timeout says nothing about the cost
+				s.pollPause = nextPause(s.pollPause, s.pollTook)
+			}
 			s.polledAt, s.pollAt = began, time.Now().Add(s.pollPause)
 		}
 	})

@@ -1,6 +1,7 @@
 package watcher_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -61,6 +63,34 @@ func TestLateTopicIDProvesNothing(t *testing.T) {
 			t.Errorf("%+v", ends)
 		}
 	})
+}
+
+func TestDeletionWithPendingOffsets(t *testing.T) {
+	withScript(t, func(t *testing.T, s *script, play func(string)) {
+		play("start; commit g 0=10; pending g 0=50; delete g; end g abort; sync")
+		if ends := s.events("g", history.Query{Kinds: []history.Kind{history.GroupDeleted}}); len(ends) != 1 {
+			t.Errorf("%+v", ends)
+		}
+	})
+}
+
+func TestScanVisitsOnlyVerifiedGroups(t *testing.T) {
+	for _, start := range []string{"start", "broker denies; start"} {
+		withScript(t, func(t *testing.T, s *script, play func(string)) {
+			play("commit a 0=10; commit b 0=10; " + start)
+			for _, want := range []int{2, 0} {
+				play("sleep 1s")
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				visits := 0
+				err := s.Watcher().ScanVerified(ctx, []string{"a", "b"}, func(lag.Scanned) { visits++ })
+				cancel()
+				if visits != want || (err == nil) != (want > 0) {
+					t.Errorf("%s: %d groups, %v", start, visits, err)
+				}
+				play("broker down")
+			}
+		})
+	}
 }
 
 func TestPauseIncludesTheRecordsBeforeItsStart(t *testing.T) {

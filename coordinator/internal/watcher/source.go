@@ -124,7 +124,7 @@ func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
 
 // leaveDeletedLog records the loss of all groups.
 func (s *session) leaveDeletedLog(ctx context.Context) error {
-	s.o.Log.Warn().Msg("__consumer_offsets is another topic than before, so the brokers have lost their groups: see kcoord groups deleted")
+	s.o.Log.Warn().Msg("__consumer_offsets was deleted and created again, so the brokers have lost their groups: see kcoord groups deleted")
 	s.locked(s.loseAll)
 	if err := s.flush(ctx); err != nil {
 		return err

@@ -21,7 +21,7 @@ const (
 
 var (
 	errStalled   = errors.New("kcoord cannot follow __consumer_offsets")
-	errDisagrees = errors.New("it keeps lacking changes that the coordinators have")
+	errDisagrees = errors.New("it repeatedly differs from the coordinators")
 )
 
 // health has the signs that a partition does not show its coordinator's state. All goroutines need the lock for it.
@@ -54,7 +54,7 @@ func (s *session) noteDisagreement(c *comparison, g *group) {
 	case s.now.since(p.disagreedAt) > disagreementMemory:
 		p.disagreements = 0
 		s.o.Log.Warn().Int32("partition", p.number).Str("group", g.id).
-			Msg("a coordinator has other offsets than kcoord has read in __consumer_offsets, so kcoord takes the coordinator's")
+			Msg("a coordinator's offsets differ from __consumer_offsets, so kcoord corrects its copy")
 	case g.askedAt < p.disagreedAt:
 		return
 	}

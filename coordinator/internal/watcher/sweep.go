@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// A sweep compares groupsPerTurn groups in each turn. It begins at most once in sweepInterval.
-	sweepTurn     = 2 * time.Second
-	groupsPerTurn = 200
-	sweepInterval = 30 * time.Second
+	// A sweep compares groupsPerRound groups in each round. It begins at most once in sweepInterval.
+	roundPause     = 2 * time.Second
+	groupsPerRound = 200
+	urgentPerRound = 2000
+	sweepInterval  = 30 * time.Second
 	// Lists of all groups are pollInterval apart, or listPause for each listed group if that is longer.
 	listPause = 300 * time.Microsecond
 )
@@ -28,18 +29,18 @@ type sweeper struct {
 }
 
 func (w *sweeper) run(ctx context.Context) {
-	const phase = tick / 5 // so that the turns fall between the session's ticks
-	for pause := sweepTurn + phase; wait.Sleep(ctx, pause) == nil; pause = sweepTurn {
+	const phase = tick / 5 // so that the rounds fall between the session's ticks
+	for pause := roundPause + phase; wait.Sleep(ctx, pause) == nil; pause = roundPause {
 		w.s.findStall(ctx)
-		if w.isListDue() {
+		if len(w.urgent) == 0 && w.isListDue() {
 			w.plan(ctx)
 		}
-		for some := range slices.Chunk(w.urgent, groupsPerPoll) {
+		urgent, ordinary := min(len(w.urgent), urgentPerRound), min(len(w.ordinary), groupsPerRound)
+		for some := range slices.Chunk(w.urgent[:urgent], groupsPerPoll) {
 			w.compare(ctx, some)
 		}
-		n := min(len(w.ordinary), groupsPerTurn)
-		w.compare(ctx, w.ordinary[:n])
-		w.urgent, w.ordinary = nil, w.ordinary[n:]
+		w.compare(ctx, w.ordinary[:ordinary])
+		w.urgent, w.ordinary = w.urgent[urgent:], w.ordinary[ordinary:]
 	}
 }
 
@@ -64,7 +65,7 @@ func (w *sweeper) plan(ctx context.Context) {
 	w.listAt = time.Now().Add(max(pollInterval, time.Duration(total)*listPause))
 	s, beginsSweep := w.s, w.isSweepDue()
 	if beginsSweep {
-		w.ordinary, w.sweepAt = nil, time.Now().Add(max(sweepInterval, time.Duration(total/groupsPerTurn)*sweepTurn))
+		w.ordinary, w.sweepAt = nil, time.Now().Add(max(sweepInterval, time.Duration(total/groupsPerRound)*roundPause))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +106,7 @@ func (w *sweeper) list(ctx context.Context) (ids map[string]bool, total int, err
 	return ids, total, err
 }
 
-// compare skips the groups whose partitions cannot be read. After a failure, a partition is suspect, so a later turn tries again.
+// compare skips the groups whose partitions cannot be read. After a failure, a partition is suspect, so a later round tries again.
 func (w *sweeper) compare(ctx context.Context, ids []string) {
 	s := w.s
 	s.locked(func() {

@@ -1,12 +1,17 @@
 package watcher
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -23,23 +28,51 @@ func (w *Watcher) Verify(ctx context.Context, ids ...string) error {
 	if w == nil {
 		return nil
 	}
+	var refusal error
 	for backoff := (wait.Backoff{Pause: tick / 2, Max: 2 * time.Second}); ; {
 		var left []string
 		var failure error
 		for some := range slices.Chunk(ids, groupsPerPoll) {
 			failed, err := w.compareGroups(ctx, some, onlyOffsets)
-			if err != nil {
+			if err != nil && ctx.Err() != nil {
 				return err
 			}
+			refusal = cmp.Or(refusal, err)
 			for _, c := range failed {
 				left, failure = append(left, c.id), fmt.Errorf("asking the coordinator of group %q: %w", c.id, c.err)
 			}
 		}
 		if failure == nil || backoff.Sleep(ctx) != nil {
-			return failure
+			return cmp.Or(refusal, failure)
 		}
 		ids = left
 	}
+}
+
+// ScanVerified is like Verify, and then visits each group whose coordinator has answered. One group or broker that fails does not
+// affect the others. The error says why some groups are missing.
+func (w *Watcher) ScanVerified(ctx context.Context, ids []string, visit func(lag.Scanned)) error {
+	began := now()
+	var groups []*group
+	byLeader := map[int32][]string{}
+	for _, id := range ids {
+		w.read(id, func(g *group) {
+			groups = append(groups, g)
+			if g.partition == polled {
+				byLeader[polled] = append(byLeader[polled], id)
+			} else if int(g.partition) < w.session.topic.Partitions {
+				leader := w.session.topic.Leader(g.partition).Node
+				byLeader[leader] = append(byLeader[leader], id)
+			}
+		})
+	}
+	var verifying errgroup.Group
+	for _, some := range byLeader {
+		verifying.Go(func() error { return panics.Try(func() error { return w.Verify(ctx, some...) }) })
+	}
+	err := verifying.Wait()
+	w.visitCopies(groups, func(g *group) bool { return g.askedAt >= began || g.partition != polled && g.wasRefused() }, visit)
+	return err
 }
 
 // scope says for which groups a comparison asks for the members.

@@ -141,15 +141,6 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	return err
 }
 
-// ScanSome is like Scan, for groups that Verify has just brought up to date.
-func (w *Watcher) ScanSome(ids []string, visit func(lag.Scanned)) {
-	var groups []*group
-	for _, id := range ids {
-		w.read(id, func(g *group) { groups = append(groups, g) })
-	}
-	w.visitCopies(groups, func(*group) bool { return true }, visit)
-}
-
 // visitCopies calls isCurrent under the lock, and visit without it.
 func (w *Watcher) visitCopies(groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) {
 	const groupsPerLock = 256

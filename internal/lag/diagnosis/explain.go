@@ -112,6 +112,9 @@ func (f *Facts) explainDoubt(now time.Time) string {
 	case isBeyondEnd:
 		return "its offset is beyond the end of the log in " + partitions(f.BeyondEnd)
 	case lacksCommits:
+		if f.IsShare {
+			return "its members have acknowledged no record yet in " + partitions(f.Uncommitted) + " with records"
+		}
 		if f.NeverAssigned > 0 {
 			return "it subscribes to partitions with " + records(f.NeverAssigned) + ", but they have neither a member nor a committed offset"
 		}

@@ -29,14 +29,17 @@ func (f *Facts) explainStuck(now time.Time) (text, command string) {
 		return b.explain(text + waitsFor)
 	}
 	if p.IsUnassigned {
-		text += ". The members subscribe to the topic, but none has the partition. If no rebalance runs, restart one of them."
+		text += ". The members subscribe to the topic, but none has the partition. If this lasts, restart a member."
 		return text, shell.Command("kcoord groups history %s", f.Group)
 	}
 	if f.Past.Reader != (Client{}) {
 		text += ". The partition belongs to " + f.Past.Reader.String()
 	}
 	if p.Others > 0 {
-		text += ". The offset also stands in " + count(int64(p.Others), "other partition")
+		text += ". The group is also stuck in " + count(int64(p.Others), "other partition")
+	}
+	if p.firstRecord() > p.Offset {
+		text += fmt.Sprintf(". The next readable record has the offset %d", p.firstRecord())
 	}
 	const show = "kafka-console-consumer.sh --bootstrap-server %s --topic %s --partition %s --offset %s --max-messages 1"
 	return text + ". The next command shows the first record that waits.", shell.Command(show, cmp.Or(f.Bootstrap, "BROKER"), p.Topic, p.Number, p.firstRecord())

@@ -23,6 +23,7 @@ type brokerGroups struct {
 	mu         sync.Mutex
 	latest     *BrokerList // never changes
 	took       time.Duration
+	listedAt   time.Time
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
 }
@@ -44,6 +45,28 @@ func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *Broker
 	if b.latest != nil && b.took > patience { // waiting would be in vain
 		return b.latest
 	}
+	return b.await(ctx)
+}
+
+// getNew is like get, but its list has been completed within minReuse.
+func (b *brokerGroups) getNew(ctx context.Context, list func() *BrokerList) *BrokerList {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.listedAt) < minReuse {
+		return b.latest
+	}
+	b.latest = nil
+	if b.running == nil {
+		b.running = make(chan struct{})
+		go b.refresh(list)
+	}
+	return b.await(ctx)
+}
+
+// await waits for the running request.
+//
+// REQUIRES: mu held. It releases the lock meanwhile.
+func (b *brokerGroups) await(ctx context.Context) *BrokerList {
 	done := b.running
 	b.mu.Unlock()
 	select {
@@ -64,5 +87,6 @@ func (b *brokerGroups) refresh(list func() *BrokerList) {
 	defer b.mu.Unlock()
 	close(b.running)
 	b.latest, b.running, b.took = resp, nil, time.Since(began)
-	b.reuseUntil = time.Now().Add(min(max(minReuse, reuseFactor*b.took), maxStale))
+	b.listedAt = time.Now()
+	b.reuseUntil = b.listedAt.Add(min(max(minReuse, reuseFactor*b.took), maxStale))
 }

@@ -16,9 +16,6 @@ import (
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// verifiedAtOnce is small enough that each computation confirms some groups, however many there are.
-const verifiedAtOnce = 1000
-
 // Reread implements lag.Rereader.
 func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag.Scanned)) (err error) {
 	ctx, cancel := stepContext(began)
@@ -36,11 +33,8 @@ func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag
 			own[g.Shard] = append(own[g.Shard], g.ID)
 		}
 	}
-	for ids := range slices.Chunk(watched, verifiedAtOnce) {
-		if err = s.node.Watcher().Verify(ctx, ids...); err != nil {
-			break
-		}
-		s.node.Watcher().ScanSome(ids, visit)
+	if len(watched) > 0 {
+		err = s.node.Watcher().ScanVerified(ctx, watched, visit)
 	}
 	if len(shares) > 0 {
 		all, _ := s.logs.shares.all()

@@ -20,9 +20,24 @@ type shareGroups struct {
 	pausedUntil time.Time // only list uses it, and one call of list runs at a time
 }
 
-// refresh waits for a recent list until ctx ends. The requests go on for the next computation.
+// sharePatience is how long a computation waits for share groups that exist or may exist.
+const sharePatience = time.Second
+
+var errSharesPending = errors.New("the brokers have not listed their share groups yet")
+
+// refresh gets a list. An older one is good enough only if it is empty, because the lag of a share group would be stale.
 func (s *shareGroups) refresh(ctx context.Context, b cluster.Brokers) {
-	s.latest.Store(s.lists.get(ctx, func() *BrokerList { return s.list(b) }))
+	list := func() *BrokerList { return s.list(b) }
+	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharePatience)
+	defer cancel()
+	l := s.lists.get(ctx, list)
+	if l == nil || len(l.shares) > 0 {
+		l = s.lists.getNew(patient, list)
+	}
+	if l == nil {
+		l = &BrokerList{BrokerGroups: inspect.BrokerGroups{Err: errSharesPending}}
+	}
+	s.latest.Store(l)
 }
 
 func (s *shareGroups) list(b cluster.Brokers) *BrokerList {

@@ -150,7 +150,7 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	if err := a.PrintTable(a.OffsetTable(offsets, consumers(g)), ""); err != nil {
 		return err
 	}
-	if err := a.PrintLagNotes(offsets, g.GetEndsUnknown()); err != nil {
+	if err := a.PrintLagNotes(offsets, g.GetEndsUnknown(), g.GetType() == "share"); err != nil {
 		return err
 	}
 	fmt.Print(formatUnassigned(g, table.StyleFor(os.Stdout).Width), formatBlocking(g))

@@ -78,7 +78,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err := a.Print(resp, a.OffsetTable(resp.GetOffsets(), nil), empty); err != nil || a.IsData() {
 			return err
 		}
-		return a.PrintLagNotes(resp.GetOffsets(), resp.GetEndsUnknown())
+		return a.PrintLagNotes(resp.GetOffsets(), resp.GetEndsUnknown(), false)
 	})
 }
 
