@@ -13,7 +13,7 @@ type Member struct {
 	Assigned []entity.TopicPartitions
 	// MayReadAny means that its subscription is unknown.
 	MayReadAny bool
-	// HasUnnamedTopics means that Assigned lacks some topics, of which only the ids are known.
+	// HasUnnamedTopics means that Assigned lacks some topics, because their names are unknown.
 	HasUnnamedTopics bool
 	// IsForeign means that it does not use a protocol of consumers. The workers of Kafka Connect are an example.
 	IsForeign bool

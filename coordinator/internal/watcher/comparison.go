@@ -173,7 +173,7 @@ func (w *Watcher) dropHidden(ctx context.Context, c *comparison, topics map[stri
 	})
 }
 
-var errOtherSource = errors.New("kcoord has begun to read the broker's groups anew")
+var errOtherSource = errors.New("kcoord has begun to read the broker's groups again")
 
 // keepUnexplained returns the comparisons that still differ. The session must have read the log since their answers.
 //

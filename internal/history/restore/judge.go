@@ -118,13 +118,11 @@ func addStarts(tracks map[Partition]track, events []history.Event) {
 
 // IsPurged reports whether a topic is one of those in which Kafka Streams deletes the records that it has read.
 func IsPurged(topic string) bool {
-	suffixes := []string{"-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
-	isUnnamedJoin := strings.Contains(topic, "-KTABLE-FK-JOIN-SUBSCRIPTION-")
-	return isUnnamedJoin || slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(topic, s) })
+	return history.IsStreamsTopic(topic) && !strings.HasSuffix(topic, "-changelog")
 }
 
 // IsOtherTopic reports whether two topic ids are known, and differ.
-func IsOtherTopic(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
+func IsOtherTopic(a, b [16]byte) bool { return IdentityOf(a, b) == OtherTopic }
 
 // verdict judges the moves of one commit. Its methods return the kind Committed for ordinary work.
 type verdict []move

@@ -24,7 +24,7 @@ type seenStart struct {
 // startsInterval is the time between two questions for the starts of all logs.
 const startsInterval = time.Minute
 
-// FollowStarts remembers the starts of all logs until stop is closed. So a loss is known even if nobody has computed the lag.
+// FollowStarts remembers the starts of all logs until stop is closed. So a loss is known even without scrapes.
 func (t *Tracker) FollowStarts(stop <-chan struct{}, node func() *coordinator.Node, topics func(context.Context) ([]string, error)) {
 	for {
 		select {
