@@ -139,7 +139,7 @@ func (g *Group) follow(previous *Group) {
 	if g.slowest.committed > 0 {
 		g.stillSince = min(max(g.slowest.committed, g.rebalanced), g.now)
 	}
-	if g.withoutWait == 0 && g.BeyondEnd == 0 {
+	if g.withoutWait == 0 && g.unreadable == 0 && g.BeyondEnd == 0 {
 		g.waitingSince = g.now - max(g.recordAge, g.waited)
 	}
 	if g.lost > 0 && previous.lost > 0 {

@@ -1,6 +1,7 @@
 package lag
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
@@ -27,10 +28,21 @@ func (o outage) follow(s *Snapshot, now time.Time) outage {
 	return o
 }
 
+// explains reports whether a rebalance may have come from sessions that timed out in the outage.
+func (o outage) explains(r diagnosis.Rebalance) bool {
+	return r.At.After(o.first) && r.At.Before(o.last.Add(diagnosis.Late))
+}
+
 // excuse lets the wait of a group's records begin when the outage has ended, unless its offset had stood before. A long outage
 // excuses nothing, because it usually concerns only some partitions.
 func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
-	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause || now.Sub(o.last) >= 2*diagnosis.Late {
+	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause {
+		return
+	}
+	if slices.ContainsFunc(f.Past.Rebalances, o.explains) {
+		f.Past.Rebalances = slices.DeleteFunc(slices.Clone(f.Past.Rebalances), o.explains)
+	}
+	if now.Sub(o.last) >= 2*diagnosis.Late {
 		return
 	}
 	if f.RebalancingSince.After(o.first) { // it waits for the sessions of members that could not leave

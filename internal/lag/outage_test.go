@@ -46,3 +46,12 @@ func TestOutageMakesNoGroupStuck(t *testing.T) {
 		})
 	}
 }
+
+func TestOutageExplainsItsRebalances(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(1000+seconds, 0) }
+	f := diagnosis.Facts{Past: diagnosis.Past{Rebalances: []diagnosis.Rebalance{{At: at(-5)}, {At: at(10)}, {At: at(50)}, {At: at(200)}}}}
+	outage{first: at(0), last: at(30)}.excuse(&f, at(300))
+	if got := f.Past.Rebalances; len(got) != 2 || !got[1].At.Equal(at(200)) {
+		t.Error(got)
+	}
+}
