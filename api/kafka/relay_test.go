@@ -75,6 +75,7 @@ func (q *splitQuorum) followServer(t *testing.T, s *testServer) (end func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	awaitIdleReaders()
 	q.role.Store(&Role{Leader: session})
 	end = func() { near.Close(); <-served }
 	t.Cleanup(end)

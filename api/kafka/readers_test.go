@@ -1,0 +1,23 @@
+package kafka
+
+import (
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+var busyGoroutine = regexp.MustCompile(`^goroutine \d+ \[(running|runnable|syscall|preempted|sync\.Mutex|GC)`)
+
+// awaitIdleReaders waits until the reader of each connection is blocked. A client can get its response before that. If the role
+// changed then, its next request would count as queued, and keep the old role: see conn.nextFrame.
+func awaitIdleReaders() {
+	isBusyReader := func(stack string) bool {
+		return busyGoroutine.MatchString(stack) && strings.Contains(stack, "kafka.(*conn).serve(")
+	}
+	stacks := make([]byte, 4<<20)
+	for slices.ContainsFunc(strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n"), isBusyReader) {
+		time.Sleep(time.Millisecond)
+	}
+}
