@@ -25,6 +25,7 @@ func TestAnswersOfTheFakeBroker(t *testing.T) {
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
 		"share.coordinator.state.topic.num.partitions": "1", "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+		"group.coordinator.append.linger.ms": "100", // so that a row always fails if it depends on an unfinished write
 	}
 	for _, groupType := range []string{cluster.ConsumerGroup, cluster.StreamsGroup, cluster.ShareGroup} { // the members send no heartbeats
 		settings["group."+groupType+".session.timeout.ms"] = strconv.Itoa(sampleTimeout)

@@ -111,6 +111,7 @@ func answers() []answer {
 		{heartbeat("classic-empty", -1), ""},
 		{describeConsumer("classic-empty"), "Empty"},
 		{askForMemberID("classic-empty"), "MEMBER_ID_REQUIRED"},
+		{commit(9, "simple", "t"), ""}, // Kafka answers a join before its records are visible, and a commit waits for them
 		{describeClassic(6, "classic-empty"), "Empty"},
 		{fetchOffsets(9, "classic-empty"), "Offset=5"},
 
