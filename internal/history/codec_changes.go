@@ -64,7 +64,8 @@ func appendPosition(b []byte, last, p *Position) []byte {
 	return b
 }
 
-func decodeChanges(b []byte) (changes []Change, ok bool) {
+func decodeChanges(b []byte) (_ []Change, ok bool) {
+	changes := make([]Change, 0, 32) // on the stack, so that most events need one allocation
 	r := varint.Reader{Rest: b}
 	var c Change
 	for len(r.Rest) > 0 {
@@ -76,7 +77,7 @@ func decodeChanges(b []byte) (changes []Change, ok bool) {
 		c.Partition += int32(r.Int())
 		changes = append(changes, c)
 	}
-	return changes, !r.IsDamaged
+	return append([]Change(nil), changes...), !r.IsDamaged
 }
 
 // A stored context is two bytes: the relation with the flag below, and the usual step.

@@ -41,11 +41,12 @@ const (
 	IsExpiry
 )
 
-// HintOf returns the hint for an event. It has none for the first commit after a restart, because all groups have one.
+// HintOf returns the hint for an event. A forward step has none while the usual step is unknown, because all groups have
+// such steps at their start and after a restart.
 func HintOf(e *Event) Hint {
 	isJump := func(c Change) bool {
 		step := c.After.Offset - c.Before.Offset
-		return c.Before.Offset >= 0 && c.Committer != UnknownCommitter && step > MinJump && step/JumpFactor > c.Usual.Records()
+		return c.Before.Offset >= 0 && c.Committer != UnknownCommitter && c.Usual > 0 && step > MinJump && step/JumpFactor > c.Usual.Records()
 	}
 	switch e.Kind {
 	case Rebalanced:

@@ -46,7 +46,7 @@ const (
 	// maxExpiries limits the groups that are remembered because of an expiry. A million groups can expire at once.
 	maxExpiries = 10_000
 	// maxCommitBytes limits the commits that wait for TakeNews. The others are not compared with their logs.
-	maxCommitBytes = 16 << 20
+	maxCommitBytes = 4 << 20
 )
 
 // addNew adds an event that this node has just written.

@@ -36,7 +36,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 			moves[i] = make([]move, len(e.Changes))
 			for j, c := range e.Changes {
 				moves[i][j] = move{Change: &e.Changes[j], event: e}
-				if c.Before.Offset != c.After.Offset {
+				if !history.KeepsOffset(c) {
 					tracks[partitionOf(c)] = append(tracks[partitionOf(c)], &moves[i][j])
 				}
 			}
@@ -69,7 +69,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 		switch ms := verdict(moves[i]); {
 		case e.Kind == history.OffsetsExpired: // an expiry is routine, so the operator may mean an earlier accident
 			e.Doubt = history.Likely
-		case e.IsCommit && ms.any(func(m *move) bool { return m.Before.Offset != m.After.Offset }):
+		case e.IsCommit && ms.any(func(m *move) bool { return !history.KeepsOffset(*m.Change) }):
 			e = ms.ofCommit(e, ms.any(isConsumer))
 			if e.Kind == history.Rewind {
 				e = ms.excuseRetry(e, current.At)
