@@ -44,7 +44,8 @@ type Server struct {
 	followers *grpc.Server // serves the same API to other nodes, which name the caller themselves
 	inProcess *inprocess.Conn
 	health    *health.Server
-	draining  chan struct{}
+	draining  <-chan struct{}
+	drain     context.CancelFunc // closes draining
 }
 
 // MaxMessage is the largest request or response in bytes. A plan for a million partitions fits.
@@ -89,20 +90,21 @@ func New(o Options) *Server {
 		// Detect clients that disappear without closing their connection. Otherwise their streams would stay open.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 	}
+	running, drain := context.WithCancel(context.Background())
 	s := &Server{
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
-		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: make(chan struct{}),
+		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: drain,
 	}
 	broker := cmp.Or(o.Broker, &Broker{})
 	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
 	groupLags := &lags.Service{Inspector: inspector, Logs: broker.logs, Cache: cmp.Or(o.Lag, &lag.Cache{SkipAges: broker.SkipAges})}
 	if broker.logs != nil {
 		tracker := broker.logs.Accidents
-		tracker.Log, inspector.CheckCommits = o.Log, tracker.CheckCommits
+		tracker.Log, tracker.Node, inspector.CheckCommits = o.Log, o.node, tracker.CheckCommits
 		if o.Metrics != nil {
 			o.Metrics.MustRegister(tracker.Counter)
-			go tracker.Run(s.draining, o.node)
-			go tracker.FollowStarts(s.draining, o.node, broker.info.TopicNames)
+			go tracker.Run(running)
+			go tracker.FollowStarts(running, broker.info.TopicNames)
 		}
 	}
 	planner := &plans.Planner{Inspector: inspector, Broker: broker.info}
@@ -155,7 +157,7 @@ const drainTimeout = 300 * time.Millisecond
 // client can delay that for two minutes.
 func (s *Server) Drain(ctx context.Context) {
 	s.health.Shutdown()
-	close(s.draining)
+	s.drain()
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	stopped := make(chan struct{})

@@ -31,7 +31,7 @@ type versions struct {
 	versions       Versions
 	clusterVersion func() string          // may be nil
 	featureNeeds   func() []features.Need // may be nil
-	draining       chan struct{}
+	draining       <-chan struct{}
 	watchesOnly    bool
 }
 

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // seenStart is the start of a log, and the time at which kcoord first saw it.
@@ -24,22 +24,17 @@ type seenStart struct {
 // startsInterval is the time between two questions for the starts of all logs.
 const startsInterval = time.Minute
 
-// FollowStarts remembers the starts of all logs until stop is closed. So a loss is known even without scrapes.
-func (t *Tracker) FollowStarts(stop <-chan struct{}, node func() *coordinator.Node, topics func(context.Context) ([]string, error)) {
-	for {
-		select {
-		case <-stop:
-			return
-		case <-time.After(startsInterval):
-		}
-		if n := node(); n != nil && n.HasHistory() {
-			_ = panics.Catch(func() { t.refreshStarts(topics) }) // the next round tries again
+// FollowStarts remembers the starts of all logs until the context ends. So a loss is known even without scrapes.
+func (t *Tracker) FollowStarts(ctx context.Context, topics func(context.Context) ([]string, error)) {
+	for wait.Sleep(ctx, startsInterval) == nil {
+		if n := t.Node(); n != nil && n.HasHistory() {
+			_ = panics.Catch(func() { t.refreshStarts(ctx, topics) }) // the next round tries again
 		}
 	}
 }
 
-func (t *Tracker) refreshStarts(list func(context.Context) ([]string, error)) {
-	ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+func (t *Tracker) refreshStarts(ctx context.Context, list func(context.Context) ([]string, error)) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	topics, err := list(ctx)
 	if err != nil {
@@ -74,6 +69,7 @@ func (t *Tracker) RememberStarts(logs lag.Ranges) {
 func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool { return time.Since(w.At) >= history.RecentCommit })
 	if len(m.commits) == 0 {
+		m.commits = nil // frees the space of a burst
 		return
 	}
 	topics := map[string]bool{}

@@ -24,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
@@ -43,7 +44,10 @@ var errUnlisted = errors.New("kcoord has not read the recent resets yet")
 
 // Tracker follows the accidents of all groups. It is safe for concurrent use.
 type Tracker struct {
-	Log     zerolog.Logger // set it before the first use
+	// Set Log and Node before the first use. Node returns the latest node, or nil. Only the loops require it.
+	Log  zerolog.Logger
+	Node func() *coordinator.Node
+
 	Counter *prometheus.CounterVec
 
 	brokers   Brokers
@@ -90,26 +94,22 @@ func New(brokers Brokers) *Tracker {
 	return t
 }
 
-// Run looks for accidents until stop is closed. The function node may return nil.
-func (t *Tracker) Run(stop <-chan struct{}, node func() *coordinator.Node) {
-	for pause := interval; ; {
-		select {
-		case <-stop:
-			return
-		case <-time.After(pause):
-		}
+// Run looks for accidents until the context ends.
+func (t *Tracker) Run(ctx context.Context) {
+	for pause := interval; wait.Sleep(ctx, pause) == nil; {
 		pause = interval
-		n := node()
+		n := t.Node()
 		if n == nil {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		began := time.Now()
 		_ = t.round(ctx, n, func(m *term) error { // the next round tries again
 			if t.readQueued(ctx, m, nil) && len(m.queue) >= maxReads {
 				pause = time.Since(began) // a mass accident must leave time for clients
+			} else {
+				t.prune(m)
 			}
-			t.prune(m)
 			return nil
 		})
 		cancel()
@@ -144,12 +144,16 @@ func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Rang
 	return maps.Clone(m.results), err
 }
 
-// round takes the node's news, and then calls do. It does nothing if the context ends during another round.
+// round takes the node's news, and then calls do. It does nothing if the context ends during another round, or if a
+// later term has begun.
 func (t *Tracker) round(ctx context.Context, n *coordinator.Node, do func(*term) error) error {
 	select {
 	case t.roundLock <- struct{}{}:
 		defer func() { <-t.roundLock }()
 	case <-ctx.Done():
+		return nil
+	}
+	if t.Node != nil && n != t.Node() {
 		return nil
 	}
 	t.mu.Lock()

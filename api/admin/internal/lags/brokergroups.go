@@ -38,10 +38,7 @@ func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *Broker
 	if time.Since(b.reuseUntil) > maxStale {
 		b.latest = nil
 	}
-	if b.running == nil {
-		b.running = make(chan struct{})
-		go b.refresh(list)
-	}
+	b.start(list)
 	if b.latest != nil && b.took > patience { // waiting would be in vain
 		return b.latest
 	}
@@ -56,11 +53,18 @@ func (b *brokerGroups) getNew(ctx context.Context, list func() *BrokerList) *Bro
 		return b.latest
 	}
 	b.latest = nil
+	b.start(list)
+	return b.await(ctx)
+}
+
+// start sends a request, unless one is running.
+//
+// REQUIRES: mu held.
+func (b *brokerGroups) start(list func() *BrokerList) {
 	if b.running == nil {
 		b.running = make(chan struct{})
 		go b.refresh(list)
 	}
-	return b.await(ctx)
 }
 
 // await waits for the running request.
