@@ -166,7 +166,7 @@ func (w *Watcher) dropHidden(ctx context.Context, c *comparison, topics map[stri
 			return false
 		}
 		if _, isKnown := topics[name]; !isKnown {
-			topics[name] = w.askTopic(ctx, name)
+			topics[name] = w.askTopicUnlessHidden(ctx, name)
 		}
 		c.err = cmp.Or(c.err, topics[name].err)
 		return topics[name].isDenied

@@ -283,6 +283,7 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 	st.setDescription(answer, exists)
 	st.isQuiet = st.isQuiet || isFirstSight
 	st.mayBeMember = hadMembers && len(g.members) == 0
+	s.removeRecreated(ctx, &st, answer.Offsets, asked)
 	has := map[entity.TopicPartition]bool{}
 	for _, p := range answer.Offsets {
 		e := entry{topic: s.decoder.intern([]byte(p.Topic)), offset: offset{partition: p.Partition, offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: p.Metadata}}

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/history/restore"
 )
 
 // Brokers before Kafka 4.2 store no topic ids with offsets. They delete the offsets of a deleted topic, so a current offset
@@ -38,6 +41,24 @@ func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
 	return fact
 }
 
+// hiddenPause is the time between two questions about a topic that the account may not describe. Brokers log each denial.
+const hiddenPause = 10 * time.Minute
+
+// askTopicUnlessHidden is like askTopic, but repeats a recent denial. Any goroutine may call it.
+func (w *Watcher) askTopicUnlessHidden(ctx context.Context, name string) topicFact {
+	known, _ := w.hiddenTopics.Load(name)
+	if fact, isHidden := known.(topicFact); isHidden && time.Since(fact.at) < hiddenPause {
+		return fact
+	}
+	fact := w.askTopic(ctx, name)
+	if fact.isDenied {
+		w.hiddenTopics.Store(name, fact)
+	} else {
+		w.hiddenTopics.Delete(name)
+	}
+	return fact
+}
+
 // findTopic describes a topic. It asks the brokers again unless their last answer came after the given time.
 func (s *session) findTopic(ctx context.Context, name string, at time.Time) topicFact {
 	const mostTopics = 1 << 14
@@ -56,7 +77,6 @@ func (s *session) findTopic(ctx context.Context, name string, at time.Time) topi
 //
 // REQUIRES: mu held. It releases the lock while it asks the brokers.
 func (s *session) findTopicID(ctx context.Context, name string, at time.Time) (id [16]byte) {
-	const hiddenPause = 10 * time.Minute // brokers log each denial
 	fact := s.topicIDs[name]
 	listed, _ := s.o.Catalog().ByName(name)
 	isHidden := fact.id == id && listed.ID == id && !fact.isMissing && fact.err == nil
@@ -97,6 +117,22 @@ func (s *session) identifyTopics(ctx context.Context, st *step, at time.Time) {
 			}
 		}
 		e.topicID = id
+	}
+}
+
+// removeRecreated deletes the offsets of topics that were created again between two polls. Otherwise the new offsets would look
+// like a reset.
+//
+// REQUIRES: mu held. See findTopicID.
+func (s *session) removeRecreated(ctx context.Context, st *step, polled []cluster.Offset, asked time.Time) {
+	for _, p := range polled {
+		t, o := st.g.find(p.Topic, p.Partition)
+		if o == nil || p.Offset >= o.offset || !restore.IsOtherTopic(t.id, s.findTopicID(ctx, p.Topic, asked)) {
+			continue
+		}
+		for _, old := range slices.Clone(t.offsets) {
+			st.remove(p.Topic, old.partition)
+		}
 	}
 }
 

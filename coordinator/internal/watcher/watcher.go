@@ -51,6 +51,8 @@ type Watcher struct {
 	stop    context.CancelFunc
 	done    chan struct{}
 
+	hiddenTopics sync.Map // topicFact by name
+
 	// Only the watcher's own goroutine changes the session, so it reads it without the lock. The exception is health.
 	mu      sync.RWMutex
 	session *session // nil while the state is loaded
