@@ -5,6 +5,7 @@ package watchtest
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -48,6 +49,11 @@ func TestKilledBrokers(t *testing.T) {
 	n.Start()
 	c.expectEachOnce(n)
 	c.expectRebalances(n, "reader")
+
+	run(t, n, "offsets", "set", g.id, g.id+":0=1", "--dry-run") // a plan compares the copy with the coordinator
+	if strings.Contains(n.Log(), "corrects its copy") {
+		t.Error("kcoord took a clean election for a difference")
+	}
 }
 
 const offsetsTopic = "__consumer_offsets"
