@@ -58,7 +58,10 @@ func (s *site) pauseBroker() {
 func (s *site) restartBroker() {
 	s.announce("restart of the broker")
 	s.outage.begin()
+	// While the only broker stops, its Metadata lists no brokers. librdkafka then forgets all addresses, and really is stuck.
+	rig.Check(s.t, s.python.process.Signal(syscall.SIGSTOP))
 	s.broker.Stop()
+	rig.Check(s.t, s.python.process.Signal(syscall.SIGCONT))
 	s.broker.Start()
 	s.outage.end()
 	s.announce("end of the broker's restart")

@@ -58,7 +58,7 @@ func TestPassedStarts(t *testing.T) {
 		"seen before the earlier poll": {earlier: 200, now: 200, source: history.BrokerPoll, want: "200 true"},
 	} {
 		tracker := New(fixedLogs{ranges: lag.Ranges{"t": {0: {Start: c.earlier}}}})
-		tracker.refreshStarts(func(context.Context) ([]string, error) { return []string{"t"}, nil })
+		tracker.refreshStarts(t.Context(), func(context.Context) ([]string, error) { return []string{"t"}, nil })
 		e := history.Event{Source: c.source, Since: time.Now().Add(time.Minute), At: time.Now().Add(time.Hour), Changes: []history.Change{
 			{Topic: "t", Before: history.Position{Offset: 50}, After: history.Position{Offset: 1000}},
 		}}
