@@ -23,7 +23,7 @@ func Document(w io.Writer) error {
 	d.line("4. A file in Kafka's format, named by `--properties` or `KCOORD_PROPERTIES`: `group.max.size=20`. You can use the broker's own")
 	d.line("   `server.properties`. kcoord ignores settings that only concern the broker or its plugins, and logs their names.")
 	d.line("")
-	d.line("`kcoord config explain KEY` shows the value of a setting, its source, and the allowed values. Without KEY, it shows all settings.")
+	d.line("`kcoord config explain KEY` describes a setting, with its value, its source, and the allowed values. Without KEY, it shows all settings.")
 	d.line("")
 	d.line("kcoord does not start if a value is not allowed, or if a key is unknown. An unknown key in the environment or in the broker's file is")
 	d.line("an error only if it looks misspelt. In YAML, paths are relative to the file's folder. kcoord does not expand variables, but")
@@ -51,12 +51,12 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0.")
 	d.line("There are at most 16384 shards of each kind. A duration of more than 100 years counts as 100 years.")
-	d.line("As in Kafka, a *consumer group* here means one with `group.protocol=consumer`.")
-	d.section(kafkaKeys())
+	d.kafkaSection(kafkaKeys(), "max.connections", "node.id", "group.initial.rebalance.delay.ms", "offsets.topic.num.partitions", "num.partitions",
+		"auto.create.topics.enable", "group.coordinator.rebalance.protocols", "group.consumer.assignors", "transaction.state.log.num.partitions")
 	d.line("")
 	d.line("## Settings of single groups")
 	d.line("")
-	d.line("A consumer group can have its own `consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms` and")
+	d.line("A group with `group.protocol=consumer` can have its own `consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms` and")
 	d.line("`consumer.assignment.interval.ms`. Set them with `kafka-configs.sh --entity-type groups`. The brokers store them, and need Kafka 4.0")
 	d.line("or later for that. kcoord reads them with [its account](security.md#grant-its-rights).")
 	d.line("")
@@ -114,7 +114,7 @@ func (d *document) security() {
 	d.line("| `admin.ssl.*` | The admin API. A key store turns TLS on |")
 	d.line("")
 	d.line("kcoord reloads the files when they change. A change of the settings needs a restart.")
-	d.section(listenerSSL.keys("none", "requested", "required"))
+	d.kafkaSection(listenerSSL.keys("none", "requested", "required"), "ssl.key.location", "ssl.keystore.type", "ssl.truststore.type")
 }
 
 // section writes a table of keys.
@@ -124,24 +124,47 @@ func (d *document) section(keys []Key) {
 	d.line("|---|---|---|")
 	for _, key := range keys {
 		k := byName[key.Name]
-		name, def := "`"+k.Name+"`", ""
-		if k.Unsupported {
-			name += " °"
-		}
-		if k.Secret {
-			name += " †"
-		}
-		if k.Reloads {
-			name += " ↻"
-		}
-		if k.canFollow() {
-			name += map[string]string{"higher": " ↑", "lower": " ↓"}[k.limit.direction]
-		}
+		def := ""
 		if k.Default != "" {
 			def = "`" + k.Default + "`"
 		}
-		d.line("| " + strings.Join([]string{name, def, k.Doc + choices(k)}, " | ") + " |")
+		d.line("| " + strings.Join([]string{markedName(k), def, k.Doc + choices(k)}, " | ") + " |")
 	}
+}
+
+// kafkaSection describes only the keys that need more than Kafka's documentation, and names the others.
+func (d *document) kafkaSection(keys []Key, special ...string) {
+	var described []Key
+	var names []string
+	for _, key := range keys {
+		if slices.Contains(special, key.Name) {
+			described = append(described, key)
+		} else {
+			names = append(names, markedName(byName[key.Name]))
+		}
+	}
+	d.section(described)
+	d.line("")
+	d.line("These have Kafka's meaning, which `kcoord config explain KEY` describes:")
+	d.line("")
+	d.line(strings.Join(names, ",\n") + ".")
+}
+
+func markedName(k *Key) string {
+	name := "`" + k.Name + "`"
+	if k.Unsupported {
+		name += " °"
+	}
+	if k.Secret {
+		name += " †"
+	}
+	if k.Reloads {
+		name += " ↻"
+	}
+	if k.canFollow() {
+		name += map[string]string{"higher": " ↑", "lower": " ↓"}[k.limit.direction]
+	}
+	return name
 }
 
 // choices returns a sentence with the allowed words of a key, unless its description names all except the default.
