@@ -154,7 +154,15 @@ func TestDeleteToMakeRoom(t *testing.T) {
 		for _, n := range s.Kcoord.Nodes {
 			n.FillDisk(1)
 		}
-		s.Kcoord.Admin(append([]string{"groups", "delete", "--yes"}, s.groups...)...)
+		left := slices.Clone(s.groups)
+		s.Kcoord.Do("the deletion", func(leader *rig.Node) error { // a node that has space again can take over meanwhile
+			_, err := leader.Admin(append([]string{"groups", "delete", "--yes"}, left...)...)
+			left = slices.DeleteFunc(left, func(id string) bool { return err == nil || strings.Contains(err.Error(), fmt.Sprintf("there is no group %q", id)) })
+			if len(left) == 0 {
+				return nil
+			}
+			return err
+		})
 		s.expectOffset(s.groups[0], -1)
 		s.Kcoord.Commit(s.name("first"), s.topic, 2)
 		s.Kcoord.Admin("groups", "restore", "--yes", s.groups[0])
