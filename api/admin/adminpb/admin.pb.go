@@ -423,8 +423,12 @@ type ListedGroup struct {
 	Findings []*Finding `protobuf:"bytes,16,rep,name=findings,proto3" json:"findings,omitempty"`
 	// The sum of "unassigned_records" of all partitions, if the lag is requested. Absent: none.
 	UnassignedRecords *int64 `protobuf:"varint,17,opt,name=unassigned_records,json=unassignedRecords,proto3,oneof" json:"unassigned_records,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// kcoord looks for no findings, because of the setting lag.rules or because a console tool has made the group. Only with the lag.
+	Ignored *bool `protobuf:"varint,18,opt,name=ignored,proto3,oneof" json:"ignored,omitempty"`
+	// An estimate of the time until the lag is 0, from the recent progress of a late group. Absent if unknown.
+	CatchUpSeconds *float64 `protobuf:"fixed64,19,opt,name=catch_up_seconds,json=catchUpSeconds,proto3,oneof" json:"catch_up_seconds,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListedGroup) Reset() {
@@ -572,6 +576,20 @@ func (x *ListedGroup) GetFindings() []*Finding {
 func (x *ListedGroup) GetUnassignedRecords() int64 {
 	if x != nil && x.UnassignedRecords != nil {
 		return *x.UnassignedRecords
+	}
+	return 0
+}
+
+func (x *ListedGroup) GetIgnored() bool {
+	if x != nil && x.Ignored != nil {
+		return *x.Ignored
+	}
+	return false
+}
+
+func (x *ListedGroup) GetCatchUpSeconds() float64 {
+	if x != nil && x.CatchUpSeconds != nil {
+		return *x.CatchUpSeconds
 	}
 	return 0
 }
@@ -821,9 +839,15 @@ type DescribedGroup struct {
 	// Absent if the group has none, or if the time is unknown.
 	LastCommitMs *int64 `protobuf:"varint,18,opt,name=last_commit_ms,json=lastCommitMs,proto3,oneof" json:"last_commit_ms,omitempty"`
 	// What needs attention, the most serious first, if findings are requested.
-	Findings      []*Finding `protobuf:"bytes,19,rep,name=findings,proto3" json:"findings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Findings []*Finding `protobuf:"bytes,19,rep,name=findings,proto3" json:"findings,omitempty"`
+	// As in ListedGroup, if findings are requested.
+	Ignored *bool `protobuf:"varint,20,opt,name=ignored,proto3,oneof" json:"ignored,omitempty"`
+	// As in ListedGroup, if findings are requested.
+	CatchUpSeconds *float64 `protobuf:"fixed64,21,opt,name=catch_up_seconds,json=catchUpSeconds,proto3,oneof" json:"catch_up_seconds,omitempty"`
+	// The time after which the group is late, if findings are requested. Absent unless the setting lag.rules gives it one.
+	LateAfterSeconds *float64 `protobuf:"fixed64,22,opt,name=late_after_seconds,json=lateAfterSeconds,proto3,oneof" json:"late_after_seconds,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DescribedGroup) Reset() {
@@ -987,6 +1011,27 @@ func (x *DescribedGroup) GetFindings() []*Finding {
 		return x.Findings
 	}
 	return nil
+}
+
+func (x *DescribedGroup) GetIgnored() bool {
+	if x != nil && x.Ignored != nil {
+		return *x.Ignored
+	}
+	return false
+}
+
+func (x *DescribedGroup) GetCatchUpSeconds() float64 {
+	if x != nil && x.CatchUpSeconds != nil {
+		return *x.CatchUpSeconds
+	}
+	return 0
+}
+
+func (x *DescribedGroup) GetLateAfterSeconds() float64 {
+	if x != nil && x.LateAfterSeconds != nil {
+		return *x.LateAfterSeconds
+	}
+	return 0
 }
 
 // BlockingTransaction is the first open transaction in some partitions. read_committed consumers wait until it ends.
@@ -1993,8 +2038,10 @@ type PartitionOffset struct {
 	UnassignedRecords *int64 `protobuf:"varint,13,opt,name=unassigned_records,json=unassignedRecords,proto3,oneof" json:"unassigned_records,omitempty"`
 	// Replaces "lost_records" in an "unsubscribed" topic.
 	UnassignedLostRecords *int64 `protobuf:"varint,14,opt,name=unassigned_lost_records,json=unassignedLostRecords,proto3,oneof" json:"unassigned_lost_records,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The setting lag.rules leaves the topic out of lists, findings and metrics. Only in DescribeGroups with findings.
+	Ignored       *bool `protobuf:"varint,15,opt,name=ignored,proto3,oneof" json:"ignored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionOffset) Reset() {
@@ -2123,6 +2170,13 @@ func (x *PartitionOffset) GetUnassignedLostRecords() int64 {
 		return *x.UnassignedLostRecords
 	}
 	return 0
+}
+
+func (x *PartitionOffset) GetIgnored() bool {
+	if x != nil && x.Ignored != nil {
+		return *x.Ignored
+	}
+	return false
 }
 
 type PlanOffsetsRequest struct {
@@ -3128,7 +3182,7 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"_next_pageB\r\n" +
 	"\v_lag_age_msB\t\n" +
-	"\a_judged\"\xc2\x05\n" +
+	"\a_judged\"\xb1\x06\n" +
 	"\vListedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -3149,13 +3203,18 @@ const file_admin_proto_rawDesc = "" +
 	"\flost_records\x18\x0e \x01(\x03H\x03R\vlostRecords\x88\x01\x01\x122\n" +
 	"\x12unknown_partitions\x18\x0f \x01(\x05H\x04R\x11unknownPartitions\x88\x01\x01\x124\n" +
 	"\bfindings\x18\x10 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindings\x122\n" +
-	"\x12unassigned_records\x18\x11 \x01(\x03H\x05R\x11unassignedRecords\x88\x01\x01B\x06\n" +
+	"\x12unassigned_records\x18\x11 \x01(\x03H\x05R\x11unassignedRecords\x88\x01\x01\x12\x1d\n" +
+	"\aignored\x18\x12 \x01(\bH\x06R\aignored\x88\x01\x01\x12-\n" +
+	"\x10catch_up_seconds\x18\x13 \x01(\x01H\aR\x0ecatchUpSeconds\x88\x01\x01B\x06\n" +
 	"\x04_lagB\x0e\n" +
 	"\f_lag_secondsB\r\n" +
 	"\v_lag_changeB\x0f\n" +
 	"\r_lost_recordsB\x15\n" +
 	"\x13_unknown_partitionsB\x15\n" +
-	"\x13_unassigned_records\"\xc9\x01\n" +
+	"\x13_unassigned_recordsB\n" +
+	"\n" +
+	"\b_ignoredB\x13\n" +
+	"\x11_catch_up_seconds\"\xc9\x01\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x12\n" +
@@ -3171,7 +3230,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06broker\x18\x03 \x01(\bR\x06broker\x12\x1a\n" +
 	"\bfindings\x18\x04 \x01(\bR\bfindings\"Q\n" +
 	"\x16DescribeGroupsResponse\x127\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xb9\x06\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xf2\a\n" +
 	"\x0eDescribedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1d\n" +
 	"\n" +
@@ -3195,9 +3254,16 @@ const file_admin_proto_rawDesc = "" +
 	"\x10assignment_epoch\x18\x10 \x01(\x05H\x00R\x0fassignmentEpoch\x88\x01\x01\x12\x1b\n" +
 	"\tat_broker\x18\x11 \x01(\bR\batBroker\x12)\n" +
 	"\x0elast_commit_ms\x18\x12 \x01(\x03H\x01R\flastCommitMs\x88\x01\x01\x124\n" +
-	"\bfindings\x18\x13 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindingsB\x13\n" +
+	"\bfindings\x18\x13 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindings\x12\x1d\n" +
+	"\aignored\x18\x14 \x01(\bH\x02R\aignored\x88\x01\x01\x12-\n" +
+	"\x10catch_up_seconds\x18\x15 \x01(\x01H\x03R\x0ecatchUpSeconds\x88\x01\x01\x121\n" +
+	"\x12late_after_seconds\x18\x16 \x01(\x01H\x04R\x10lateAfterSeconds\x88\x01\x01B\x13\n" +
 	"\x11_assignment_epochB\x11\n" +
-	"\x0f_last_commit_ms\"\xb1\x02\n" +
+	"\x0f_last_commit_msB\n" +
+	"\n" +
+	"\b_ignoredB\x13\n" +
+	"\x11_catch_up_secondsB\x15\n" +
+	"\x13_late_after_seconds\"\xb1\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -3286,7 +3352,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06broker\x18\x04 \x01(\bR\x06broker\"t\n" +
 	"\x13ListOffsetsResponse\x12:\n" +
 	"\aoffsets\x18\x01 \x03(\v2 .kcoord.admin.v1.PartitionOffsetR\aoffsets\x12!\n" +
-	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xaa\x05\n" +
+	"\fends_unknown\x18\x02 \x01(\tR\vendsUnknown\"\xd5\x05\n" +
 	"\x0fPartitionOffset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -3305,7 +3371,8 @@ const file_admin_proto_rawDesc = "" +
 	"\vread_denied\x18\f \x01(\bH\x06R\n" +
 	"readDenied\x88\x01\x01\x122\n" +
 	"\x12unassigned_records\x18\r \x01(\x03H\aR\x11unassignedRecords\x88\x01\x01\x12;\n" +
-	"\x17unassigned_lost_records\x18\x0e \x01(\x03H\bR\x15unassignedLostRecords\x88\x01\x01B\x0f\n" +
+	"\x17unassigned_lost_records\x18\x0e \x01(\x03H\bR\x15unassignedLostRecords\x88\x01\x01\x12\x1d\n" +
+	"\aignored\x18\x0f \x01(\bH\tR\aignored\x88\x01\x01B\x0f\n" +
 	"\r_start_offsetB\r\n" +
 	"\v_end_offsetB\x06\n" +
 	"\x04_lagB\x0e\n" +
@@ -3314,7 +3381,9 @@ const file_admin_proto_rawDesc = "" +
 	"\r_unsubscribedB\x0e\n" +
 	"\f_read_deniedB\x15\n" +
 	"\x13_unassigned_recordsB\x1a\n" +
-	"\x18_unassigned_lost_records\"\xd9\x03\n" +
+	"\x18_unassigned_lost_recordsB\n" +
+	"\n" +
+	"\b_ignored\"\xd9\x03\n" +
 	"\x12PlanOffsetsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +

@@ -35,9 +35,11 @@ type SurveyGroupsRequest struct {
 	Topics []string `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Return only groups in this state (the case does not matter), of this owner ("kcoord" or "broker"), and with offsets in
 	// this topic. Empty: all.
-	State         string `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
-	Owner         string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
-	Topic         string `protobuf:"bytes,8,opt,name=topic,proto3" json:"topic,omitempty"`
+	State string `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
+	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	Topic string `protobuf:"bytes,8,opt,name=topic,proto3" json:"topic,omitempty"`
+	// Put the groups with the most urgent findings first, and ignored groups last. "sort" decides among equals.
+	FindingsFirst bool `protobuf:"varint,9,opt,name=findings_first,json=findingsFirst,proto3" json:"findings_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +128,13 @@ func (x *SurveyGroupsRequest) GetTopic() string {
 		return x.Topic
 	}
 	return ""
+}
+
+func (x *SurveyGroupsRequest) GetFindingsFirst() bool {
+	if x != nil {
+		return x.FindingsFirst
+	}
+	return false
 }
 
 type SurveyGroupsResponse struct {
@@ -434,8 +443,10 @@ type GroupTotals struct {
 	LateGroups int32 `protobuf:"varint,7,opt,name=late_groups,json=lateGroups,proto3" json:"late_groups,omitempty"`
 	// The groups with the finding "not-judged".
 	UnjudgedGroups int32 `protobuf:"varint,8,opt,name=unjudged_groups,json=unjudgedGroups,proto3" json:"unjudged_groups,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The groups that are "ignored". Their lag counts in no total.
+	IgnoredGroups int32 `protobuf:"varint,9,opt,name=ignored_groups,json=ignoredGroups,proto3" json:"ignored_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupTotals) Reset() {
@@ -520,6 +531,13 @@ func (x *GroupTotals) GetLateGroups() int32 {
 func (x *GroupTotals) GetUnjudgedGroups() int32 {
 	if x != nil {
 		return x.UnjudgedGroups
+	}
+	return 0
+}
+
+func (x *GroupTotals) GetIgnoredGroups() int32 {
+	if x != nil {
+		return x.IgnoredGroups
 	}
 	return 0
 }
@@ -821,7 +839,7 @@ var File_admin_lag_proto protoreflect.FileDescriptor
 
 const file_admin_lag_proto_rawDesc = "" +
 	"\n" +
-	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\xc5\x01\n" +
+	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\xec\x01\n" +
 	"\x13SurveyGroupsRequest\x12\x16\n" +
 	"\x06search\x18\x01 \x01(\tR\x06search\x12\x12\n" +
 	"\x04sort\x18\x02 \x01(\tR\x04sort\x12\x12\n" +
@@ -830,7 +848,8 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x06topics\x18\x05 \x03(\tR\x06topics\x12\x14\n" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x14\n" +
-	"\x05topic\x18\b \x01(\tR\x05topic\"\xbb\b\n" +
+	"\x05topic\x18\b \x01(\tR\x05topic\x12%\n" +
+	"\x0efindings_first\x18\t \x01(\bR\rfindingsFirst\"\xbb\b\n" +
 	"\x14SurveyGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12\x18\n" +
 	"\amatches\x18\x02 \x01(\x05R\amatches\x124\n" +
@@ -868,7 +887,7 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\vlag_seconds\x18\x04 \x01(\x01H\x00R\n" +
 	"lagSeconds\x88\x01\x01\x12\x18\n" +
 	"\apartial\x18\x05 \x01(\bR\apartialB\x0e\n" +
-	"\f_lag_seconds\"\x98\x02\n" +
+	"\f_lag_seconds\"\xbf\x02\n" +
 	"\vGroupTotals\x12\x16\n" +
 	"\x06groups\x18\x01 \x01(\x05R\x06groups\x12#\n" +
 	"\rbroker_groups\x18\x02 \x01(\x05R\fbrokerGroups\x12.\n" +
@@ -878,7 +897,8 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x03lag\x18\x06 \x01(\x03R\x03lag\x12\x1f\n" +
 	"\vlate_groups\x18\a \x01(\x05R\n" +
 	"lateGroups\x12'\n" +
-	"\x0funjudged_groups\x18\b \x01(\x05R\x0eunjudgedGroups\"Z\n" +
+	"\x0funjudged_groups\x18\b \x01(\x05R\x0eunjudgedGroups\x12%\n" +
+	"\x0eignored_groups\x18\t \x01(\x05R\rignoredGroups\"Z\n" +
 	"\rGroupFindings\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x05R\x05count\x123\n" +
 	"\x05worst\x18\x02 \x03(\v2\x1d.kcoord.admin.v1.GroupFindingR\x05worst\"o\n" +
