@@ -117,6 +117,7 @@ var readMethods = map[string]bool{
 	adminpb.Groups_WatchGroup_FullMethodName:                        true,
 	adminpb.Groups_ListQuarantined_FullMethodName:                   true,
 	adminpb.History_ListGroupEvents_FullMethodName:                  true,
+	adminpb.History_ListEvents_FullMethodName:                       true,
 	adminpb.History_ListDeletedGroups_FullMethodName:                true,
 	adminpb.History_PlanRestore_FullMethodName:                      true,
 	adminpb.Lags_ListGroupLag_FullMethodName:                        true,

@@ -189,6 +189,247 @@ func (x *ListGroupEventsResponse) GetWarnings() []string {
 	return nil
 }
 
+type ListEventsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return only events from this time on, and up to that time. 0: no limit.
+	SinceMs int64 `protobuf:"varint,1,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	UntilMs int64 `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	// Return only groups whose id matches this regular expression (RE2) completely. Empty: all.
+	Pattern string `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
+	// Return at most this many entries. 0: 1,000. The most frequent kinds lose their oldest entries first.
+	Limit int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The caller repeats the call every few seconds, and may advance "since_ms". kcoord then reads only the groups that have
+	// changed. The response may be ten seconds old, and each entry names at most ten groups.
+	Follow        bool `protobuf:"varint,5,opt,name=follow,proto3" json:"follow,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListEventsRequest) Reset() {
+	*x = ListEventsRequest{}
+	mi := &file_admin_history_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListEventsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListEventsRequest) ProtoMessage() {}
+
+func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
+func (*ListEventsRequest) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListEventsRequest) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *ListEventsRequest) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *ListEventsRequest) GetPattern() string {
+	if x != nil {
+		return x.Pattern
+	}
+	return ""
+}
+
+func (x *ListEventsRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListEventsRequest) GetFollow() bool {
+	if x != nil {
+		return x.Follow
+	}
+	return false
+}
+
+type ListEventsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest first, by their latest events.
+	Entries []*EventSeries `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// The number of entries, without the limit.
+	Total int32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// The number of groups whose events kcoord has yet to read. Repeat the request until it is 0.
+	PendingGroups int32 `protobuf:"varint,3,opt,name=pending_groups,json=pendingGroups,proto3" json:"pending_groups,omitempty"`
+	// kcoord records no history now.
+	HistoryOff bool `protobuf:"varint,4,opt,name=history_off,json=historyOff,proto3" json:"history_off,omitempty"`
+	// Other reasons why the list may lack events, as sentences.
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListEventsResponse) Reset() {
+	*x = ListEventsResponse{}
+	mi := &file_admin_history_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListEventsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListEventsResponse) ProtoMessage() {}
+
+func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
+func (*ListEventsResponse) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListEventsResponse) GetEntries() []*EventSeries {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *ListEventsResponse) GetTotal() int32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ListEventsResponse) GetPendingGroups() int32 {
+	if x != nil {
+		return x.PendingGroups
+	}
+	return 0
+}
+
+func (x *ListEventsResponse) GetHistoryOff() bool {
+	if x != nil {
+		return x.HistoryOff
+	}
+	return false
+}
+
+func (x *ListEventsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// EventSeries is one event, or similar events of one group, or similar events of many groups in quick succession.
+type EventSeries struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The latest event. It belongs to the first of the groups. A rebalance lists at most one member that came or went.
+	Event      *GroupEvent `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
+	Groups     []string    `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	GroupCount int32       `protobuf:"varint,3,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
+	EventCount int64       `protobuf:"varint,4,opt,name=event_count,json=eventCount,proto3" json:"event_count,omitempty"`
+	// The time of the first event.
+	FirstMs       int64 `protobuf:"varint,5,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EventSeries) Reset() {
+	*x = EventSeries{}
+	mi := &file_admin_history_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EventSeries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EventSeries) ProtoMessage() {}
+
+func (x *EventSeries) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EventSeries.ProtoReflect.Descriptor instead.
+func (*EventSeries) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *EventSeries) GetEvent() *GroupEvent {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+func (x *EventSeries) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *EventSeries) GetGroupCount() int32 {
+	if x != nil {
+		return x.GroupCount
+	}
+	return 0
+}
+
+func (x *EventSeries) GetEventCount() int64 {
+	if x != nil {
+		return x.EventCount
+	}
+	return 0
+}
+
+func (x *EventSeries) GetFirstMs() int64 {
+	if x != nil {
+		return x.FirstMs
+	}
+	return 0
+}
+
 type GroupEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
@@ -220,7 +461,7 @@ type GroupEvent struct {
 
 func (x *GroupEvent) Reset() {
 	*x = GroupEvent{}
-	mi := &file_admin_history_proto_msgTypes[2]
+	mi := &file_admin_history_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +473,7 @@ func (x *GroupEvent) String() string {
 func (*GroupEvent) ProtoMessage() {}
 
 func (x *GroupEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[2]
+	mi := &file_admin_history_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +486,7 @@ func (x *GroupEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupEvent.ProtoReflect.Descriptor instead.
 func (*GroupEvent) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{2}
+	return file_admin_history_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GroupEvent) GetAtMs() int64 {
@@ -336,7 +577,7 @@ type Actor struct {
 
 func (x *Actor) Reset() {
 	*x = Actor{}
-	mi := &file_admin_history_proto_msgTypes[3]
+	mi := &file_admin_history_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -348,7 +589,7 @@ func (x *Actor) String() string {
 func (*Actor) ProtoMessage() {}
 
 func (x *Actor) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[3]
+	mi := &file_admin_history_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -361,7 +602,7 @@ func (x *Actor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Actor.ProtoReflect.Descriptor instead.
 func (*Actor) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{3}
+	return file_admin_history_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Actor) GetPrincipal() string {
@@ -427,7 +668,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_admin_history_proto_msgTypes[4]
+	mi := &file_admin_history_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +680,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[4]
+	mi := &file_admin_history_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +693,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{4}
+	return file_admin_history_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *OffsetMove) GetTopic() string {
@@ -500,7 +741,7 @@ type PastRebalance struct {
 
 func (x *PastRebalance) Reset() {
 	*x = PastRebalance{}
-	mi := &file_admin_history_proto_msgTypes[5]
+	mi := &file_admin_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +753,7 @@ func (x *PastRebalance) String() string {
 func (*PastRebalance) ProtoMessage() {}
 
 func (x *PastRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[5]
+	mi := &file_admin_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +766,7 @@ func (x *PastRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PastRebalance.ProtoReflect.Descriptor instead.
 func (*PastRebalance) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{5}
+	return file_admin_history_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PastRebalance) GetRebalance() *Rebalance {
@@ -582,7 +823,7 @@ type ListDeletedGroupsRequest struct {
 
 func (x *ListDeletedGroupsRequest) Reset() {
 	*x = ListDeletedGroupsRequest{}
-	mi := &file_admin_history_proto_msgTypes[6]
+	mi := &file_admin_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -594,7 +835,7 @@ func (x *ListDeletedGroupsRequest) String() string {
 func (*ListDeletedGroupsRequest) ProtoMessage() {}
 
 func (x *ListDeletedGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[6]
+	mi := &file_admin_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -607,7 +848,7 @@ func (x *ListDeletedGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListDeletedGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{6}
+	return file_admin_history_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListDeletedGroupsRequest) GetPattern() string {
@@ -639,7 +880,7 @@ type ListDeletedGroupsResponse struct {
 
 func (x *ListDeletedGroupsResponse) Reset() {
 	*x = ListDeletedGroupsResponse{}
-	mi := &file_admin_history_proto_msgTypes[7]
+	mi := &file_admin_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +892,7 @@ func (x *ListDeletedGroupsResponse) String() string {
 func (*ListDeletedGroupsResponse) ProtoMessage() {}
 
 func (x *ListDeletedGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[7]
+	mi := &file_admin_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +905,7 @@ func (x *ListDeletedGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListDeletedGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{7}
+	return file_admin_history_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListDeletedGroupsResponse) GetGroups() []*DeletedGroup {
@@ -708,7 +949,7 @@ type DeletedGroup struct {
 
 func (x *DeletedGroup) Reset() {
 	*x = DeletedGroup{}
-	mi := &file_admin_history_proto_msgTypes[8]
+	mi := &file_admin_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +961,7 @@ func (x *DeletedGroup) String() string {
 func (*DeletedGroup) ProtoMessage() {}
 
 func (x *DeletedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[8]
+	mi := &file_admin_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +974,7 @@ func (x *DeletedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedGroup.ProtoReflect.Descriptor instead.
 func (*DeletedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{8}
+	return file_admin_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeletedGroup) GetGroup() string {
@@ -789,7 +1030,7 @@ type PlanRestoreRequest struct {
 
 func (x *PlanRestoreRequest) Reset() {
 	*x = PlanRestoreRequest{}
-	mi := &file_admin_history_proto_msgTypes[9]
+	mi := &file_admin_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1042,7 @@ func (x *PlanRestoreRequest) String() string {
 func (*PlanRestoreRequest) ProtoMessage() {}
 
 func (x *PlanRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[9]
+	mi := &file_admin_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1055,7 @@ func (x *PlanRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRestoreRequest.ProtoReflect.Descriptor instead.
 func (*PlanRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{9}
+	return file_admin_history_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PlanRestoreRequest) GetGroup() string {
@@ -940,7 +1181,7 @@ type UndoCandidates struct {
 
 func (x *UndoCandidates) Reset() {
 	*x = UndoCandidates{}
-	mi := &file_admin_history_proto_msgTypes[10]
+	mi := &file_admin_history_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1193,7 @@ func (x *UndoCandidates) String() string {
 func (*UndoCandidates) ProtoMessage() {}
 
 func (x *UndoCandidates) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[10]
+	mi := &file_admin_history_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1206,7 @@ func (x *UndoCandidates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoCandidates.ProtoReflect.Descriptor instead.
 func (*UndoCandidates) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{10}
+	return file_admin_history_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UndoCandidates) GetEvents() []*GroupEvent {
@@ -995,7 +1236,7 @@ type PlanRestoreResponse struct {
 
 func (x *PlanRestoreResponse) Reset() {
 	*x = PlanRestoreResponse{}
-	mi := &file_admin_history_proto_msgTypes[11]
+	mi := &file_admin_history_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1248,7 @@ func (x *PlanRestoreResponse) String() string {
 func (*PlanRestoreResponse) ProtoMessage() {}
 
 func (x *PlanRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_history_proto_msgTypes[11]
+	mi := &file_admin_history_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1261,7 @@ func (x *PlanRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRestoreResponse.ProtoReflect.Descriptor instead.
 func (*PlanRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_admin_history_proto_rawDescGZIP(), []int{11}
+	return file_admin_history_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PlanRestoreResponse) GetPlan() *OffsetsPlan {
@@ -1064,7 +1305,28 @@ const file_admin_history_proto_rawDesc = "" +
 	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
 	"historyOff\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x99\x03\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x91\x01\n" +
+	"\x11ListEventsRequest\x12\x19\n" +
+	"\bsince_ms\x18\x01 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\buntil_ms\x18\x02 \x01(\x03R\auntilMs\x12\x18\n" +
+	"\apattern\x18\x03 \x01(\tR\apattern\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x16\n" +
+	"\x06follow\x18\x05 \x01(\bR\x06follow\"\xc6\x01\n" +
+	"\x12ListEventsResponse\x126\n" +
+	"\aentries\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.EventSeriesR\aentries\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x05R\x05total\x12%\n" +
+	"\x0epending_groups\x18\x03 \x01(\x05R\rpendingGroups\x12\x1f\n" +
+	"\vhistory_off\x18\x04 \x01(\bR\n" +
+	"historyOff\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\xb5\x01\n" +
+	"\vEventSeries\x121\n" +
+	"\x05event\x18\x01 \x01(\v2\x1b.kcoord.admin.v1.GroupEventR\x05event\x12\x16\n" +
+	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x1f\n" +
+	"\vgroup_count\x18\x03 \x01(\x05R\n" +
+	"groupCount\x12\x1f\n" +
+	"\vevent_count\x18\x04 \x01(\x03R\n" +
+	"eventCount\x12\x19\n" +
+	"\bfirst_ms\x18\x05 \x01(\x03R\afirstMs\"\x99\x03\n" +
 	"\n" +
 	"GroupEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -1146,9 +1408,11 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x13PlanRestoreResponse\x120\n" +
 	"\x04plan\x18\x01 \x01(\v2\x1c.kcoord.admin.v1.OffsetsPlanR\x04plan\x127\n" +
 	"\breverses\x18\x02 \x01(\v2\x1b.kcoord.admin.v1.GroupEventR\breverses\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings2\xb5\x02\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings2\x8c\x03\n" +
 	"\aHistory\x12d\n" +
-	"\x0fListGroupEvents\x12'.kcoord.admin.v1.ListGroupEventsRequest\x1a(.kcoord.admin.v1.ListGroupEventsResponse\x12j\n" +
+	"\x0fListGroupEvents\x12'.kcoord.admin.v1.ListGroupEventsRequest\x1a(.kcoord.admin.v1.ListGroupEventsResponse\x12U\n" +
+	"\n" +
+	"ListEvents\x12\".kcoord.admin.v1.ListEventsRequest\x1a#.kcoord.admin.v1.ListEventsResponse\x12j\n" +
 	"\x11ListDeletedGroups\x12).kcoord.admin.v1.ListDeletedGroupsRequest\x1a*.kcoord.admin.v1.ListDeletedGroupsResponse\x12X\n" +
 	"\vPlanRestore\x12#.kcoord.admin.v1.PlanRestoreRequest\x1a$.kcoord.admin.v1.PlanRestoreResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 
@@ -1164,49 +1428,56 @@ func file_admin_history_proto_rawDescGZIP() []byte {
 	return file_admin_history_proto_rawDescData
 }
 
-var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_admin_history_proto_goTypes = []any{
 	(*ListGroupEventsRequest)(nil),    // 0: kcoord.admin.v1.ListGroupEventsRequest
 	(*ListGroupEventsResponse)(nil),   // 1: kcoord.admin.v1.ListGroupEventsResponse
-	(*GroupEvent)(nil),                // 2: kcoord.admin.v1.GroupEvent
-	(*Actor)(nil),                     // 3: kcoord.admin.v1.Actor
-	(*OffsetMove)(nil),                // 4: kcoord.admin.v1.OffsetMove
-	(*PastRebalance)(nil),             // 5: kcoord.admin.v1.PastRebalance
-	(*ListDeletedGroupsRequest)(nil),  // 6: kcoord.admin.v1.ListDeletedGroupsRequest
-	(*ListDeletedGroupsResponse)(nil), // 7: kcoord.admin.v1.ListDeletedGroupsResponse
-	(*DeletedGroup)(nil),              // 8: kcoord.admin.v1.DeletedGroup
-	(*PlanRestoreRequest)(nil),        // 9: kcoord.admin.v1.PlanRestoreRequest
-	(*UndoCandidates)(nil),            // 10: kcoord.admin.v1.UndoCandidates
-	(*PlanRestoreResponse)(nil),       // 11: kcoord.admin.v1.PlanRestoreResponse
-	(*TopicPartitions)(nil),           // 12: kcoord.admin.v1.TopicPartitions
-	(*Rebalance)(nil),                 // 13: kcoord.admin.v1.Rebalance
-	(*OffsetsPlan)(nil),               // 14: kcoord.admin.v1.OffsetsPlan
+	(*ListEventsRequest)(nil),         // 2: kcoord.admin.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),        // 3: kcoord.admin.v1.ListEventsResponse
+	(*EventSeries)(nil),               // 4: kcoord.admin.v1.EventSeries
+	(*GroupEvent)(nil),                // 5: kcoord.admin.v1.GroupEvent
+	(*Actor)(nil),                     // 6: kcoord.admin.v1.Actor
+	(*OffsetMove)(nil),                // 7: kcoord.admin.v1.OffsetMove
+	(*PastRebalance)(nil),             // 8: kcoord.admin.v1.PastRebalance
+	(*ListDeletedGroupsRequest)(nil),  // 9: kcoord.admin.v1.ListDeletedGroupsRequest
+	(*ListDeletedGroupsResponse)(nil), // 10: kcoord.admin.v1.ListDeletedGroupsResponse
+	(*DeletedGroup)(nil),              // 11: kcoord.admin.v1.DeletedGroup
+	(*PlanRestoreRequest)(nil),        // 12: kcoord.admin.v1.PlanRestoreRequest
+	(*UndoCandidates)(nil),            // 13: kcoord.admin.v1.UndoCandidates
+	(*PlanRestoreResponse)(nil),       // 14: kcoord.admin.v1.PlanRestoreResponse
+	(*TopicPartitions)(nil),           // 15: kcoord.admin.v1.TopicPartitions
+	(*Rebalance)(nil),                 // 16: kcoord.admin.v1.Rebalance
+	(*OffsetsPlan)(nil),               // 17: kcoord.admin.v1.OffsetsPlan
 }
 var file_admin_history_proto_depIdxs = []int32{
-	12, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	2,  // 1: kcoord.admin.v1.ListGroupEventsResponse.events:type_name -> kcoord.admin.v1.GroupEvent
-	3,  // 2: kcoord.admin.v1.GroupEvent.by:type_name -> kcoord.admin.v1.Actor
-	4,  // 3: kcoord.admin.v1.GroupEvent.changes:type_name -> kcoord.admin.v1.OffsetMove
-	5,  // 4: kcoord.admin.v1.GroupEvent.rebalance:type_name -> kcoord.admin.v1.PastRebalance
-	3,  // 5: kcoord.admin.v1.GroupEvent.member:type_name -> kcoord.admin.v1.Actor
-	13, // 6: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	8,  // 7: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
-	3,  // 8: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
-	12, // 9: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	2,  // 10: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
-	14, // 11: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	2,  // 12: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
-	0,  // 13: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
-	6,  // 14: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
-	9,  // 15: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
-	1,  // 16: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
-	7,  // 17: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
-	11, // 18: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
-	16, // [16:19] is the sub-list for method output_type
-	13, // [13:16] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	15, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	5,  // 1: kcoord.admin.v1.ListGroupEventsResponse.events:type_name -> kcoord.admin.v1.GroupEvent
+	4,  // 2: kcoord.admin.v1.ListEventsResponse.entries:type_name -> kcoord.admin.v1.EventSeries
+	5,  // 3: kcoord.admin.v1.EventSeries.event:type_name -> kcoord.admin.v1.GroupEvent
+	6,  // 4: kcoord.admin.v1.GroupEvent.by:type_name -> kcoord.admin.v1.Actor
+	7,  // 5: kcoord.admin.v1.GroupEvent.changes:type_name -> kcoord.admin.v1.OffsetMove
+	8,  // 6: kcoord.admin.v1.GroupEvent.rebalance:type_name -> kcoord.admin.v1.PastRebalance
+	6,  // 7: kcoord.admin.v1.GroupEvent.member:type_name -> kcoord.admin.v1.Actor
+	16, // 8: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	11, // 9: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
+	6,  // 10: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
+	15, // 11: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	5,  // 12: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
+	17, // 13: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	5,  // 14: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
+	0,  // 15: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
+	2,  // 16: kcoord.admin.v1.History.ListEvents:input_type -> kcoord.admin.v1.ListEventsRequest
+	9,  // 17: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
+	12, // 18: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
+	1,  // 19: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
+	3,  // 20: kcoord.admin.v1.History.ListEvents:output_type -> kcoord.admin.v1.ListEventsResponse
+	10, // 21: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
+	14, // 22: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
+	19, // [19:23] is the sub-list for method output_type
+	15, // [15:19] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_admin_history_proto_init() }
@@ -1215,10 +1486,10 @@ func file_admin_history_proto_init() {
 		return
 	}
 	file_admin_proto_init()
-	file_admin_history_proto_msgTypes[2].OneofWrappers = []any{}
-	file_admin_history_proto_msgTypes[3].OneofWrappers = []any{}
-	file_admin_history_proto_msgTypes[4].OneofWrappers = []any{}
-	file_admin_history_proto_msgTypes[9].OneofWrappers = []any{
+	file_admin_history_proto_msgTypes[5].OneofWrappers = []any{}
+	file_admin_history_proto_msgTypes[6].OneofWrappers = []any{}
+	file_admin_history_proto_msgTypes[7].OneofWrappers = []any{}
+	file_admin_history_proto_msgTypes[12].OneofWrappers = []any{
 		(*PlanRestoreRequest_Undo)(nil),
 		(*PlanRestoreRequest_AtMs)(nil),
 		(*PlanRestoreRequest_Deleted)(nil),
@@ -1230,7 +1501,7 @@ func file_admin_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_history_proto_rawDesc), len(file_admin_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

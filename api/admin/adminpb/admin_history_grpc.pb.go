@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	History_ListGroupEvents_FullMethodName   = "/kcoord.admin.v1.History/ListGroupEvents"
+	History_ListEvents_FullMethodName        = "/kcoord.admin.v1.History/ListEvents"
 	History_ListDeletedGroups_FullMethodName = "/kcoord.admin.v1.History/ListDeletedGroups"
 	History_PlanRestore_FullMethodName       = "/kcoord.admin.v1.History/PlanRestore"
 )
@@ -33,6 +34,8 @@ const (
 type HistoryClient interface {
 	// ListGroupEvents lists the history of a group, also of a deleted one, the oldest event first.
 	ListGroupEvents(ctx context.Context, in *ListGroupEventsRequest, opts ...grpc.CallOption) (*ListGroupEventsResponse, error)
+	// ListEvents lists the events of all groups, also of deleted ones, without samples. It folds series of similar events.
+	ListEvents(ctx context.Context, in *ListEventsRequest, opts ...grpc.CallOption) (*ListEventsResponse, error)
 	// ListDeletedGroups lists the deleted and expired groups that have a history, the latest first.
 	ListDeletedGroups(ctx context.Context, in *ListDeletedGroupsRequest, opts ...grpc.CallOption) (*ListDeletedGroupsResponse, error)
 	// PlanRestore returns the changes that bring a group's offsets back to an earlier state, without making them. Errors:
@@ -56,6 +59,16 @@ func (c *historyClient) ListGroupEvents(ctx context.Context, in *ListGroupEvents
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListGroupEventsResponse)
 	err := c.cc.Invoke(ctx, History_ListGroupEvents_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *historyClient) ListEvents(ctx context.Context, in *ListEventsRequest, opts ...grpc.CallOption) (*ListEventsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListEventsResponse)
+	err := c.cc.Invoke(ctx, History_ListEvents_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +104,8 @@ func (c *historyClient) PlanRestore(ctx context.Context, in *PlanRestoreRequest,
 type HistoryServer interface {
 	// ListGroupEvents lists the history of a group, also of a deleted one, the oldest event first.
 	ListGroupEvents(context.Context, *ListGroupEventsRequest) (*ListGroupEventsResponse, error)
+	// ListEvents lists the events of all groups, also of deleted ones, without samples. It folds series of similar events.
+	ListEvents(context.Context, *ListEventsRequest) (*ListEventsResponse, error)
 	// ListDeletedGroups lists the deleted and expired groups that have a history, the latest first.
 	ListDeletedGroups(context.Context, *ListDeletedGroupsRequest) (*ListDeletedGroupsResponse, error)
 	// PlanRestore returns the changes that bring a group's offsets back to an earlier state, without making them. Errors:
@@ -112,6 +127,9 @@ type UnimplementedHistoryServer struct{}
 
 func (UnimplementedHistoryServer) ListGroupEvents(context.Context, *ListGroupEventsRequest) (*ListGroupEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListGroupEvents not implemented")
+}
+func (UnimplementedHistoryServer) ListEvents(context.Context, *ListEventsRequest) (*ListEventsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListEvents not implemented")
 }
 func (UnimplementedHistoryServer) ListDeletedGroups(context.Context, *ListDeletedGroupsRequest) (*ListDeletedGroupsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListDeletedGroups not implemented")
@@ -154,6 +172,24 @@ func _History_ListGroupEvents_Handler(srv interface{}, ctx context.Context, dec 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(HistoryServer).ListGroupEvents(ctx, req.(*ListGroupEventsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _History_ListEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListEventsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HistoryServer).ListEvents(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: History_ListEvents_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HistoryServer).ListEvents(ctx, req.(*ListEventsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -204,6 +240,10 @@ var History_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListGroupEvents",
 			Handler:    _History_ListGroupEvents_Handler,
+		},
+		{
+			MethodName: "ListEvents",
+			Handler:    _History_ListEvents_Handler,
 		},
 		{
 			MethodName: "ListDeletedGroups",
