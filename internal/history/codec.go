@@ -35,6 +35,9 @@ const (
 
 	fieldTxn   protowire.Number = 20 // see appendTxn
 	fieldStart protowire.Number = 21 // repeated; see appendLogStart
+
+	fieldCommandID     protowire.Number = 22
+	fieldCommandGroups protowire.Number = 23
 )
 
 const (
@@ -146,6 +149,8 @@ func appendActor(b []byte, a *Actor) []byte {
 	b = appendText(b, fieldMemberID, a.MemberID)
 	b = appendInt(b, fieldGeneration, int64(a.Generation))
 	b = appendText(b, fieldTransactionalID, a.TransactionalID)
+	b = appendInt(b, fieldCommandID, a.Command.ID)
+	b = appendInt(b, fieldCommandGroups, int64(a.Command.Groups))
 	return b
 }
 
@@ -165,6 +170,10 @@ func (a *Actor) decodeField(field protowire.Number, n int64, text []byte) bool {
 		a.Generation = int32(n)
 	case fieldTransactionalID:
 		a.TransactionalID = string(text)
+	case fieldCommandID:
+		a.Command.ID = n
+	case fieldCommandGroups:
+		a.Command.Groups = int32(n)
 	}
 	return true
 }

@@ -132,6 +132,13 @@ type Actor struct {
 	MemberID        string
 	Generation      int32 // the generation or member epoch; only valid with a MemberID
 	TransactionalID string
+	Command         Command
+}
+
+// Command identifies one run of one of kcoord's own commands. It is zero for other clients, and not verified.
+type Command struct {
+	ID     int64
+	Groups int32 // how many it has tried to change
 }
 
 // Change is the change of one partition's offset. A sample has only the position After.
