@@ -120,6 +120,7 @@ var readMethods = map[string]bool{
 	adminpb.History_ListEvents_FullMethodName:                       true,
 	adminpb.History_ListDeletedGroups_FullMethodName:                true,
 	adminpb.History_PlanRestore_FullMethodName:                      true,
+	adminpb.History_PlanRestores_FullMethodName:                     true,
 	adminpb.Lags_ListGroupLag_FullMethodName:                        true,
 	adminpb.Lags_SurveyGroups_FullMethodName:                        true,
 	adminpb.Moves_PlanMoves_FullMethodName:                          true,

@@ -1744,8 +1744,11 @@ func (x *UnreadableRecord) GetProblem() string {
 }
 
 type DeleteGroupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// Delete the group at the broker if that owns it. kcoord first stores its offsets in the history.
+	Broker        bool     `protobuf:"varint,2,opt,name=broker,proto3" json:"broker,omitempty"`
+	Command       *Command `protobuf:"bytes,3,opt,name=command,proto3,oneof" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1787,6 +1790,75 @@ func (x *DeleteGroupRequest) GetGroup() string {
 	return ""
 }
 
+func (x *DeleteGroupRequest) GetBroker() bool {
+	if x != nil {
+		return x.Broker
+	}
+	return false
+}
+
+func (x *DeleteGroupRequest) GetCommand() *Command {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+// Command marks the calls of one command in the history, so that an undo can reverse exactly its changes.
+type Command struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random number other than 0.
+	Id int64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The number of groups that the command tries to change.
+	Groups        int32 `protobuf:"varint,2,opt,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Command) Reset() {
+	*x = Command{}
+	mi := &file_admin_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Command) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Command) ProtoMessage() {}
+
+func (x *Command) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Command.ProtoReflect.Descriptor instead.
+func (*Command) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Command) GetId() int64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Command) GetGroups() int32 {
+	if x != nil {
+		return x.Groups
+	}
+	return 0
+}
+
 type DeleteGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why the broker may still have the group. Empty: the mirror has deleted it there, or the mirror is off.
@@ -1797,7 +1869,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1809,7 +1881,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1822,7 +1894,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{20}
+	return file_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteGroupResponse) GetMirrorProblem() string {
@@ -1843,7 +1915,7 @@ type WatchGroupRequest struct {
 
 func (x *WatchGroupRequest) Reset() {
 	*x = WatchGroupRequest{}
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1855,7 +1927,7 @@ func (x *WatchGroupRequest) String() string {
 func (*WatchGroupRequest) ProtoMessage() {}
 
 func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,7 +1940,7 @@ func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchGroupRequest.ProtoReflect.Descriptor instead.
 func (*WatchGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{21}
+	return file_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchGroupRequest) GetGroup() string {
@@ -1900,7 +1972,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +1984,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +1997,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{22}
+	return file_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListOffsetsRequest) GetGroup() string {
@@ -1967,7 +2039,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2051,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2064,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{23}
+	return file_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListOffsetsResponse) GetOffsets() []*PartitionOffset {
@@ -2046,7 +2118,7 @@ type PartitionOffset struct {
 
 func (x *PartitionOffset) Reset() {
 	*x = PartitionOffset{}
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2130,7 @@ func (x *PartitionOffset) String() string {
 func (*PartitionOffset) ProtoMessage() {}
 
 func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2143,7 @@ func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionOffset.ProtoReflect.Descriptor instead.
 func (*PartitionOffset) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{24}
+	return file_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PartitionOffset) GetTopic() string {
@@ -2209,7 +2281,7 @@ type PlanOffsetsRequest struct {
 
 func (x *PlanOffsetsRequest) Reset() {
 	*x = PlanOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2293,7 @@ func (x *PlanOffsetsRequest) String() string {
 func (*PlanOffsetsRequest) ProtoMessage() {}
 
 func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2306,7 @@ func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*PlanOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{25}
+	return file_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PlanOffsetsRequest) GetGroup() string {
@@ -2410,7 +2482,7 @@ type OffsetsToSet struct {
 
 func (x *OffsetsToSet) Reset() {
 	*x = OffsetsToSet{}
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2422,7 +2494,7 @@ func (x *OffsetsToSet) String() string {
 func (*OffsetsToSet) ProtoMessage() {}
 
 func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2435,7 +2507,7 @@ func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsToSet.ProtoReflect.Descriptor instead.
 func (*OffsetsToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{26}
+	return file_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OffsetsToSet) GetOffsets() []*OffsetToSet {
@@ -2459,7 +2531,7 @@ type OffsetToSet struct {
 
 func (x *OffsetToSet) Reset() {
 	*x = OffsetToSet{}
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2471,7 +2543,7 @@ func (x *OffsetToSet) String() string {
 func (*OffsetToSet) ProtoMessage() {}
 
 func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2484,7 +2556,7 @@ func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetToSet.ProtoReflect.Descriptor instead.
 func (*OffsetToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OffsetToSet) GetTopic() string {
@@ -2537,14 +2609,16 @@ type OffsetsPlan struct {
 	// The group does not exist, so the plan creates it. Absent: false. ApplyOffsets ignores it.
 	CreatesGroup *bool `protobuf:"varint,6,opt,name=creates_group,json=createsGroup,proto3,oneof" json:"creates_group,omitempty"`
 	// Unless kcoord has the group, commit the changes at the broker. Such a plan always has a "reason", which may be empty.
-	AtBroker      *bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3,oneof" json:"at_broker,omitempty"`
+	AtBroker *bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3,oneof" json:"at_broker,omitempty"`
+	// Set by the caller of ApplyOffsets.
+	Command       *Command `protobuf:"bytes,8,opt,name=command,proto3,oneof" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OffsetsPlan) Reset() {
 	*x = OffsetsPlan{}
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2556,7 +2630,7 @@ func (x *OffsetsPlan) String() string {
 func (*OffsetsPlan) ProtoMessage() {}
 
 func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2569,7 +2643,7 @@ func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsPlan.ProtoReflect.Descriptor instead.
 func (*OffsetsPlan) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OffsetsPlan) GetGroup() string {
@@ -2621,6 +2695,13 @@ func (x *OffsetsPlan) GetAtBroker() bool {
 	return false
 }
 
+func (x *OffsetsPlan) GetCommand() *Command {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
 type OfflinePartitions struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Partitions []*TopicPartitions     `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
@@ -2632,7 +2713,7 @@ type OfflinePartitions struct {
 
 func (x *OfflinePartitions) Reset() {
 	*x = OfflinePartitions{}
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2725,7 @@ func (x *OfflinePartitions) String() string {
 func (*OfflinePartitions) ProtoMessage() {}
 
 func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2738,7 @@ func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflinePartitions.ProtoReflect.Descriptor instead.
 func (*OfflinePartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OfflinePartitions) GetPartitions() []*TopicPartitions {
@@ -2689,7 +2770,7 @@ type CheckOffsetsRequest struct {
 
 func (x *CheckOffsetsRequest) Reset() {
 	*x = CheckOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2782,7 @@ func (x *CheckOffsetsRequest) String() string {
 func (*CheckOffsetsRequest) ProtoMessage() {}
 
 func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2795,7 @@ func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckOffsetsRequest) GetPlan() *OffsetsPlan {
@@ -2758,7 +2839,7 @@ type CheckOffsetsResponse struct {
 
 func (x *CheckOffsetsResponse) Reset() {
 	*x = CheckOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2770,7 +2851,7 @@ func (x *CheckOffsetsResponse) String() string {
 func (*CheckOffsetsResponse) ProtoMessage() {}
 
 func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2783,7 +2864,7 @@ func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CheckOffsetsResponse) GetWarnings() []string {
@@ -2828,7 +2909,7 @@ type OffsetChange struct {
 
 func (x *OffsetChange) Reset() {
 	*x = OffsetChange{}
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +2921,7 @@ func (x *OffsetChange) String() string {
 func (*OffsetChange) ProtoMessage() {}
 
 func (x *OffsetChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +2934,7 @@ func (x *OffsetChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetChange.ProtoReflect.Descriptor instead.
 func (*OffsetChange) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OffsetChange) GetTopic() string {
@@ -2923,7 +3004,7 @@ type ApplyOffsetsResponse struct {
 
 func (x *ApplyOffsetsResponse) Reset() {
 	*x = ApplyOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3016,7 @@ func (x *ApplyOffsetsResponse) String() string {
 func (*ApplyOffsetsResponse) ProtoMessage() {}
 
 func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3029,7 @@ func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ApplyOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ApplyOffsetsResponse) GetMirrorProblem() string {
@@ -2970,7 +3051,7 @@ type GroupInUse struct {
 
 func (x *GroupInUse) Reset() {
 	*x = GroupInUse{}
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3063,7 @@ func (x *GroupInUse) String() string {
 func (*GroupInUse) ProtoMessage() {}
 
 func (x *GroupInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3076,7 @@ func (x *GroupInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInUse.ProtoReflect.Descriptor instead.
 func (*GroupInUse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GroupInUse) GetGroup() string {
@@ -3030,7 +3111,7 @@ type OffsetsDiffer struct {
 
 func (x *OffsetsDiffer) Reset() {
 	*x = OffsetsDiffer{}
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +3123,7 @@ func (x *OffsetsDiffer) String() string {
 func (*OffsetsDiffer) ProtoMessage() {}
 
 func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +3136,7 @@ func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsDiffer.ProtoReflect.Descriptor instead.
 func (*OffsetsDiffer) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OffsetsDiffer) GetGroup() string {
@@ -3084,7 +3165,7 @@ type OffsetDifference struct {
 
 func (x *OffsetDifference) Reset() {
 	*x = OffsetDifference{}
-	mi := &file_admin_proto_msgTypes[36]
+	mi := &file_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3177,7 @@ func (x *OffsetDifference) String() string {
 func (*OffsetDifference) ProtoMessage() {}
 
 func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[36]
+	mi := &file_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +3190,7 @@ func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetDifference.ProtoReflect.Descriptor instead.
 func (*OffsetDifference) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{36}
+	return file_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OffsetDifference) GetTopic() string {
@@ -3335,9 +3416,16 @@ const file_admin_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x18\n" +
-	"\aproblem\x18\x04 \x01(\tR\aproblem\"*\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblem\"\x87\x01\n" +
 	"\x12DeleteGroupRequest\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\"<\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
+	"\x06broker\x18\x02 \x01(\bR\x06broker\x127\n" +
+	"\acommand\x18\x03 \x01(\v2\x18.kcoord.admin.v1.CommandH\x00R\acommand\x88\x01\x01B\n" +
+	"\n" +
+	"\b_command\"1\n" +
+	"\aCommand\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x16\n" +
+	"\x06groups\x18\x02 \x01(\x05R\x06groups\"<\n" +
 	"\x13DeleteGroupResponse\x12%\n" +
 	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\"A\n" +
 	"\x11WatchGroupRequest\x12\x14\n" +
@@ -3410,7 +3498,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadataB\x0f\n" +
-	"\r_leader_epoch\"\xd7\x02\n" +
+	"\r_leader_epoch\"\x9c\x03\n" +
 	"\vOffsetsPlan\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x127\n" +
@@ -3418,12 +3506,15 @@ const file_admin_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tH\x00R\x06reason\x88\x01\x01\x12B\n" +
 	"\bleft_out\x18\x05 \x01(\v2\".kcoord.admin.v1.OfflinePartitionsH\x01R\aleftOut\x88\x01\x01\x12(\n" +
 	"\rcreates_group\x18\x06 \x01(\bH\x02R\fcreatesGroup\x88\x01\x01\x12 \n" +
-	"\tat_broker\x18\a \x01(\bH\x03R\batBroker\x88\x01\x01B\t\n" +
+	"\tat_broker\x18\a \x01(\bH\x03R\batBroker\x88\x01\x01\x127\n" +
+	"\acommand\x18\b \x01(\v2\x18.kcoord.admin.v1.CommandH\x04R\acommand\x88\x01\x01B\t\n" +
 	"\a_reasonB\v\n" +
 	"\t_left_outB\x10\n" +
 	"\x0e_creates_groupB\f\n" +
 	"\n" +
-	"_at_broker\"k\n" +
+	"_at_brokerB\n" +
+	"\n" +
+	"\b_command\"k\n" +
 	"\x11OfflinePartitions\x12@\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
@@ -3502,7 +3593,7 @@ func file_admin_proto_rawDescGZIP() []byte {
 	return file_admin_proto_rawDescData
 }
 
-var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_admin_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),     // 0: kcoord.admin.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),    // 1: kcoord.admin.v1.DescribeNodeResponse
@@ -3524,24 +3615,25 @@ var file_admin_proto_goTypes = []any{
 	(*QuarantinedGroup)(nil),        // 17: kcoord.admin.v1.QuarantinedGroup
 	(*UnreadableRecord)(nil),        // 18: kcoord.admin.v1.UnreadableRecord
 	(*DeleteGroupRequest)(nil),      // 19: kcoord.admin.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),     // 20: kcoord.admin.v1.DeleteGroupResponse
-	(*WatchGroupRequest)(nil),       // 21: kcoord.admin.v1.WatchGroupRequest
-	(*ListOffsetsRequest)(nil),      // 22: kcoord.admin.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),     // 23: kcoord.admin.v1.ListOffsetsResponse
-	(*PartitionOffset)(nil),         // 24: kcoord.admin.v1.PartitionOffset
-	(*PlanOffsetsRequest)(nil),      // 25: kcoord.admin.v1.PlanOffsetsRequest
-	(*OffsetsToSet)(nil),            // 26: kcoord.admin.v1.OffsetsToSet
-	(*OffsetToSet)(nil),             // 27: kcoord.admin.v1.OffsetToSet
-	(*OffsetsPlan)(nil),             // 28: kcoord.admin.v1.OffsetsPlan
-	(*OfflinePartitions)(nil),       // 29: kcoord.admin.v1.OfflinePartitions
-	(*CheckOffsetsRequest)(nil),     // 30: kcoord.admin.v1.CheckOffsetsRequest
-	(*CheckOffsetsResponse)(nil),    // 31: kcoord.admin.v1.CheckOffsetsResponse
-	(*OffsetChange)(nil),            // 32: kcoord.admin.v1.OffsetChange
-	(*ApplyOffsetsResponse)(nil),    // 33: kcoord.admin.v1.ApplyOffsetsResponse
-	(*GroupInUse)(nil),              // 34: kcoord.admin.v1.GroupInUse
-	(*OffsetsDiffer)(nil),           // 35: kcoord.admin.v1.OffsetsDiffer
-	(*OffsetDifference)(nil),        // 36: kcoord.admin.v1.OffsetDifference
-	nil,                             // 37: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	(*Command)(nil),                 // 20: kcoord.admin.v1.Command
+	(*DeleteGroupResponse)(nil),     // 21: kcoord.admin.v1.DeleteGroupResponse
+	(*WatchGroupRequest)(nil),       // 22: kcoord.admin.v1.WatchGroupRequest
+	(*ListOffsetsRequest)(nil),      // 23: kcoord.admin.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),     // 24: kcoord.admin.v1.ListOffsetsResponse
+	(*PartitionOffset)(nil),         // 25: kcoord.admin.v1.PartitionOffset
+	(*PlanOffsetsRequest)(nil),      // 26: kcoord.admin.v1.PlanOffsetsRequest
+	(*OffsetsToSet)(nil),            // 27: kcoord.admin.v1.OffsetsToSet
+	(*OffsetToSet)(nil),             // 28: kcoord.admin.v1.OffsetToSet
+	(*OffsetsPlan)(nil),             // 29: kcoord.admin.v1.OffsetsPlan
+	(*OfflinePartitions)(nil),       // 30: kcoord.admin.v1.OfflinePartitions
+	(*CheckOffsetsRequest)(nil),     // 31: kcoord.admin.v1.CheckOffsetsRequest
+	(*CheckOffsetsResponse)(nil),    // 32: kcoord.admin.v1.CheckOffsetsResponse
+	(*OffsetChange)(nil),            // 33: kcoord.admin.v1.OffsetChange
+	(*ApplyOffsetsResponse)(nil),    // 34: kcoord.admin.v1.ApplyOffsetsResponse
+	(*GroupInUse)(nil),              // 35: kcoord.admin.v1.GroupInUse
+	(*OffsetsDiffer)(nil),           // 36: kcoord.admin.v1.OffsetsDiffer
+	(*OffsetDifference)(nil),        // 37: kcoord.admin.v1.OffsetDifference
+	nil,                             // 38: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
 }
 var file_admin_proto_depIdxs = []int32{
 	4,  // 0: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
@@ -3549,8 +3641,8 @@ var file_admin_proto_depIdxs = []int32{
 	5,  // 2: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
 	8,  // 3: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
 	11, // 4: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
-	24, // 5: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	24, // 6: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
+	25, // 5: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	25, // 6: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
 	10, // 7: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
 	9,  // 8: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
 	5,  // 9: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
@@ -3562,43 +3654,45 @@ var file_admin_proto_depIdxs = []int32{
 	14, // 15: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	17, // 16: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
 	18, // 17: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
-	14, // 18: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	24, // 19: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	14, // 20: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	26, // 21: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
-	27, // 22: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	32, // 23: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	29, // 24: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
-	14, // 25: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	28, // 26: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	37, // 27: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
-	11, // 28: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	36, // 29: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 30: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	2,  // 31: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	6,  // 32: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	19, // 33: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	21, // 34: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	15, // 35: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	22, // 36: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	25, // 37: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	28, // 38: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	30, // 39: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
-	1,  // 40: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	3,  // 41: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	7,  // 42: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	20, // 43: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	8,  // 44: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	16, // 45: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	23, // 46: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	28, // 47: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	33, // 48: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	31, // 49: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
-	40, // [40:50] is the sub-list for method output_type
-	30, // [30:40] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	20, // 18: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
+	14, // 19: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	25, // 20: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	14, // 21: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	27, // 22: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
+	28, // 23: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	33, // 24: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	30, // 25: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
+	20, // 26: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
+	14, // 27: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	29, // 28: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	38, // 29: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	11, // 30: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	37, // 31: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 32: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	2,  // 33: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	6,  // 34: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	19, // 35: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	22, // 36: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	15, // 37: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	23, // 38: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	26, // 39: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	29, // 40: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	31, // 41: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
+	1,  // 42: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	3,  // 43: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	7,  // 44: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	21, // 45: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	8,  // 46: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	16, // 47: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	24, // 48: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	29, // 49: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	34, // 50: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	32, // 51: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
+	42, // [42:52] is the sub-list for method output_type
+	32, // [32:42] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -3613,8 +3707,9 @@ func file_admin_proto_init() {
 	file_admin_proto_msgTypes[9].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[10].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[13].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[24].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[25].OneofWrappers = []any{
+	file_admin_proto_msgTypes[19].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[25].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[26].OneofWrappers = []any{
 		(*PlanOffsetsRequest_Earliest)(nil),
 		(*PlanOffsetsRequest_Latest)(nil),
 		(*PlanOffsetsRequest_Offset)(nil),
@@ -3623,17 +3718,17 @@ func file_admin_proto_init() {
 		(*PlanOffsetsRequest_Delete)(nil),
 		(*PlanOffsetsRequest_Set)(nil),
 	}
-	file_admin_proto_msgTypes[27].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[28].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[32].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[36].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[29].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[33].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_proto_rawDesc), len(file_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

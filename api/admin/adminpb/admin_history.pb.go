@@ -1285,6 +1285,313 @@ func (x *PlanRestoreResponse) GetWarnings() []string {
 	return nil
 }
 
+type PlanRestoresRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The request for each group. Its "group" is ignored, "undo_event_ms" selects a whole batch, and "deleted" is not allowed.
+	Each *PlanRestoreRequest `protobuf:"bytes,1,opt,name=each,proto3" json:"each,omitempty"`
+	// Plan only for groups whose id matches one of these regular expressions (RE2) completely. Empty: all.
+	Patterns []string `protobuf:"bytes,2,rep,name=patterns,proto3" json:"patterns,omitempty"`
+	// With "undo": reverse all changes from this time on. 0: reverse one batch.
+	SinceMs int64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	// With "since_ms": the last time that is included. 0: no limit.
+	UntilMs       int64 `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanRestoresRequest) Reset() {
+	*x = PlanRestoresRequest{}
+	mi := &file_admin_history_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanRestoresRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanRestoresRequest) ProtoMessage() {}
+
+func (x *PlanRestoresRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanRestoresRequest.ProtoReflect.Descriptor instead.
+func (*PlanRestoresRequest) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *PlanRestoresRequest) GetEach() *PlanRestoreRequest {
+	if x != nil {
+		return x.Each
+	}
+	return nil
+}
+
+func (x *PlanRestoresRequest) GetPatterns() []string {
+	if x != nil {
+		return x.Patterns
+	}
+	return nil
+}
+
+func (x *PlanRestoresRequest) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *PlanRestoresRequest) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+// The lists of all responses add up to the result.
+type PlanRestoresResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What kcoord is doing, in a few words, and how many groups it has finished in this step.
+	Step  string `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	Done  int32  `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	Total int32  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	// The batches that the plans reverse, or those that may be meant. Both lists have the oldest first.
+	Reverses      []*ChangeBatch  `protobuf:"bytes,4,rep,name=reverses,proto3" json:"reverses,omitempty"`
+	Candidates    []*ChangeBatch  `protobuf:"bytes,5,rep,name=candidates,proto3" json:"candidates,omitempty"`
+	Warnings      []string        `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Groups        []*GroupRestore `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanRestoresResponse) Reset() {
+	*x = PlanRestoresResponse{}
+	mi := &file_admin_history_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanRestoresResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanRestoresResponse) ProtoMessage() {}
+
+func (x *PlanRestoresResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanRestoresResponse.ProtoReflect.Descriptor instead.
+func (*PlanRestoresResponse) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *PlanRestoresResponse) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
+}
+
+func (x *PlanRestoresResponse) GetDone() int32 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *PlanRestoresResponse) GetTotal() int32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *PlanRestoresResponse) GetReverses() []*ChangeBatch {
+	if x != nil {
+		return x.Reverses
+	}
+	return nil
+}
+
+func (x *PlanRestoresResponse) GetCandidates() []*ChangeBatch {
+	if x != nil {
+		return x.Candidates
+	}
+	return nil
+}
+
+func (x *PlanRestoresResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *PlanRestoresResponse) GetGroups() []*GroupRestore {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// ChangeBatch has the changes of one Command. Other clients' changes form a batch if they follow each other closely.
+type ChangeBatch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first event, without its changes.
+	First  *GroupEvent `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"`
+	LastMs int64       `protobuf:"varint,2,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"`
+	// The number of groups, and the first few of them.
+	Total         int32    `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	Groups        []string `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeBatch) Reset() {
+	*x = ChangeBatch{}
+	mi := &file_admin_history_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeBatch) ProtoMessage() {}
+
+func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeBatch.ProtoReflect.Descriptor instead.
+func (*ChangeBatch) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ChangeBatch) GetFirst() *GroupEvent {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *ChangeBatch) GetLastMs() int64 {
+	if x != nil {
+		return x.LastMs
+	}
+	return 0
+}
+
+func (x *ChangeBatch) GetTotal() int32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ChangeBatch) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+// A group without a plan and without a refusal needs no change.
+type GroupRestore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Plan          *OffsetsPlan           `protobuf:"bytes,2,opt,name=plan,proto3" json:"plan,omitempty"`
+	Warnings      []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Refusal       string                 `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupRestore) Reset() {
+	*x = GroupRestore{}
+	mi := &file_admin_history_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupRestore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupRestore) ProtoMessage() {}
+
+func (x *GroupRestore) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_history_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupRestore.ProtoReflect.Descriptor instead.
+func (*GroupRestore) Descriptor() ([]byte, []int) {
+	return file_admin_history_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *GroupRestore) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *GroupRestore) GetPlan() *OffsetsPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *GroupRestore) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *GroupRestore) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 var File_admin_history_proto protoreflect.FileDescriptor
 
 const file_admin_history_proto_rawDesc = "" +
@@ -1408,13 +1715,39 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x13PlanRestoreResponse\x120\n" +
 	"\x04plan\x18\x01 \x01(\v2\x1c.kcoord.admin.v1.OffsetsPlanR\x04plan\x127\n" +
 	"\breverses\x18\x02 \x01(\v2\x1b.kcoord.admin.v1.GroupEventR\breverses\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings2\x8c\x03\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xa0\x01\n" +
+	"\x13PlanRestoresRequest\x127\n" +
+	"\x04each\x18\x01 \x01(\v2#.kcoord.admin.v1.PlanRestoreRequestR\x04each\x12\x1a\n" +
+	"\bpatterns\x18\x02 \x03(\tR\bpatterns\x12\x19\n" +
+	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\"\x9f\x02\n" +
+	"\x14PlanRestoresResponse\x12\x12\n" +
+	"\x04step\x18\x01 \x01(\tR\x04step\x12\x12\n" +
+	"\x04done\x18\x02 \x01(\x05R\x04done\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\x05R\x05total\x128\n" +
+	"\breverses\x18\x04 \x03(\v2\x1c.kcoord.admin.v1.ChangeBatchR\breverses\x12<\n" +
+	"\n" +
+	"candidates\x18\x05 \x03(\v2\x1c.kcoord.admin.v1.ChangeBatchR\n" +
+	"candidates\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x125\n" +
+	"\x06groups\x18\a \x03(\v2\x1d.kcoord.admin.v1.GroupRestoreR\x06groups\"\x87\x01\n" +
+	"\vChangeBatch\x121\n" +
+	"\x05first\x18\x01 \x01(\v2\x1b.kcoord.admin.v1.GroupEventR\x05first\x12\x17\n" +
+	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\x05R\x05total\x12\x16\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\"\x8c\x01\n" +
+	"\fGroupRestore\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x120\n" +
+	"\x04plan\x18\x02 \x01(\v2\x1c.kcoord.admin.v1.OffsetsPlanR\x04plan\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x18\n" +
+	"\arefusal\x18\x04 \x01(\tR\arefusal2\xeb\x03\n" +
 	"\aHistory\x12d\n" +
 	"\x0fListGroupEvents\x12'.kcoord.admin.v1.ListGroupEventsRequest\x1a(.kcoord.admin.v1.ListGroupEventsResponse\x12U\n" +
 	"\n" +
 	"ListEvents\x12\".kcoord.admin.v1.ListEventsRequest\x1a#.kcoord.admin.v1.ListEventsResponse\x12j\n" +
 	"\x11ListDeletedGroups\x12).kcoord.admin.v1.ListDeletedGroupsRequest\x1a*.kcoord.admin.v1.ListDeletedGroupsResponse\x12X\n" +
-	"\vPlanRestore\x12#.kcoord.admin.v1.PlanRestoreRequest\x1a$.kcoord.admin.v1.PlanRestoreResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
+	"\vPlanRestore\x12#.kcoord.admin.v1.PlanRestoreRequest\x1a$.kcoord.admin.v1.PlanRestoreResponse\x12]\n" +
+	"\fPlanRestores\x12$.kcoord.admin.v1.PlanRestoresRequest\x1a%.kcoord.admin.v1.PlanRestoresResponse0\x01B,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 
 var (
 	file_admin_history_proto_rawDescOnce sync.Once
@@ -1428,7 +1761,7 @@ func file_admin_history_proto_rawDescGZIP() []byte {
 	return file_admin_history_proto_rawDescData
 }
 
-var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_admin_history_proto_goTypes = []any{
 	(*ListGroupEventsRequest)(nil),    // 0: kcoord.admin.v1.ListGroupEventsRequest
 	(*ListGroupEventsResponse)(nil),   // 1: kcoord.admin.v1.ListGroupEventsResponse
@@ -1445,12 +1778,16 @@ var file_admin_history_proto_goTypes = []any{
 	(*PlanRestoreRequest)(nil),        // 12: kcoord.admin.v1.PlanRestoreRequest
 	(*UndoCandidates)(nil),            // 13: kcoord.admin.v1.UndoCandidates
 	(*PlanRestoreResponse)(nil),       // 14: kcoord.admin.v1.PlanRestoreResponse
-	(*TopicPartitions)(nil),           // 15: kcoord.admin.v1.TopicPartitions
-	(*Rebalance)(nil),                 // 16: kcoord.admin.v1.Rebalance
-	(*OffsetsPlan)(nil),               // 17: kcoord.admin.v1.OffsetsPlan
+	(*PlanRestoresRequest)(nil),       // 15: kcoord.admin.v1.PlanRestoresRequest
+	(*PlanRestoresResponse)(nil),      // 16: kcoord.admin.v1.PlanRestoresResponse
+	(*ChangeBatch)(nil),               // 17: kcoord.admin.v1.ChangeBatch
+	(*GroupRestore)(nil),              // 18: kcoord.admin.v1.GroupRestore
+	(*TopicPartitions)(nil),           // 19: kcoord.admin.v1.TopicPartitions
+	(*Rebalance)(nil),                 // 20: kcoord.admin.v1.Rebalance
+	(*OffsetsPlan)(nil),               // 21: kcoord.admin.v1.OffsetsPlan
 }
 var file_admin_history_proto_depIdxs = []int32{
-	15, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	19, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	5,  // 1: kcoord.admin.v1.ListGroupEventsResponse.events:type_name -> kcoord.admin.v1.GroupEvent
 	4,  // 2: kcoord.admin.v1.ListEventsResponse.entries:type_name -> kcoord.admin.v1.EventSeries
 	5,  // 3: kcoord.admin.v1.EventSeries.event:type_name -> kcoord.admin.v1.GroupEvent
@@ -1458,26 +1795,34 @@ var file_admin_history_proto_depIdxs = []int32{
 	7,  // 5: kcoord.admin.v1.GroupEvent.changes:type_name -> kcoord.admin.v1.OffsetMove
 	8,  // 6: kcoord.admin.v1.GroupEvent.rebalance:type_name -> kcoord.admin.v1.PastRebalance
 	6,  // 7: kcoord.admin.v1.GroupEvent.member:type_name -> kcoord.admin.v1.Actor
-	16, // 8: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	20, // 8: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
 	11, // 9: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
 	6,  // 10: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
-	15, // 11: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	19, // 11: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	5,  // 12: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
-	17, // 13: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	21, // 13: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
 	5,  // 14: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
-	0,  // 15: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
-	2,  // 16: kcoord.admin.v1.History.ListEvents:input_type -> kcoord.admin.v1.ListEventsRequest
-	9,  // 17: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
-	12, // 18: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
-	1,  // 19: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
-	3,  // 20: kcoord.admin.v1.History.ListEvents:output_type -> kcoord.admin.v1.ListEventsResponse
-	10, // 21: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
-	14, // 22: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	12, // 15: kcoord.admin.v1.PlanRestoresRequest.each:type_name -> kcoord.admin.v1.PlanRestoreRequest
+	17, // 16: kcoord.admin.v1.PlanRestoresResponse.reverses:type_name -> kcoord.admin.v1.ChangeBatch
+	17, // 17: kcoord.admin.v1.PlanRestoresResponse.candidates:type_name -> kcoord.admin.v1.ChangeBatch
+	18, // 18: kcoord.admin.v1.PlanRestoresResponse.groups:type_name -> kcoord.admin.v1.GroupRestore
+	5,  // 19: kcoord.admin.v1.ChangeBatch.first:type_name -> kcoord.admin.v1.GroupEvent
+	21, // 20: kcoord.admin.v1.GroupRestore.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	0,  // 21: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
+	2,  // 22: kcoord.admin.v1.History.ListEvents:input_type -> kcoord.admin.v1.ListEventsRequest
+	9,  // 23: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
+	12, // 24: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
+	15, // 25: kcoord.admin.v1.History.PlanRestores:input_type -> kcoord.admin.v1.PlanRestoresRequest
+	1,  // 26: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
+	3,  // 27: kcoord.admin.v1.History.ListEvents:output_type -> kcoord.admin.v1.ListEventsResponse
+	10, // 28: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
+	14, // 29: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
+	16, // 30: kcoord.admin.v1.History.PlanRestores:output_type -> kcoord.admin.v1.PlanRestoresResponse
+	26, // [26:31] is the sub-list for method output_type
+	21, // [21:26] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_admin_history_proto_init() }
@@ -1501,7 +1846,7 @@ func file_admin_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_history_proto_rawDesc), len(file_admin_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

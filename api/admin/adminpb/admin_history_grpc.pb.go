@@ -23,6 +23,7 @@ const (
 	History_ListEvents_FullMethodName        = "/kcoord.admin.v1.History/ListEvents"
 	History_ListDeletedGroups_FullMethodName = "/kcoord.admin.v1.History/ListDeletedGroups"
 	History_PlanRestore_FullMethodName       = "/kcoord.admin.v1.History/PlanRestore"
+	History_PlanRestores_FullMethodName      = "/kcoord.admin.v1.History/PlanRestores"
 )
 
 // HistoryClient is the client API for History service.
@@ -45,6 +46,9 @@ type HistoryClient interface {
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
 	//	                     UndoCandidates), or the plan may do harm (see "force")
 	PlanRestore(ctx context.Context, in *PlanRestoreRequest, opts ...grpc.CallOption) (*PlanRestoreResponse, error)
+	// PlanRestores is PlanRestore for many groups. An undo reverses the latest batch that was meant for several groups. If kcoord
+	// cannot tell which batch is meant, it sends the candidates, and then fails with FAILED_PRECONDITION.
+	PlanRestores(ctx context.Context, in *PlanRestoresRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PlanRestoresResponse], error)
 }
 
 type historyClient struct {
@@ -95,6 +99,25 @@ func (c *historyClient) PlanRestore(ctx context.Context, in *PlanRestoreRequest,
 	return out, nil
 }
 
+func (c *historyClient) PlanRestores(ctx context.Context, in *PlanRestoresRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PlanRestoresResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &History_ServiceDesc.Streams[0], History_PlanRestores_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PlanRestoresRequest, PlanRestoresResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type History_PlanRestoresClient = grpc.ServerStreamingClient[PlanRestoresResponse]
+
 // HistoryServer is the server API for History service.
 // All implementations must embed UnimplementedHistoryServer
 // for forward compatibility.
@@ -115,6 +138,9 @@ type HistoryServer interface {
 	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
 	//	                     UndoCandidates), or the plan may do harm (see "force")
 	PlanRestore(context.Context, *PlanRestoreRequest) (*PlanRestoreResponse, error)
+	// PlanRestores is PlanRestore for many groups. An undo reverses the latest batch that was meant for several groups. If kcoord
+	// cannot tell which batch is meant, it sends the candidates, and then fails with FAILED_PRECONDITION.
+	PlanRestores(*PlanRestoresRequest, grpc.ServerStreamingServer[PlanRestoresResponse]) error
 	mustEmbedUnimplementedHistoryServer()
 }
 
@@ -136,6 +162,9 @@ func (UnimplementedHistoryServer) ListDeletedGroups(context.Context, *ListDelete
 }
 func (UnimplementedHistoryServer) PlanRestore(context.Context, *PlanRestoreRequest) (*PlanRestoreResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PlanRestore not implemented")
+}
+func (UnimplementedHistoryServer) PlanRestores(*PlanRestoresRequest, grpc.ServerStreamingServer[PlanRestoresResponse]) error {
+	return status.Error(codes.Unimplemented, "method PlanRestores not implemented")
 }
 func (UnimplementedHistoryServer) mustEmbedUnimplementedHistoryServer() {}
 func (UnimplementedHistoryServer) testEmbeddedByValue()                 {}
@@ -230,6 +259,17 @@ func _History_PlanRestore_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _History_PlanRestores_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PlanRestoresRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(HistoryServer).PlanRestores(m, &grpc.GenericServerStream[PlanRestoresRequest, PlanRestoresResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type History_PlanRestoresServer = grpc.ServerStreamingServer[PlanRestoresResponse]
+
 // History_ServiceDesc is the grpc.ServiceDesc for History service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -254,6 +294,12 @@ var History_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _History_PlanRestore_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "PlanRestores",
+			Handler:       _History_PlanRestores_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "admin_history.proto",
 }
