@@ -68,6 +68,7 @@ stage_packages() {
   cp -r packaging/linux "$stage"
   cp -r LICENSE packaging/kcoord.socket packaging/sidecar "$stage"
   sed -f packaging/linux/unit.sed packaging/kcoord.service >"$stage/kcoord.service"
+  sed -f packaging/linux/watch.sed "$stage/kcoord.service" >"$stage/kcoord-watch.service"
   go build -trimpath -o "$tmp/kcoord" ./cmd/kcoord # PLATFORMS need not include this machine
   "$tmp/kcoord" completion bash >"$stage/completion.bash"
   "$tmp/kcoord" completion fish >"$stage/completion.fish"

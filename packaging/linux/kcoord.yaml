@@ -4,9 +4,11 @@
 #   Check them:  sudo -u kcoord kcoord check --config /etc/kcoord/kcoord.yaml
 #   Apply them:  sudo systemctl restart kcoord
 #
+# For a watch, add --watch to the check, and use the unit kcoord-watch. It ignores the settings for Kafka clients.
+#
 # Only root and the group kcoord can read this folder, so it can hold passwords and key stores.
 
-# The broker. For a gateway, list several brokers with commas.
+# The broker. For a gateway or a watch, list several brokers with commas.
 upstream.bootstrap.servers: 127.0.0.1:9092
 
 # The address for Kafka clients, and the address that they are told if it differs.

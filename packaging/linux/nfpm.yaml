@@ -17,6 +17,7 @@ description: |-
 contents:
   - {src: kcoord, dst: /usr/bin/kcoord, file_info: {mode: 0755}}
   - {src: kcoord.service, dst: /usr/lib/systemd/system/kcoord.service, file_info: {mode: 0644}}
+  - {src: kcoord-watch.service, dst: /usr/lib/systemd/system/kcoord-watch.service, file_info: {mode: 0644}}
   - {src: kcoord.socket, dst: /usr/lib/systemd/system/kcoord.socket, file_info: {mode: 0644}}
   - {src: sidecar/kafka.service.d/kcoord.conf, dst: /usr/share/kcoord/sidecar/kafka.service.d/kcoord.conf, file_info: {mode: 0644}}
   - {src: sidecar/kcoord.service.d/kafka.conf, dst: /usr/share/kcoord/sidecar/kcoord.service.d/kafka.conf, file_info: {mode: 0644}}

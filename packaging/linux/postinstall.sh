@@ -11,5 +11,7 @@ if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
   if systemctl --quiet is-active kcoord.service; then
     echo 'kcoord: the old version still runs: run "systemctl restart kcoord", in a quorum on one node at a time'
+  elif systemctl --quiet is-active kcoord-watch.service; then
+    echo 'kcoord: the old version still runs: run "systemctl restart kcoord-watch"'
   fi
 fi

@@ -96,6 +96,15 @@ func testUpgrades(t *testing.T, s *apiServer) {
 	}
 	_, err = s.helm(t, append([]string{"install", "sasl", rig.ChartDir(t)}, releases["sasl"]...)...)
 	rig.Check(t, err)
+	_, err = s.helm(t, "install", "watch", rig.ChartDir(t), upstream, "--set=watch=true")
+	rig.Check(t, err)
+	_, err = s.helm(t, append([]string{"upgrade", "watch", rig.ChartDir(t)}, releases["watch"]...)...)
+	rig.Check(t, err)
+	for release, change := range map[string]string{"kcoord": "--set=watch=true", "watch": "--set=watch=false"} {
+		if _, err := s.helm(t, "upgrade", release, rig.ChartDir(t), upstream, change); err == nil || !strings.Contains(err.Error(), "another release") {
+			t.Errorf("%s %s: got %v, want a refusal", release, change, err)
+		}
+	}
 	if same := stateAfter(upgrade()); same != first {
 		t.Errorf("an upgrade without changes has turned %v into %v", first, same)
 	}

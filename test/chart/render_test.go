@@ -30,6 +30,8 @@ var releases = map[string][]string{
 	"7.single":                    {upstream, "--set=replicas=1"},
 	strings.Repeat("a", 52) + "1": {upstream},
 	strings.Repeat("a", 52) + "2": {upstream},
+	"watch":                       {"--values", examples + "values-watch.yaml"},
+	"iam":                         {upstream, "--set=watch=true,brokers.tls.enabled=true,brokers.sasl.mechanism=AWS_MSK_IAM,serviceAccountName=default"},
 	"blanks":                      {"--values", "testdata/blanks.yaml"},
 	"sasl":                        {"--values", examples + "values-sasl.yaml"},
 	"mtls":                        {"--values", examples + "values-mtls.yaml"},
@@ -66,7 +68,7 @@ func find[T any](t *testing.T, objects []rig.Manifest, kind string) (object T) {
 }
 
 func TestLint(t *testing.T) {
-	for _, release := range []string{"kcoord", "sasl", "mtls", "everything"} {
+	for _, release := range []string{"kcoord", "sasl", "mtls", "watch", "everything"} {
 		_, err := rig.Helm(t, append([]string{"lint", "--strict", rig.ChartDir(t)}, releases[release]...)...)
 		rig.Check(t, err)
 	}
@@ -76,12 +78,13 @@ func TestBadValues(t *testing.T) {
 	for set, want := range map[string]string{
 		"upstream=":                                   "set upstream to",
 		"upstream=kafka":                              "/upstream",
+		"watch=true,clients.tls.secretName=a":         "a watch has no clients",
 		"replica=5":                                   "'replica' not allowed",
 		"replicas=2":                                  "/replicas",
 		"quorum.tls.secret=a":                         "'secret' not allowed",
 		"storage.size=10":                             "/storage/size",
 		"clients.basePort=9000":                       "/clients/basePort",
-		"brokers.sasl.mechanism=GSSAPI":               "/brokers/sasl/mechanism",
+		"brokers.sasl.mechanism=NTLM":                 "/brokers/sasl/mechanism",
 		"brokers.sasl.secretName=a":                   "set brokers.sasl.mechanism",
 		"brokers.tls.caSecretName=a":                  "set brokers.tls.enabled",
 		"clients.tls.caSecretName=a":                  "set clients.tls.secretName",

@@ -4,6 +4,10 @@
 # Required: the brokers' bootstrap servers, as HOST:PORT,HOST:PORT. With --set, write each comma as \,
 upstream: ""
 
+# With true, the chart runs one `kcoord watch` instead of a quorum of gateways. The values replicas, clients and quorum
+# then do not apply. An installed release cannot change this value.
+watch: false
+
 # The number of voters: 1, 3, 5 or 7. Three survive the loss of one, and five the loss of two.
 # Before you lower it, read https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#shrink
 replicas: 3
@@ -33,7 +37,7 @@ brokers:
     secretName: "" # for mutual TLS: a Secret with tls.crt and tls.key of kcoord's own account
     issuerSecretName: "" # for clients with mutual TLS: a Secret with tls.crt and tls.key of the issuer
   sasl:
-    mechanism: "" # PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; for OAUTHBEARER, also use settings and extraEnv
+    mechanism: "" # PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or AWS_MSK_IAM; for OAUTHBEARER or GSSAPI, also use settings and extraEnv
     secretName: "" # a Secret with username and password of kcoord's own account
 
 clients:
@@ -81,6 +85,7 @@ tolerations: []
 affinity: {} # in addition to spread
 priorityClassName: ""
 
+serviceAccountName: "" # an existing ServiceAccount, such as one with an IAM role
 podLabels: {}
 podAnnotations: {}
 # fsGroup lets kcoord write its volume and read its Secrets. On OpenShift, set the three ids to null.

@@ -13,15 +13,25 @@
 {{- if and .Values.admin.tls.secretName (not .Values.admin.tokensSecretName) }}
 {{- fail "admin.tls.secretName needs tokens, or the admin API stays inside the pod: set admin.tokensSecretName" }}
 {{- end }}
+{{- if and .Values.watch (or .Values.clients.tls.secretName $brokers.tls.issuerSecretName) }}
+{{- fail "a watch has no clients: remove clients.tls and brokers.tls.issuerSecretName" }}
+{{- end }}
 {{- if and .Values.prometheusRule.enabled (not .Values.serviceMonitor.enabled) }}
 {{- fail "prometheusRule.enabled needs the labels that the ServiceMonitor gives the metrics: set serviceMonitor.enabled=true" }}
 {{- end }}
 
-{{- /* Deleted pods would still count as voters. They can only have been removed if they no longer join by themselves. */}}
 {{- $name := include "kcoord.name" . }}
+{{- $config := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "kcoord.yaml" "" | fromYaml }}
+{{- $hasQuorum := hasKey $config "quorum.listen" }}
+{{- if and $hasQuorum .Values.watch }}
+{{- fail "this release coordinates, and watch=true would stop its clients: install the watch as another release" }}
+{{- else if and $config (not $hasQuorum) (not .Values.watch) }}
+{{- fail "this release is a watch: keep watch=true, and install a quorum as another release" }}
+{{- end }}
+
+{{- /* Deleted pods would still count as voters. They can only have been removed if they no longer join by themselves. */}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
 {{- if gt $running (int .Values.replicas) }}
-{{- $config := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "kcoord.yaml" "" | fromYaml }}
 {{- if eq (get $config "quorum.auto.join.enable" | toString) "true" }}
 {{- fail (printf "replicas would drop from %d to %v, and the quorum could lose its majority: keep replicas=%d, or follow https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#shrink" $running .Values.replicas $running) }}
 {{- end }}

@@ -1,7 +1,9 @@
 {{/* The Secrets that the pods mount, by their folder in /etc/kcoord-secrets, with the keys that kcoord needs. */}}
 {{- define "kcoord.secrets" -}}
 {{- $pair := list "tls.crt" "tls.key" }}
+{{- if not .Values.watch }}
 quorum: {name: {{ .Values.quorum.tls.secretName | default (print (include "kcoord.name" .) "-quorum") | quote }}, keys: [tls.crt, tls.key, ca.crt]}
+{{- end }}
 {{- range list
   (list "brokers" .Values.brokers.tls.secretName $pair)
   (list "brokers-ca" .Values.brokers.tls.caSecretName (list "ca.crt"))
@@ -33,12 +35,14 @@ quorum: {name: {{ .Values.quorum.tls.secretName | default (print (include "kcoor
 {{- range until (int .Values.replicas) }}
 {{- $nodes = append $nodes (printf "%s-%d.%s:9096" $name . (include "kcoord.podDomain" $)) }}
 {{- end }}
+{{- if not .Values.watch }}
 listeners: {{ $protocol }}://0.0.0.0:9092
 gateway.listen: "*=0.0.0.0:{{ .Values.clients.basePort }}"
 gateway.advertise: "*={{ include "kcoord.clientHost" . }}:{{ .Values.clients.basePort }}"
 quorum.listen: 0.0.0.0:9096
 quorum.bootstrap.servers: {{ join "," $nodes }}
 quorum.ssl.truststore.location: /etc/kcoord-secrets/quorum/ca.crt
+{{- end }}
 upstream.bootstrap.servers: {{ required "set upstream to the brokers' bootstrap servers, such as --set upstream=kafka:9092" .Values.upstream | quote }}
 upstream.security.protocol: {{ include "kcoord.protocol" (list .Values.brokers.sasl.mechanism .Values.brokers.tls.enabled) }}
 {{- with .Values.brokers.sasl.mechanism }}
@@ -77,7 +81,10 @@ admin.tokens.file: /etc/kcoord-secrets/admin-tokens/tokens
 {{/* The content of kcoord.yaml. */}}
 {{- define "kcoord.config" -}}
 {{- $own := include "kcoord.ownSettings" . | fromYaml }}
-{{- $settings := dict "quorum.auto.join.enable" true "quorum.fetch.timeout.ms" 1000 "shutdown.timeout.ms" 10000 }}
+{{- $settings := dict "shutdown.timeout.ms" 10000 }}
+{{- if not .Values.watch }}
+{{- $settings = merge $settings (dict "quorum.auto.join.enable" true "quorum.fetch.timeout.ms" 1000) }}
+{{- end }}
 {{- include "kcoord.flatten" (list $settings "" .Values.settings) }}
 {{- range $key, $value := $settings }}
 {{- if and (kindIs "float64" $value) (ge (float64 $value) 9007199254740992.0) }}
@@ -86,7 +93,7 @@ admin.tokens.file: /etc/kcoord-secrets/admin-tokens/tokens
 {{- if regexMatch `(password|jaas\.config|client\.secret|keystore\.key|certificate\.chain|truststore\.certificates)$` $key }}
 {{- fail (printf "settings.%s is a secret, and would be stored in a ConfigMap: pass it with extraEnv as KCOORD_%s from a Secret" $key (upper $key | replace "." "_")) }}
 {{- end }}
-{{- if or (hasKey $own $key) (has $key (list "data" "listen" "advertise" "advertised.listeners" "admin" "http" "upstream" "node.id" "quorum.node.id" "quorum.advertise" "quorum.voters")) }}
+{{- if or (hasKey $own $key) (has $key (list "data" "listen" "advertise" "advertised.listeners" "admin" "http" "upstream" "node.id" "quorum.node.id" "quorum.listen" "quorum.advertise" "quorum.voters")) }}
 {{- fail (printf "settings.%s is managed by the chart: remove it, and see values.yaml for the value that sets it" $key) }}
 {{- end }}
 {{- end }}

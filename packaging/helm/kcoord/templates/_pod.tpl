@@ -27,30 +27,39 @@ spec:
       whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
       labelSelector:
         matchLabels: {{- include "kcoord.selector" . | nindent 10 }}
-  {{- range $field := list "nodeSelector" "tolerations" "priorityClassName" }}
+  {{- range $field := list "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
   {{- with get $.Values $field }}
   {{ $field }}: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- end }}
+  {{- if not .Values.watch }}
   initContainers:
     - name: format
       args: [storage, format, --auto, --cluster-id, {{ .Values.quorum.clusterId | default (print .Release.Namespace "_" $name) | quote }}]
       {{- include "kcoord.container" . | nindent 6 }}
+  {{- end }}
   containers:
     - name: kcoord
-      args: [serve{{ if .Values.admin.tokensSecretName }}, --admin, "0.0.0.0:9094"{{ end }}]
+      args: [{{ if .Values.watch }}watch{{ else }}serve{{ end }}{{ if .Values.admin.tokensSecretName }}, --admin, "0.0.0.0:9094"{{ end }}]
       {{- include "kcoord.container" . | nindent 6 }}
       ports:
-        - {name: kafka, containerPort: 9092}
         - {name: http, containerPort: 9095}
+        {{- if not .Values.watch }}
+        - {name: kafka, containerPort: 9092}
         - {name: quorum, containerPort: 9096}
+        {{- end }}
         {{- if .Values.admin.tokensSecretName }}
         - {name: admin, containerPort: 9094}
         {{- end }}
       startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300}
       livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5}
+      {{- if .Values.watch }}
+      {{- /* The page must stay in the Service while the brokers are away. */}}
+      readinessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 2}
+      {{- else }}
       {{- /* A Service without ready pods has no name in DNS. Older images ignore the query, and need the high threshold. */}}
       readinessProbe: {httpGet: {path: "/readyz?tolerate=broker-outage", port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 30}
+      {{- end }}
   volumes:
     - {name: config, configMap: {name: {{ $name }}}}
     {{- range $folder, $secret := $secrets }}
@@ -73,9 +82,11 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 env:
   - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: KCOORD_CONFIG, value: /etc/kcoord/kcoord.yaml}
+  {{- if not .Values.watch }}
   - {name: KCOORD_QUORUM_ADVERTISE, value: "$(POD_NAME).{{ include "kcoord.podDomain" . }}:9096"}
   - name: KCOORD_ADVERTISED_LISTENERS
     value: {{ include "kcoord.clientProtocol" . }}://$(POD_NAME).{{ include "kcoord.podDomain" . }}:9092
+  {{- end }}
   {{- with .Values.brokers.sasl.secretName }}
   - {name: KCOORD_UPSTREAM_SASL_USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
   - {name: KCOORD_UPSTREAM_SASL_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}

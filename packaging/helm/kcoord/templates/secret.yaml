@@ -1,4 +1,4 @@
-{{- if not .Values.quorum.tls.secretName }}
+{{- if not (or .Values.watch .Values.quorum.tls.secretName) }}
 {{- $name := print (include "kcoord.name" .) "-quorum" }}
 apiVersion: v1
 kind: Secret

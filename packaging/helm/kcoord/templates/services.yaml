@@ -9,7 +9,11 @@ spec:
   clusterIP: None
   selector: {{- include "kcoord.selector" . | nindent 4 }}
   ports:
+    {{- if .Values.watch }}
+    - {name: http, port: 9095}
+    {{- else }}
     - {name: kafka, port: 9092}
+    {{- end }}
     {{- if .Values.admin.tokensSecretName }}
     - {name: admin, port: 9094}
     {{- end }}
@@ -28,4 +32,6 @@ spec:
   selector: {{- include "kcoord.selector" . | nindent 4 }}
   ports:
     - {name: http, port: 9095}
+    {{- if not .Values.watch }}
     - {name: quorum, port: 9096}
+    {{- end }}

@@ -13,7 +13,7 @@ metadata:
     checksum/pod: {{ quote $checksum }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if .Values.watch }}1{{ else }}{{ .Values.replicas }}{{ end }}
   podManagementPolicy: Parallel # no pod can be ready before a majority runs
   selector:
     matchLabels: {{- include "kcoord.selector" . | nindent 6 }}
