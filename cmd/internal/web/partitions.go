@@ -2,7 +2,10 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -42,6 +45,8 @@ type offsetTables struct {
 	Topics       paged[*topic]
 	Shown        []*topic // the topics with rows
 	Pager        pager    // of the rows
+	Sort         string   // of the rows: name, lag or seconds
+	HasMetadata  bool     // a row on this page has some
 	IsReadDenied bool     // markers count as lag
 }
 
@@ -70,14 +75,13 @@ func (g *groupView) offsetTables() *offsetTables {
 		tables.Total.add(o, g.Group.GetEndsUnknown() != "")
 		tables.IsReadDenied = tables.IsReadDenied || o.GetReadDenied()
 	}
-	slices.SortFunc(rows, func(a, b partition) int {
-		if len(rows) > rowsPerPage && a.GetLag() != b.GetLag() { // the first page gets the partitions that matter
-			return cmp.Compare(b.GetLag(), a.GetLag())
-		}
-		return cmp.Or(cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
-	})
+	filter := strings.ToLower(strings.TrimSpace(g.Param("filter")))
+	rows = slices.DeleteFunc(rows, func(p partition) bool { return !p.matches(filter) })
+	tables.Sort = g.partitionOrder(len(rows))
+	sortPartitions(rows, tables.Sort)
 	page := pageOf(g.view, "partitions", rows, rowsPerPage)
 	for _, row := range page.Items {
+		tables.HasMetadata = tables.HasMetadata || row.GetMetadata() != ""
 		t := byName[row.GetTopic()]
 		if t.Rows = append(t.Rows, row); len(t.Rows) == 1 {
 			tables.Shown = append(tables.Shown, t)
@@ -88,6 +92,38 @@ func (g *groupView) offsetTables() *offsetTables {
 	})
 	tables.Topics, tables.Pager = pageOf(g.view, "topics", topics, topicsPerPage), page.pager
 	return &tables
+}
+
+// matches reports whether a filter in lower case is the partition's number, or else a part of its name or its client.
+func (p partition) matches(filter string) bool {
+	if number, err := strconv.Atoi(filter); err == nil {
+		return number == int(p.GetPartition())
+	}
+	names := fmt.Sprintf("%s-%d %s %s", p.GetTopic(), p.GetPartition(), p.Member.GetClientId(), p.Member.GetClientHost())
+	return strings.Contains(strings.ToLower(names), filter)
+}
+
+func (g *groupView) partitionOrder(rows int) string {
+	switch chosen := g.Param("sort"); {
+	case chosen == "name", chosen == "lag", chosen == "seconds":
+		return chosen
+	case rows > rowsPerPage: // the first page gets the partitions that matter
+		return "lag"
+	}
+	return "name"
+}
+
+func sortPartitions(rows []partition, order string) {
+	slices.SortFunc(rows, func(a, b partition) int {
+		byName := cmp.Or(cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
+		switch order {
+		case "lag":
+			return cmp.Or(cmp.Compare(b.GetLag(), a.GetLag()), byName)
+		case "seconds":
+			return cmp.Or(cmp.Compare(b.GetLagSeconds(), a.GetLagSeconds()), byName)
+		}
+		return byName
+	})
 }
 
 // Unassigned explains the first few topics with unread records in partitions that no member has.

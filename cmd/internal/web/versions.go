@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/versionarg"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -22,6 +23,11 @@ type versionsView struct {
 	To       string   // as the visitor wrote it
 	Invalid  string   // why To is no version
 	Plan     *planState
+}
+
+// RollbackCommand returns the command for a report about the brokers. It does not use the admin API.
+func (s *versionsView) RollbackCommand() string {
+	return shell.Command("kcoord downgrade --to 3.9.1 --source %s", s.Node.GetUpstream())
 }
 
 func (p *Page) loadVersions(ctx context.Context, v *view) any {
