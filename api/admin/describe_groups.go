@@ -73,6 +73,9 @@ func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeG
 	d, n := described(found), g.inspector.Node()
 	if req.GetOffsets() && found.Code == 0 {
 		d.LastCommitMs = millis(found.LastCommit)
+		if found.IsAtBroker && len(req.GetGroups()) == 1 {
+			d.Coordinator = coordinatorOf(ctx, n, id)
+		}
 	}
 	switch {
 	case found.IsAtBroker && found.Code == 0 && inspect.IsWatching(n):
@@ -81,6 +84,17 @@ func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeG
 		d.Rebalance = pastRebalance(ctx, n, found)
 	}
 	return found, d, nil
+}
+
+// coordinatorOf returns the broker that coordinates a group, or nil if that is unknown.
+func coordinatorOf(ctx context.Context, n *coordinator.Node, id string) *int32 {
+	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
+	defer cancel()
+	found, err := cluster.New(n.Cluster()).Locate(ctx, entity.Group, []string{id})
+	if err != nil || found[0].ErrorCode != 0 {
+		return nil
+	}
+	return &found[0].NodeID
 }
 
 // addWatched adds the times of the latest commit and rebalance, which the broker does not report. It leaves them out if the

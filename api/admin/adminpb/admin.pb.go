@@ -846,8 +846,10 @@ type DescribedGroup struct {
 	CatchUpSeconds *float64 `protobuf:"fixed64,21,opt,name=catch_up_seconds,json=catchUpSeconds,proto3,oneof" json:"catch_up_seconds,omitempty"`
 	// The time after which the group is late, if findings are requested. Absent unless the setting lag.rules gives it one.
 	LateAfterSeconds *float64 `protobuf:"fixed64,22,opt,name=late_after_seconds,json=lateAfterSeconds,proto3,oneof" json:"late_after_seconds,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The node id of the broker that coordinates the group. Only with "at_broker", if the request names one group and asks for offsets.
+	Coordinator   *int32 `protobuf:"varint,23,opt,name=coordinator,proto3,oneof" json:"coordinator,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribedGroup) Reset() {
@@ -1030,6 +1032,13 @@ func (x *DescribedGroup) GetCatchUpSeconds() float64 {
 func (x *DescribedGroup) GetLateAfterSeconds() float64 {
 	if x != nil && x.LateAfterSeconds != nil {
 		return *x.LateAfterSeconds
+	}
+	return 0
+}
+
+func (x *DescribedGroup) GetCoordinator() int32 {
+	if x != nil && x.Coordinator != nil {
+		return *x.Coordinator
 	}
 	return 0
 }
@@ -3311,7 +3320,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06broker\x18\x03 \x01(\bR\x06broker\x12\x1a\n" +
 	"\bfindings\x18\x04 \x01(\bR\bfindings\"Q\n" +
 	"\x16DescribeGroupsResponse\x127\n" +
-	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xf2\a\n" +
+	"\x06groups\x18\x01 \x03(\v2\x1f.kcoord.admin.v1.DescribedGroupR\x06groups\"\xa9\b\n" +
 	"\x0eDescribedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1d\n" +
 	"\n" +
@@ -3338,13 +3347,15 @@ const file_admin_proto_rawDesc = "" +
 	"\bfindings\x18\x13 \x03(\v2\x18.kcoord.admin.v1.FindingR\bfindings\x12\x1d\n" +
 	"\aignored\x18\x14 \x01(\bH\x02R\aignored\x88\x01\x01\x12-\n" +
 	"\x10catch_up_seconds\x18\x15 \x01(\x01H\x03R\x0ecatchUpSeconds\x88\x01\x01\x121\n" +
-	"\x12late_after_seconds\x18\x16 \x01(\x01H\x04R\x10lateAfterSeconds\x88\x01\x01B\x13\n" +
+	"\x12late_after_seconds\x18\x16 \x01(\x01H\x04R\x10lateAfterSeconds\x88\x01\x01\x12%\n" +
+	"\vcoordinator\x18\x17 \x01(\x05H\x05R\vcoordinator\x88\x01\x01B\x13\n" +
 	"\x11_assignment_epochB\x11\n" +
 	"\x0f_last_commit_msB\n" +
 	"\n" +
 	"\b_ignoredB\x13\n" +
 	"\x11_catch_up_secondsB\x15\n" +
-	"\x13_late_after_seconds\"\xb1\x02\n" +
+	"\x13_late_after_secondsB\x0e\n" +
+	"\f_coordinator\"\xb1\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
