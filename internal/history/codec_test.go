@@ -15,7 +15,7 @@ import (
 var (
 	codecTime  = time.UnixMilli(1_700_000_000_000).UTC()
 	codecEvent = Event{
-		At: codecTime, Kind: Reset, By: Actor{"User:a", "u", "c", "/h", "m", 3, "x"}, Detail: "undo", Count: 2,
+		At: codecTime, Kind: Reset, By: Actor{"User:a", "u", "c", "/h", "m", 3, "x", Command{}}, Detail: "undo", Count: 2,
 		Changes: []Change{
 			{"t", 0, Position{9, codecTime, 4, "note", [16]byte{1}}, Position{Offset: None, LeaderEpoch: -1}, Context{}},
 			{"t", math.MaxInt32, Position{math.MaxInt64, codecTime, 4, "", [16]byte{1}}, Position{Offset: math.MinInt64}, Context{}},
