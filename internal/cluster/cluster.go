@@ -34,11 +34,15 @@ const retryFor = 10 * time.Second
 // ErrUnanswered means that a LeaveGroup got no response, and may still arrive.
 var ErrUnanswered = errors.New("the broker has not answered")
 
+// coordinatorFailures mean that a coordinator has moved or is loading.
+var coordinatorFailures = []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress}
+
 // Client is safe for concurrent use. Its method Send reaches a given broker, or any, and checks nothing.
 type Client struct {
 	Sender
 
 	overdue sync.Map // the node ids of the witnesses that still owe a response to an earlier call
+	sharing sharing
 }
 
 // New returns a client.
@@ -57,7 +61,7 @@ func (c *Client) Coordinator(ctx context.Context, name entity.Name, req kmsg.Req
 		if err != nil {
 			return nil, fmt.Errorf("finding the broker's coordinator: %w", err)
 		}
-		return c.send(ctx, found[0].NodeID, req, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
+		return c.send(ctx, found[0].NodeID, req, coordinatorFailures...)
 	})
 }
 

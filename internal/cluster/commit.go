@@ -66,3 +66,16 @@ func partitionError(topic string, partition int32, code int16) error {
 	}
 	return fmt.Errorf("the offset of %s-%d: %w", topic, partition, kerr.ErrorForCode(code))
 }
+
+// DeleteGroup deletes a group and its offsets. It may return kerr.GroupIDNotFound because it has repeated its request.
+func DeleteGroup(ctx context.Context, b Brokers, group string) error {
+	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
+	resp, err := req.RequestWith(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: group}))
+	switch {
+	case err != nil:
+		return err
+	case len(resp.Groups) != 1:
+		return errNoAnswer
+	}
+	return kerr.ErrorForCode(resp.Groups[0].ErrorCode)
+}
