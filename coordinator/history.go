@@ -74,6 +74,11 @@ func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e histor
 	})
 }
 
+// GroupsWithEvents returns the groups that have exact events, including deleted ones, in any order.
+func (n *Node) GroupsWithEvents(ctx context.Context) ([]string, error) {
+	return n.history.GroupsWithEvents(ctx)
+}
+
 // TxnHistory is like GroupHistory, for a transactional id.
 func (n *Node) TxnHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
 	shard := int(n.txns.Partition(id))

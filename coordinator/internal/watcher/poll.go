@@ -92,23 +92,24 @@ func (s *session) list(ctx context.Context) listing {
 // pollWaiters polls the groups of the waiters up to a ticket.
 func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	waiters, _ := s.waiting()
+	waiters = slices.DeleteFunc(waiters, func(one *waiter) bool { return one.ticket > ticket || s.polledAt.IsZero() })
+	var ids []string
+	for _, one := range waiters {
+		ids = append(ids, one.groups...)
+	}
+	slices.Sort(ids)
+	failures := s.pollByName(ctx, slices.Compact(ids))
 	isDone := map[*waiter]bool{}
 	for _, one := range waiters {
-		switch {
-		case one.ticket > ticket || s.polledAt.IsZero():
-		case one.isForAll:
-			isDone[one] = s.failure == nil
-		default:
-			var left []string
-			for id, err := range s.pollByName(ctx, one.groups) {
-				if isRefusal(err) || errors.Is(err, errHiddenTopic) {
-					one.err = fmt.Errorf("polling group %q: %w", id, err)
-				} else {
-					left = append(left, id)
-				}
+		var left []string
+		for _, id := range one.groups {
+			if err := failures[id]; isRefusal(err) || errors.Is(err, errHiddenTopic) {
+				one.err = fmt.Errorf("polling group %q: %w", id, err)
+			} else if err != nil {
+				left = append(left, id)
 			}
-			one.groups, isDone[one] = left, len(left) == 0
 		}
+		one.groups, isDone[one] = left, len(left) == 0 && (!one.isForAll || s.failure == nil)
 	}
 	return s.release(ctx, func(one *waiter) bool { return isDone[one] })
 }

@@ -141,6 +141,23 @@ func (w *Watcher) Sync(ctx context.Context, group string) error {
 // SyncAll is Sync for all groups. It does not wait for a poll of many groups.
 func (w *Watcher) SyncAll(ctx context.Context) error { return w.await(ctx, &waiter{isForAll: true}) }
 
+// Save makes the watcher's copy of a group durable, and returns its offsets. Ordinary commits otherwise wait for the next round,
+// and after a crash no poll could find the offsets of a deleted group.
+func (w *Watcher) Save(ctx context.Context, group string) ([]history.Change, error) {
+	var offsets []history.Change
+	err := w.afterSync(ctx, []string{group}, func(s *session) {
+		if g := s.find(group); g != nil && g.isListed() {
+			offsets = g.appendPositions(nil)
+			s.sample(g)
+			s.out.save(g)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return offsets, nil
+}
+
 // Handover is Sync for a group that kcoord has just written to the broker for the last time. All later records are those of clients.
 func (w *Watcher) Handover(ctx context.Context, group string) error {
 	return w.afterSync(ctx, []string{group}, func(s *session) {
