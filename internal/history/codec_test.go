@@ -65,6 +65,14 @@ func TestEventOfTheBrokerRoundTrips(t *testing.T) {
 	}
 }
 
+func TestCommandRoundTrips(t *testing.T) {
+	const stored = "\x01\x10\x04\xb0\x01\x0e\xb8\x01\x06"
+	e := Event{Kind: Reset, By: Actor{Command: Command{ID: 7, Groups: 3}}}
+	if got, ok := DecodeEvent([]byte(stored)); !ok || !reflect.DeepEqual(got, e) || string(AppendEvent(nil, e)) != stored {
+		t.Errorf("read as %+v, %t, and written as %q", got, ok, AppendEvent(nil, e))
+	}
+}
+
 func TestStepsRoundDown(t *testing.T) {
 	for _, n := range []int64{1, 7, 8, 9, 15, 16, 1000, 1 << 40, math.MaxInt64} {
 		if got := StepOf(n).Records(); got > n || got < n-n/5 {

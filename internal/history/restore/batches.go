@@ -1,0 +1,130 @@
+package restore
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// maxBatchPause is the longest time between two groups of a batch without a history.Command. Kafka's tool needs a few
+// requests for each group.
+const maxBatchPause = 750 * time.Millisecond
+
+// GroupChange is a change of one group that an undo of many groups can reverse.
+type GroupChange struct {
+	Group string
+	// Event has the time of the first request, and no changes.
+	history.Event
+	// IsSelected means that the operator has selected the group, and one of the changed partitions.
+	IsSelected bool
+
+	looksLikeUndo bool // it exactly reverses the group's previous change
+}
+
+// repairs are the details of the changes that are no accidents.
+var repairs = []string{history.Undone, history.GroupRestored, history.NewerAtBroker}
+
+// ChangesOf returns the changes of a group, except repairs and the ordinary work of consumers. It needs the result of Judge.
+func ChangesOf(group string, events []history.Event, isSelected func(Partition) bool) (found []GroupChange) {
+	all := changesIn(events)
+	for i, c := range all {
+		if slices.Contains(repairs, c.Detail) || c.Standing == history.Ordinary {
+			continue
+		}
+		g := GroupChange{Group: group, Event: c.Event}
+		g.At, g.Changes = c.first(), nil
+		g.looksLikeUndo = i+1 < len(all) && all[i+1].Detail != history.Undone && c.reverses(all[i+1])
+		for p := range c.moves {
+			g.IsSelected = g.IsSelected || isSelected(p)
+		}
+		found = append(found, g)
+	}
+	return found
+}
+
+func (c *change) reverses(earlier *change) bool {
+	for p, m := range c.moves {
+		if e, has := earlier.moves[p]; !has || m.After.Offset < 0 || m.After.Offset != e.Before.Offset || m.Before.Offset != e.After.Offset {
+			return false
+		}
+	}
+	return true
+}
+
+// cause is equal for the changes of a batch.
+type cause struct {
+	by, presumed         history.Actor
+	isDeletion, isExpiry bool
+}
+
+func (g *GroupChange) cause() cause {
+	if g.By.Command.ID != 0 {
+		return cause{by: history.Actor{Command: g.By.Command}}
+	}
+	c := cause{
+		by:         g.By,
+		isDeletion: g.Kind == history.OffsetsDeleted || g.Kind == history.GroupDeleted,
+		isExpiry:   g.Kind == history.OffsetsExpired || g.Kind == history.GroupExpired,
+	}
+	if g.By == (history.Actor{}) {
+		c.presumed = g.Presumed
+	}
+	return c
+}
+
+// Batch has the changes of one history.Command. Other changes form a batch if they have the same cause, and follow each other
+// closely.
+type Batch struct {
+	Changes []GroupChange // oldest first
+
+	groups map[string]bool
+}
+
+// Batches sorts the changes of all groups, and divides them. The oldest batch comes first.
+func Batches(changes []GroupChange) (all []*Batch) {
+	slices.SortFunc(changes, func(a, b GroupChange) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Group, b.Group)) })
+	latest := map[cause]*Batch{}
+	for _, c := range changes {
+		b := latest[c.cause()]
+		if b == nil || !b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause) {
+			b = &Batch{groups: map[string]bool{}}
+			latest[c.cause()], all = b, append(all, b)
+		}
+		b.Changes, b.groups[c.Group] = append(b.Changes, c), true
+	}
+	return all
+}
+
+// First returns the time of the first change.
+func (b *Batch) First() time.Time { return b.Changes[0].At }
+
+// Last returns the time of the last change.
+func (b *Batch) Last() time.Time { return b.Changes[len(b.Changes)-1].At }
+
+// Groups returns the sorted ids of the groups.
+func (b *Batch) Groups() []string { return slices.Sorted(maps.Keys(b.groups)) }
+
+// IsExact reports whether the changes are known to belong together.
+func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
+
+// IsForMany reports whether the batch was meant for several groups, even if it has changed only one.
+func (b *Batch) IsForMany() bool { return len(b.groups) > 1 || b.Changes[0].By.Command.Groups > 1 }
+
+// IsDoubtful reports whether all changes may be the ordinary work of consumers.
+func (b *Batch) IsDoubtful() bool {
+	return !b.has(func(c GroupChange) bool { return c.Doubt != history.Possible })
+}
+
+func (b *Batch) has(is func(GroupChange) bool) bool { return slices.ContainsFunc(b.Changes, is) }
+func (b *Batch) cause() cause                       { return b.Changes[0].cause() }
+func (b *Batch) isExpiry() bool                     { return b.cause().isExpiry }
+func (b *Batch) isSelected() bool                   { return b.has(func(c GroupChange) bool { return c.IsSelected }) }
+
+// mayContinue reports whether two batches may be parts of one slow command.
+func (b *Batch) mayContinue(other *Batch) bool {
+	isClose := b.First().Sub(other.Last()) <= maxPause && other.First().Sub(b.Last()) <= maxPause
+	return isClose && b.cause() == other.cause() && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
+}

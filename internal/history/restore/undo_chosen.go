@@ -1,0 +1,74 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// UndoChosen is like Undo, for the changes that ChangesOf shows with some times. Each selected partition goes back to its
+// position before the first of them, unless it was already brought back. So a repeated undo does only the remaining work.
+// The result changedAgain has the targets that a tool or an operator has changed since.
+func UndoChosen(events []history.Event, times []time.Time, isSelected func(Partition) bool, current map[Partition]int64) (_ Result, changedAgain []Partition) {
+	var merged *change
+	fates := map[Partition]*fate{}
+	for _, c := range slices.Backward(changesIn(events)) {
+		isChosen := c.Detail != history.Undone && slices.ContainsFunc(times, c.first().Equal)
+		if isChosen && merged == nil {
+			merged = &change{Event: c.Event, times: c.times, moves: map[Partition]history.Change{}}
+		}
+		for p, m := range c.moves {
+			switch f := fates[p]; {
+			case !isSelected(p):
+			case isChosen && (f == nil || f.isUndone):
+				fates[p] = &fate{Change: m}
+			case isChosen:
+				f.After, f.between, f.isChangedAgain = m.After, append(f.between, m.Before.Offset), false
+			case f != nil:
+				f.follow(c, m)
+			}
+		}
+	}
+	if merged == nil {
+		return Result{}, nil
+	}
+	for p, f := range fates {
+		if !f.isUndone {
+			merged.moves[p] = f.Change
+		}
+	}
+	r := merged.reverse(current)
+	for _, p := range slices.SortedFunc(maps.Keys(merged.moves), Partition.Compare) {
+		if _, isTarget := r.Targets[p]; isTarget && fates[p].isChangedAgain {
+			changedAgain = append(changedAgain, p)
+		}
+	}
+	return r, changedAgain
+}
+
+// fate is the chosen change of a partition, and the effect of later changes.
+type fate struct {
+	history.Change
+	between                  []int64 // the offsets between several chosen changes
+	isUndone, isChangedAgain bool
+}
+
+// follow applies the partition's move in a later change.
+func (f *fate) follow(later *change, m history.Change) {
+	isUndo := later.Detail == history.Undone
+	switch {
+	case m.After.Offset == f.Before.Offset:
+		f.isUndone, f.isChangedAgain = true, false
+	case later.Standing == history.Ordinary, later.Sender().IsMember():
+	case isUndo && m.After.Offset == f.After.Offset: // it has reversed a later change, or the first undo
+		f.isUndone, f.isChangedAgain = false, false
+	case isUndo && slices.Contains(f.between, m.After.Offset):
+		f.After = m.After
+	case isUndo && !f.isChangedAgain: // the log no longer had the old offset
+		f.isUndone = true
+	default:
+		f.isChangedAgain = true
+	}
+}
