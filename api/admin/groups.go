@@ -7,6 +7,9 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
@@ -15,12 +18,14 @@ import (
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 type groups struct {
 	adminpb.UnimplementedGroupsServer
 	coordinator Coordinator
 	inspector   *inspect.Inspector
+	planner     *plans.Planner
 	lags        *lags.Service
 	log         zerolog.Logger
 	draining    <-chan struct{}
@@ -33,8 +38,11 @@ func (g *groups) each(ctx context.Context, req group.Request) ([]group.Response,
 
 // DeleteGroup deletes a group. If the group has members, the error names them.
 func (g *groups) DeleteGroup(ctx context.Context, req *adminpb.DeleteGroupRequest) (*adminpb.DeleteGroupResponse, error) {
-	id := req.GetGroup()
-	deleted, err := inspect.AskGroup[group.GroupDeleted](context.WithoutCancel(ctx), g.coordinator, group.Delete{Group: id, By: actorOf(ctx)})
+	id, by := req.GetGroup(), authorOf(ctx, req.GetCommand())
+	deleted, err := inspect.AskGroup[group.GroupDeleted](context.WithoutCancel(ctx), g.coordinator, group.Delete{Group: id, By: by})
+	if inspect.IsAtBroker(err) && req.GetBroker() {
+		return g.deleteAtBroker(ctx, id, by)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +58,18 @@ func (g *groups) DeleteGroup(ctx context.Context, req *adminpb.DeleteGroupReques
 		return nil, err
 	}
 	return &adminpb.DeleteGroupResponse{MirrorProblem: errorText(g.inspector.AwaitMirror(ctx, id))}, nil
+}
+
+func (g *groups) deleteAtBroker(ctx context.Context, id string, by history.Actor) (*adminpb.DeleteGroupResponse, error) {
+	changes, err := g.planner.DeleteAtBroker(ctx, id, by)
+	if status.Code(err) == codes.Aborted {
+		audit.Offsets(g.log, auditCaller(ctx), id, changes, "may have deleted the group at the broker")
+	}
+	if err != nil {
+		return nil, planStatus(err)
+	}
+	audit.Deletion(g.log, auditCaller(ctx), group.GroupDeleted{DeleteGroupsResponseGroup: &kmsg.DeleteGroupsResponseGroup{Group: id}, Changes: changes})
+	return &adminpb.DeleteGroupResponse{}, nil
 }
 
 // ListQuarantined lists the unreadable records of all shards.

@@ -100,7 +100,7 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 func (o *offsets) ApplyOffsets(ctx context.Context, req *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
 	plan := planOf(req)
 	req.Changes = nil // frees their memory before the group needs its own
-	applied, err := o.planner.Apply(ctx, plan, actorOf(ctx))
+	applied, err := o.planner.Apply(ctx, plan, authorOf(ctx, req.GetCommand()))
 	message := "changed offsets"
 	switch {
 	case status.Code(err) == codes.Aborted:

@@ -125,7 +125,7 @@ func New(o Options) *Server {
 	} {
 		g.router, g.log, g.refusals, g.watchesOnly = o.Router, o.Log, refusals, o.Node.GetWatchesOnly()
 		adminpb.RegisterGroupsServer(g, &groups{
-			coordinator: o.Coordinator, inspector: inspector, lags: groupLags, log: o.Log, draining: s.draining, watching: watching,
+			coordinator: o.Coordinator, inspector: inspector, planner: planner, lags: groupLags, log: o.Log, draining: s.draining, watching: watching,
 		})
 		adminpb.RegisterOffsetsServer(g, &offsets{inspector: inspector, planner: planner, logs: broker.logs, log: o.Log})
 		adminpb.RegisterTransactionsServer(g, txns)

@@ -109,7 +109,7 @@ func (in *Inspector) JudgedEvents(ctx context.Context, brokers *topicinfo.Client
 	events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		logs, err := brokers.Ranges(ctx, topics)
+		logs, err := brokers.SharedRanges(ctx, topics)
 		if err != nil {
 			warnings = []string{fmt.Sprintf("kcoord could not check all partitions for a jump over deleted records: %v", err)}
 		}

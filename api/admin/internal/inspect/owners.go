@@ -75,7 +75,11 @@ func (in *Inspector) Brokers() cluster.Brokers {
 	if !in.HasOwners || in.Node().CheckOwners() != nil {
 		return nil
 	}
-	return in.Node().Cluster()
+	b := in.Node().Cluster()
+	if c, is := b.(*cluster.Client); is {
+		return c.Shared()
+	}
+	return b
 }
 
 // Moving returns the targets of the running moves, by name.

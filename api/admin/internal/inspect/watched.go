@@ -27,14 +27,12 @@ func SyncWatcher(ctx context.Context, n *coordinator.Node, id string, patience t
 	return n.Watcher().Sync(ctx, id)
 }
 
-// VerifyWatcher is like SyncWatcher, and also compares the group with its coordinator. A plan needs that.
-func VerifyWatcher(ctx context.Context, n *coordinator.Node, id string, patience time.Duration) error {
-	if !IsWatching(n) || n.HasGroup(id) {
-		return nil
-	}
+// VerifyWatcher is like SyncWatcher, and also compares some groups of the broker with their coordinators. A plan needs that.
+// The node must be watching.
+func VerifyWatcher(ctx context.Context, n *coordinator.Node, patience time.Duration, ids ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience+time.Second) // the time to confirm a difference
 	defer cancel()
-	return n.Watcher().Verify(ctx, id)
+	return n.Watcher().Verify(ctx, ids...)
 }
 
 // WatchWarnings waits briefly for the broker's latest changes, and says why the history may lack some. The function sync is a

@@ -27,19 +27,15 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	if b == nil || pl.Inspector.Node().HasGroup(s.Group) {
 		return false, nil
 	}
-	// Claim makes the broker the owner of a deleted group. A changed Stamp means that a move began during the write.
-	owner := func() ownership.Answer {
-		return pl.Inspector.Node().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: s.Group}, Claim: true}})[0]
-	}
 	var before ownership.Answer
 	if !s.DryRun {
-		if before = owner(); before.Owner == ownership.Kcoord {
+		if before = pl.claimForBroker(ctx, s.Group); before.Owner == ownership.Kcoord {
 			return false, nil
 		} else if before.Owner != ownership.Broker {
 			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
 		}
 		// Otherwise the history could take an earlier commit of the same offsets for this one, or record wrong offsets before it.
-		_ = inspect.VerifyWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
+		_ = pl.verify(ctx, s.Group, inspect.ListPatience)
 	}
 	s.atBroker = inspect.GroupAtBroker(ctx, b, s.Group)
 	if err := pl.Inspector.AddOffsets(ctx, s.atBroker); err != nil {
@@ -50,11 +46,17 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	}
 	ctx = context.WithoutCancel(ctx)
 	err := readBack(ctx, b, s, pl.writeAtBroker(ctx, b, s.SetOffsets))
-	if after := owner(); err == nil && (after.Owner != ownership.Broker || after.Stamp != before.Stamp) {
+	if after := pl.claimForBroker(ctx, s.Group); err == nil && (after.Owner != ownership.Broker || after.Stamp != before.Stamp) {
 		err = status.Errorf(codes.Aborted, "the broker has the changes, but group %q may have moved meanwhile: check it with kcoord offsets list", s.Group)
 	}
 	_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience) // so that a crash cannot lose the author
 	return true, err
+}
+
+// claimForBroker returns the owner of a group, and makes the broker the owner of a deleted one. If two answers differ in their
+// Stamp, a move has begun in between.
+func (pl *Planner) claimForBroker(ctx context.Context, id string) ownership.Answer {
+	return pl.Inspector.Node().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Claim: true}})[0]
 }
 
 // checkAtBroker makes the checks that kcoord's own groups make.

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Planner is safe for concurrent use.
@@ -23,7 +24,8 @@ type Planner struct {
 	// ImportRefusal is the error for each plan that would take a group from the broker. If it is nil, such plans are allowed.
 	ImportRefusal error
 
-	renewals sync.Map // by group: a time.Time, see noteRenewal
+	renewals  sync.Map // by group: a time.Time, see noteRenewal
+	verifying wait.Batcher[string, verified]
 }
 
 // Plan has the changes of one group.

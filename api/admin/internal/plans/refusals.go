@@ -73,3 +73,10 @@ func (e *UnclearError) Error() string {
 	}
 	return fmt.Sprintf("several changes of group %q may be meant: %s", e.group, e.advice)
 }
+
+// NoMatchError refuses a pattern that selects no group, because that is probably a typo.
+type NoMatchError struct {
+	Pattern int // its index
+}
+
+func (e *NoMatchError) Error() string { return "no group matches a pattern" }

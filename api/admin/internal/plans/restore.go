@@ -40,13 +40,15 @@ type restorePlanner struct {
 	topics  map[string]restoreTopic // known once the targets are chosen
 	result  *RestorePlan
 
-	risks    []risk
-	isForced bool
+	risks       []risk
+	isForced    bool
+	isOneOfMany bool
 }
 
 // planRestore returns the plan for a request, with its warnings.
 func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, isForced: req.Force, current: map[entity.TopicPartition]*cluster.Offset{}}
+	p.isOneOfMany = req.isOneOfMany
 	p.result = &RestorePlan{Plan: Plan{Group: p.group}, Warnings: f.Warnings}
 	offsets := map[entity.TopicPartition]int64{}
 	for _, o := range f.Committed {
@@ -65,6 +67,8 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	case BeforeChange:
 		r = restore.UndoAt(inspect.SelectPartitions(f.Events, p.wanted), req.Time, offsets)
 		err = p.undo(r, "change of offsets at exactly "+inspect.FormatEventTime(req.Time), "give its exact time, or choose its partitions with --topic")
+	case beforeChosen:
+		r, err = p.undoChosen(req.chosen, offsets)
 	case AtTime:
 		r, err = p.at(req.Time, offsets)
 	case BeforeDeletion:
@@ -104,7 +108,7 @@ func (p *restorePlanner) warnIfInGap(at time.Time) {
 // checkWanted refuses a topic that the group has never had, and a partition that does not exist. A plan for the others
 // would hide the typo. A range such as orders:0-5 may well include partitions without offsets, so these only get a warning.
 func (p *restorePlanner) checkWanted() error {
-	if len(p.wanted) == 0 || len(p.Events) == 0 {
+	if len(p.wanted) == 0 || len(p.Events) == 0 || p.isOneOfMany {
 		return nil
 	}
 	known := partitionSet{}
@@ -142,6 +146,10 @@ func (p *restorePlanner) checkWanted() error {
 	}
 	p.warnOf(unknown, "the plan leaves out %s, for which neither the group nor its history has an offset")
 	return nil
+}
+
+func (p *restorePlanner) isWanted(tp entity.TopicPartition) bool {
+	return p.wanted.Has(tp.Topic, tp.Number)
 }
 
 func (p *restorePlanner) warn(format string, args ...any) {
@@ -239,6 +247,8 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", inspect.FormatEventTime(at), inspect.FormatEventTime(now))
+	case p.isOneOfMany && len(r.Targets) == 0 && len(unknown) == 0 && !isInHole:
+		return r, errUnconcerned
 	case isInHole && len(r.Targets) == 0: // there is no plan that could be forced
 		return r, status.Error(codes.FailedPrecondition, hole.String())
 	case isInHole:

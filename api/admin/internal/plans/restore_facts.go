@@ -28,6 +28,7 @@ const (
 	BeforeChange              // at Restore.Time
 	AtTime                    // Restore.Time
 	BeforeDeletion            // of the group
+	beforeChosen              // Restore.chosen
 )
 
 // Restore asks for a plan that brings earlier offsets back.
@@ -40,6 +41,9 @@ type Restore struct {
 	MayAskBroker, AllowMembers bool
 	// Force turns the refusal of a risk into a warning.
 	Force bool
+
+	isOneOfMany bool
+	chosen      chosenChanges
 }
 
 // RestorePlan is the result of PlanRestore.
@@ -55,14 +59,18 @@ const planPatience = 20 * time.Second
 // PlanRestore plans the way back to earlier offsets. It reads the offsets before the history: if a change comes in
 // between, the plan expects offsets that are gone, and Apply refuses it.
 func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan, error) {
-	id := req.Group
-	g, err := pl.readGroupToRestore(ctx, id, req.MayAskBroker)
+	g, err := pl.readGroupToRestore(ctx, req.Group, req.MayAskBroker)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkUnused(g); err != nil && !req.AllowMembers {
 		return nil, err
 	}
+	return pl.planFor(ctx, req, g)
+}
+
+func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) (*RestorePlan, error) {
+	id := req.Group
 	f := restoreFacts{Committed: g.Offsets, IsOff: pl.Inspector.IsHistoryOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) }}
 	n := pl.Inspector.Node()
 	f.IsWatching = inspect.IsWatching(n)
@@ -70,7 +78,7 @@ func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan,
 	if g.IsAtBroker {
 		patience = planPatience
 	}
-	syncErr := inspect.VerifyWatcher(ctx, n, id, patience)
+	syncErr := pl.verify(ctx, id, patience)
 	if err := pl.addEvents(ctx, req, &f); err != nil {
 		return nil, err
 	}
@@ -82,6 +90,8 @@ func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan,
 	case len(f.Events) > 0, f.IsOff:
 	case g.IsAtBroker && !inspect.IsWatching(n):
 		return nil, status.Errorf(codes.NotFound, "the broker owns group %q, which has no history: set watch.enable=true, and restart kcoord", id)
+	case g.IsMissing() && req.isOneOfMany:
+		return nil, errUnconcerned
 	case g.Code != 0:
 		return nil, inspect.GroupStatus(g.Code, id)
 	}
@@ -89,7 +99,7 @@ func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan,
 	if g.IsMissing() && req.MayAskBroker && len(f.Events) > 0 && !g.IsAtBroker {
 		g.IsAtBroker = hasEndedAtBroker(f.Events)
 	}
-	if g.IsAtBroker {
+	if g.IsAtBroker && !req.isOneOfMany {
 		f.Warnings = append(f.Warnings, inspect.SampledWarning(n)...)
 	}
 	if err := pl.addSharedHistory(id, &f); err != nil {
@@ -186,7 +196,7 @@ func (pl *Planner) topics(ctx context.Context, names []string) (map[string]resto
 	} else if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	logs, _ := pl.Broker.Ranges(ctx, names) // the plan warns of each partition that is missing here
+	logs, _ := pl.Broker.SharedRanges(ctx, names) // the plan warns of each partition that is missing here
 	topics := map[string]restoreTopic{}
 	for _, name := range names {
 		switch t, has := details[name]; {

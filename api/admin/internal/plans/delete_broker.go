@@ -1,0 +1,107 @@
+package plans
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// DeleteAtBroker deletes a group of the broker that has no members, and returns its offsets. It refuses unless the history can
+// bring them back. After an error with the code Aborted, the group may be deleted.
+func (pl *Planner) DeleteAtBroker(ctx context.Context, id string, by history.Actor) (deleted []group.OffsetChange, _ error) {
+	b, n := pl.Inspector.Brokers(), pl.Inspector.Node()
+	if b == nil {
+		return nil, inspect.AtBrokerError{ID: id}
+	}
+	g, err := pl.readGroup(ctx, id, true)
+	switch {
+	case err != nil:
+		return nil, err
+	case g.Code != 0:
+		return nil, inspect.GroupStatus(g.Code, id)
+	}
+	if err := checkUnused(g); err != nil {
+		return nil, err
+	}
+	if err := pl.saveOffsets(ctx, g); err != nil {
+		return nil, err
+	}
+	if pl.claimForBroker(ctx, id).Owner != ownership.Broker {
+		return nil, status.Errorf(codes.Unavailable, "the owner of group %q is changing: try again", id)
+	}
+
+	ctx = context.WithoutCancel(ctx)
+	p := &history.Passage{ID: rand.Uint64(), By: by}
+	n.Watcher().Announce(id, p)
+	err = cluster.DeleteGroup(ctx, b, id)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		err = nil
+	}
+	n.Watcher().Announce(id, p.Answered(err == nil))
+	_ = inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) // so that a crash cannot lose the author
+	for _, o := range g.Offsets {
+		deleted = append(deleted, group.OffsetChange{Topic: o.Topic, Partition: o.Partition, Expected: o.Offset, New: -1})
+	}
+	if err == nil && n.HasGroup(id) {
+		return deleted, status.Errorf(codes.Aborted, "the broker has deleted group %q, but it has moved to kcoord meanwhile: check it with kcoord groups describe", id)
+	}
+	return deleted, deletionStatus(id, err)
+}
+
+// saveOffsets returns nil only if the watcher has stored exactly the offsets of a group.
+func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
+	n := pl.Inspector.Node()
+	if !inspect.IsWatching(n) || !n.HasHistory() || len(g.ID) > history.MaxID {
+		return status.Errorf(codes.FailedPrecondition,
+			"kcoord keeps no history of the broker's group %q, so it could not restore it: turn on watch.enable and history.enable, or delete it with kafka-consumer-groups", g.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, planPatience)
+	defer cancel()
+	err := pl.verify(ctx, g.ID, planPatience)
+	var saved []history.Change
+	if err == nil {
+		saved, err = n.Watcher().Save(ctx, g.ID)
+	}
+	if err != nil {
+		return status.Errorf(codes.Unavailable, "group %q was not deleted, because kcoord could not store its offsets: %v", g.ID, err)
+	}
+	offsets := map[entity.TopicPartition]int64{}
+	for _, c := range saved {
+		if c.After.Offset >= 0 {
+			offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
+		}
+	}
+	if !maps.Equal(offsets, offsetsByPartition(g.Offsets)) {
+		return status.Errorf(codes.FailedPrecondition,
+			"group %q was not deleted, because the broker shows other offsets than the history: stop its consumers, and give kcoord's account the right Describe on its topics", g.ID)
+	}
+	return nil
+}
+
+// deletionStatus converts the broker's answer.
+func deletionStatus(id string, err error) error {
+	refusal, isAnswer := errors.AsType[*kerr.Error](err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
+		return status.Errorf(codes.PermissionDenied, "kcoord's account may not delete group %q: give it the right Delete on the group", id)
+	case isAnswer && !refusal.Retriable:
+		code, reason := refusalAtBroker(err)
+		return status.Errorf(code, "the broker has refused to delete group %q: %s", id, reason)
+	}
+	return status.Errorf(codes.Aborted, "kcoord cannot tell whether the broker has deleted group %q, so check it with kcoord groups describe: %v", id, topicinfo.Explain(err))
+}

@@ -1,0 +1,31 @@
+package plans
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+)
+
+// verify is like inspect.VerifyWatcher, but concurrent calls share their requests.
+func (pl *Planner) verify(ctx context.Context, id string, patience time.Duration) error {
+	n := pl.Inspector.Node()
+	if !inspect.IsWatching(n) || n.HasGroup(id) {
+		return nil
+	}
+	shared, ok := pl.verifying.Do(id, func(ids []string) verified {
+		ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+		return verified{ids, inspect.VerifyWatcher(ctx, n, inspect.ListPatience, ids...)}
+	})
+	// A failure may concern another caller's group.
+	if ok && (shared.err == nil || len(shared.ids) == 1 && patience <= inspect.ListPatience) {
+		return shared.err
+	}
+	return inspect.VerifyWatcher(ctx, n, patience, id)
+}
+
+type verified struct {
+	ids []string
+	err error
+}
