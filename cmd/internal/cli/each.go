@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
-
-	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
 const (
@@ -59,9 +57,9 @@ func each[Item, Result any](items []Item, width int, call func(Item) (Result, er
 
 // eachPlan is like Each, but sends a large plan alone. That limits kcoord's memory, and a read-only API closes a connection
 // whose overlapping requests are large.
-func eachPlan[Result any](plans []*adminpb.OffsetsPlan, call func(*adminpb.OffsetsPlan) (Result, error), use func(*adminpb.OffsetsPlan, Result, error) error) error {
+func eachPlan[Plan proto.Message, Result any](plans []Plan, call func(Plan) (Result, error), use func(Plan, Result, error) error) error {
 	for width := widthFor(len(plans)); len(plans) > 0; {
-		n := slices.IndexFunc(plans, func(plan *adminpb.OffsetsPlan) bool { return proto.Size(plan) > smallPlan })
+		n := slices.IndexFunc(plans, func(plan Plan) bool { return proto.Size(plan) > smallPlan })
 		if n < 0 {
 			n = len(plans)
 		}

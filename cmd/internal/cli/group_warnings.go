@@ -16,15 +16,16 @@ const (
 // details matches the parts in which similar warnings differ: quoted names, numbers and durations.
 var details = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\d[\w.]*`)
 
-// groupWarnings collects the warnings of a command about many groups, so that a frequent one does not hide the others.
-type groupWarnings struct {
+// GroupWarnings collects the warnings of a command about many groups, so that a frequent one does not hide the others.
+type GroupWarnings struct {
 	kinds  []*similarWarnings // in the order of their first warnings
 	byText map[string]*similarWarnings
 }
 
 type similarWarnings struct{ texts, groups []string }
 
-func (w *groupWarnings) add(group string, texts ...string) {
+// Add adds the warnings of a group.
+func (w *GroupWarnings) Add(group string, texts ...string) {
 	if w.byText == nil {
 		w.byText = map[string]*similarWarnings{}
 	}
@@ -39,7 +40,7 @@ func (w *groupWarnings) add(group string, texts ...string) {
 	}
 }
 
-func (w *groupWarnings) lines() (lines []string) {
+func (w *GroupWarnings) lines() (lines []string) {
 	for _, kind := range w.kinds {
 		if len(kind.texts) <= mostSimilar {
 			lines = append(lines, kind.texts...)
@@ -51,4 +52,5 @@ func (w *groupWarnings) lines() (lines []string) {
 	return lines
 }
 
-func (w *groupWarnings) print() { PrintWarnings(w.lines()) }
+// Print prints the warnings.
+func (w *GroupWarnings) Print() { PrintWarnings(w.lines()) }

@@ -8,12 +8,12 @@ import (
 )
 
 func TestManySimilarWarningsBecomeOne(t *testing.T) {
-	var w groupWarnings
+	var w GroupWarnings
 	for i := range 20_000 {
 		group := fmt.Sprintf("g\"%c", 'a'+i)
-		w.add(group, fmt.Sprintf("group %q got a commit %s ago", group, time.Duration(i)*time.Second))
+		w.Add(group, fmt.Sprintf("group %q got a commit %s ago", group, time.Duration(i)*time.Second))
 		if i == 2 || i == 3 {
-			w.add(group, fmt.Sprintf("group %q has members", group))
+			w.Add(group, fmt.Sprintf("group %q has members", group))
 		}
 	}
 	lines := w.lines()

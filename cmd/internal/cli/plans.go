@@ -44,15 +44,15 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 // CheckPlans returns an error if kcoord would refuse one of the plans that it has just made. In a dry run, consumers may
 // be running, so members and their newer offsets only get warnings.
 func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, isDryRun bool) error {
-	var warnings groupWarnings
-	defer warnings.print()
+	var warnings GroupWarnings
+	defer warnings.Print()
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		return eachPlan(plans, func(plan *adminpb.OffsetsPlan) (*adminpb.CheckOffsetsResponse, error) {
 			return api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: isDryRun, AllowDifferences: isDryRun}, isDryRun)
 		}, func(plan *adminpb.OffsetsPlan, resp *adminpb.CheckOffsetsResponse, err error) error {
 			if err == nil {
-				warnings.add(plan.GetGroup(), resp.GetWarnings()...)
-				warnings.add(plan.GetGroup(), newGroupWarning(plan)...)
+				warnings.Add(plan.GetGroup(), resp.GetWarnings()...)
+				warnings.Add(plan.GetGroup(), newGroupWarning(plan)...)
 			}
 			return err
 		})
@@ -152,11 +152,12 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		defer warnAtInterrupt(ctx, "waiting for the plans in flight: a second interrupt leaves their outcomes unknown")()
 		var failed *adminpb.OffsetsPlan
-		applied := 0
+		command, applied := NewCommand(len(plans)), 0
 		err := eachPlan(plans, func(plan *adminpb.OffsetsPlan) (string, error) {
 			if ctx.Err() != nil {
 				return "", errNotSent
 			}
+			plan.Command = command
 			return api.apply(context.WithoutCancel(ctx), plan)
 		}, func(plan *adminpb.OffsetsPlan, mirrorProblem string, err error) error {
 			if failed != nil && !errors.Is(err, errNotSent) {
@@ -234,10 +235,13 @@ func (a API) apply(ctx context.Context, plan *adminpb.OffsetsPlan) (mirrorProble
 }
 
 // WarnOfMirror prints a warning unless the problem is empty.
-func WarnOfMirror(group, problem string) {
-	if problem != "" {
-		PrintWarnings([]string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)})
+func WarnOfMirror(group, problem string) { PrintWarnings(mirrorWarning(group, problem)) }
+
+func mirrorWarning(group, problem string) []string {
+	if problem == "" {
+		return nil
 	}
+	return []string{fmt.Sprintf("the broker may still have the old offsets of group %q, and they would return if kcoord were lost: %s", group, problem)}
 }
 
 // PrintPlan prints a plan as a table, or as the data that kcoord offsets apply reads.
@@ -253,21 +257,32 @@ func PrintPlan(a *AdminFlags, plan *adminpb.OffsetsPlan) error {
 		place = " at the broker"
 	}
 	fmt.Printf("Plan for group %s%s:\n", table.Plain(plan.GetGroup()), place)
-	hasNotes := false
-	for _, c := range plan.GetChanges() {
-		hasNotes = hasNotes || c.GetNote() != ""
+	return a.PrintTable(PlanTable([]*adminpb.OffsetsPlan{plan}, false), "no changes")
+}
+
+// PlanTable returns the changes of some plans.
+func PlanTable(plans []*adminpb.OffsetsPlan, namesGroups bool) *table.Table {
+	header := []string{"GROUP", "TOPIC", ">PARTITION", ">CURRENT-OFFSET", ">NEW-OFFSET"}
+	hasNotes := func(plan *adminpb.OffsetsPlan) bool {
+		return slices.ContainsFunc(plan.GetChanges(), func(c *adminpb.OffsetChange) bool { return c.GetNote() != "" })
 	}
-	header := []string{"TOPIC", ">PARTITION", ">CURRENT-OFFSET", ">NEW-OFFSET"}
-	if hasNotes {
+	if slices.ContainsFunc(plans, hasNotes) {
 		header = append(header, "NOTE")
 	}
-	t := table.New(header...)
-	for _, c := range plan.GetChanges() {
-		to := "delete"
-		if c.New != nil {
-			to = FormatOptional(c.New)
-		}
-		t.Row(c.GetTopic(), strconv.Itoa(int(c.GetPartition())), FormatOptional(c.Current), to, c.GetNote())
+	first := 1
+	if namesGroups {
+		first = 0
 	}
-	return a.PrintTable(t, "no changes")
+	t := table.New(header[first:]...)
+	for _, plan := range plans {
+		for _, c := range plan.GetChanges() {
+			to := "delete"
+			if c.New != nil {
+				to = FormatOptional(c.New)
+			}
+			row := []string{plan.GetGroup(), c.GetTopic(), strconv.Itoa(int(c.GetPartition())), FormatOptional(c.Current), to, c.GetNote()}
+			t.Row(row[first:]...)
+		}
+	}
+	return t
 }

@@ -1,20 +1,19 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -33,7 +32,7 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	t := table.New("GROUP", "STATE", ">OFFSETS")
 	for _, g := range resp.GetGroups() {
 		offsets := strconv.Itoa(len(g.GetOffsets()))
-		if g.GetAtBroker() { // kcoord has not asked the broker
+		if g.GetAtBroker() && g.GetErrorCode() != 0 {
 			offsets = "-"
 		}
 		t.Row(g.GetGroup(), formatState(g), offsets)
@@ -42,7 +41,7 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return err
 	}
 	if !d.Yes {
-		if err := checkDeletable(ctx, a, resp.GetGroups()); err != nil {
+		if err := checkDeletable(resp.GetGroups()); err != nil {
 			return err
 		}
 	}
@@ -60,7 +59,7 @@ func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*admin
 	for groups := range slices.Chunk(d.Groups, groupsPerCall) {
 		var resp *adminpb.DescribeGroupsResponse
 		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-			resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true})
+			resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true})
 			return err
 		})
 		if err != nil {
@@ -74,52 +73,49 @@ func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*admin
 // delete deletes each group that can be deleted.
 func (d *deleteCommand) delete(ctx context.Context, a *cli.AdminFlags) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		command := cli.NewCommand(len(d.Groups))
+		var requests []*adminpb.DeleteGroupRequest
+		for _, id := range d.Groups {
+			requests = append(requests, &adminpb.DeleteGroupRequest{Group: id, Broker: true, Command: command})
+		}
 		var errs []error
 		var deleted []string
-		for _, g := range d.Groups {
-			resp, err := cli.Call(ctx, api.DeleteGroup, &adminpb.DeleteGroupRequest{Group: g})
-			cli.WarnOfMirror(g, resp.GetMirrorProblem())
+		stopped := cli.ChangeEach(ctx, "deleting groups", requests, func(ctx context.Context, req *adminpb.DeleteGroupRequest) (string, error) {
+			resp, err := cli.Call(ctx, api.DeleteGroup, req)
+			return resp.GetMirrorProblem(), err
+		}, func(req *adminpb.DeleteGroupRequest, err error) {
 			if err != nil {
 				errs = append(errs, a.ConvertError(err))
 			} else {
-				deleted = append(deleted, table.Plain(g))
+				deleted = append(deleted, table.Plain(req.GetGroup()))
 			}
-			if status.Code(err) == codes.DeadlineExceeded {
-				break
-			}
+		})
+		err := cli.JoinMany(errs, "have failed")
+		if untried := len(requests) - len(errs) - len(deleted); untried > 0 {
+			err = fmt.Errorf("deleted %d of %d groups, and did not try %d: %w", len(deleted), len(requests), untried, a.ConvertError(stopped))
 		}
 		switch {
-		case errs == nil:
+		case err == nil:
 			return a.PrintNote("Deleted.")
 		case deleted == nil:
-			return cli.JoinErrors(errs)
+			return err
 		}
-		return cli.JoinErrors(append(errs, a.PrintNote("Deleted: "+strings.Join(deleted, ", ")+".")))
+		return cmp.Or(a.PrintNote("Deleted: "+strings.Join(deleted, ", ")+"."), err)
 	})
 }
 
-// checkDeletable returns an error that names the groups that cannot be deleted, or nil.
-func checkDeletable(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.DescribedGroup) error {
-	var node *adminpb.DescribeNodeResponse
-	if slices.ContainsFunc(groups, (*adminpb.DescribedGroup).GetAtBroker) {
-		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-			node, err = api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{})
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
+// checkDeletable returns an error if some groups cannot be deleted.
+func checkDeletable(groups []*adminpb.DescribedGroup) error {
 	var errs []error
 	for _, g := range groups {
-		if g.GetAtBroker() && node.GetWatchesOnly() {
-			errs = append(errs, usererror.Errorf("the broker owns group %q: use Kafka's tool kafka-consumer-groups on it", g.GetGroup()))
-			continue
-		}
-		if len(g.GetMembers()) > 0 {
+		switch {
+		case g.GetAtBroker() && g.GetType() == "share":
+			errs = append(errs, cli.Refuse(fmt.Errorf("group %q is a share group, which kcoord cannot restore: use kafka-share-groups", g.GetGroup())))
+		case len(g.GetMembers()) > 0:
 			errs = append(errs, cli.Refuse(errors.New(admin.InUse(g.GetGroup(), g.GetState(), g.GetMembers()))))
+		default:
+			errs = append(errs, groupError(g))
 		}
-		errs = append(errs, groupError(g))
 	}
-	return cli.JoinErrors(errs)
+	return cli.JoinMany(errs, "cannot be deleted")
 }

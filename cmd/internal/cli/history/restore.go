@@ -10,13 +10,13 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 // restoreFlags are the flags of the commands that bring offsets back.
 type restoreFlags struct {
-	Group string   `arg:"" help:"Group id."`
 	Topic []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Change only this topic, optionally with partitions. May be repeated."`
 	Force bool     `help:"Make the plan even if a topic may have been created again, the history does not cover the time, or a Streams application has lost its state. Consumers may then skip records."`
 	cli.ChangeFlags
@@ -24,54 +24,91 @@ type restoreFlags struct {
 
 // Undo is kcoord offsets undo.
 type Undo struct {
+	groupFlags
 	restoreFlags
-	Event string `placeholder:"TIME" help:"Reverse the change at this time, as kcoord offsets history prints it. The default is the latest change."`
+	Event string `xor:"time" placeholder:"TIME" help:"Reverse the change at this time, as kcoord offsets history prints it. The default is the latest change."`
+	Since string `xor:"time" placeholder:"TIME" help:"For many groups: reverse all changes from this time on, for example 2026-09-01T12:00:00Z, or 2h for two hours ago."`
+	Until string `placeholder:"TIME" help:"With --since: reverse only the changes up to this time."`
 }
 
-// Run reverses a change of a group's offsets.
+// Run reverses a change of offsets.
 func (u *Undo) Run(ctx context.Context, a *cli.AdminFlags) error {
-	if u.Event == "" {
-		return u.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}})
-	}
-	at, err := cli.ParsePast("--event", u.Event, time.Now())
-	if err != nil {
+	event, eventErr := optionalTime("--event", u.Event)
+	since, sinceErr := optionalTime("--since", u.Since)
+	until, untilErr := optionalTime("--until", u.Until)
+	switch err := cmp.Or(u.check(), eventErr, sinceErr, untilErr); {
+	case err != nil:
 		return err
+	case until != 0 && (since == 0 || since > until):
+		return usererror.Errorf("--until needs --since with an earlier time")
+	case since != 0 && u.Group != nil:
+		return usererror.Errorf("--since needs --all-groups or --pattern: for one group, choose the change with --event")
 	}
-	return u.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: at}})
+	req := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}
+	if event != 0 {
+		req.Target = &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: event}
+	}
+	if u.Group != nil {
+		return u.restore(ctx, a, *u.Group, req)
+	}
+	return u.restoreMany(ctx, a, &adminpb.PlanRestoresRequest{Each: req, Patterns: u.Pattern, SinceMs: since, UntilMs: until})
+}
+
+// optionalTime returns 0 for an empty value.
+func optionalTime(flag, value string) (millis int64, _ error) {
+	if value == "" {
+		return 0, nil
+	}
+	return cli.ParsePast(flag, value, time.Now())
 }
 
 // RestoreOffsets is kcoord offsets restore.
 type RestoreOffsets struct {
 	At string `required:"" placeholder:"TIME" help:"Restore the last known offsets before this time, for example 2026-09-01T12:00:00Z, or 2h for two hours ago. The default time zone is UTC."`
+	groupFlags
 	restoreFlags
 }
 
 // Run restores the offsets of an earlier time.
 func (r *RestoreOffsets) Run(ctx context.Context, a *cli.AdminFlags) error {
 	at, err := cli.ParsePast("--at", r.At, time.Now())
-	if err != nil {
+	if err := cmp.Or(r.check(), err); err != nil {
 		return err
 	}
-	return r.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_AtMs{AtMs: at}})
+	req := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_AtMs{AtMs: at}}
+	if r.Group != nil {
+		return r.restore(ctx, a, *r.Group, req)
+	}
+	return r.restoreMany(ctx, a, &adminpb.PlanRestoresRequest{Each: req, Patterns: r.Pattern})
 }
 
 // RestoreGroup is kcoord groups restore.
-type RestoreGroup struct{ restoreFlags }
+type RestoreGroup struct {
+	Group string `arg:"" help:"Group id."`
+	restoreFlags
+}
 
 // Run restores the offsets of a deleted or expired group.
 func (r *RestoreGroup) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return r.restore(ctx, a, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}})
+	return r.restore(ctx, a, r.Group, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}})
+}
+
+// complete adds the flags to a request.
+func (f *restoreFlags) complete(req *adminpb.PlanRestoreRequest) (err error) {
+	req.AllowMembers, req.Broker, req.Force = f.DryRun, true, f.Force
+	req.Partitions, err = cli.ParseTopics(f.Topic)
+	return err
 }
 
 // restore prints a plan with its warnings, and applies it if that is confirmed. As data, it prints only the plan, so that
 // kcoord offsets apply can read it.
-func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanRestoreRequest) (err error) {
-	req.Group, req.AllowMembers, req.Broker, req.Force = f.Group, f.DryRun, true, f.Force
-	if req.Partitions, err = cli.ParseTopics(f.Topic); err != nil {
+func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, group string, req *adminpb.PlanRestoreRequest) error {
+	req.Group = group
+	if err := f.complete(req); err != nil {
 		return err
 	}
 	var resp *adminpb.PlanRestoreResponse
-	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		resp, err = api.PlanRestore(ctx, req)
 		return cmp.Or(printCandidates(a, err), err)
 	})
