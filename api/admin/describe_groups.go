@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // maxRecalled is the highest number of groups in a request for which DescribeGroups reads the history.
@@ -49,7 +51,8 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 		if awaitJudge != nil && found.Code == 0 {
 			l := inspect.Listed{Listed: group.Listed{ID: found.ID, Type: found.Type}, IsAtBroker: found.IsAtBroker}
 			annotate(&l)
-			resp.Groups[i].Findings = findingMessages(awaitJudge().FindingsOf(&l, &details[i]))
+			judge := awaitJudge()
+			addFindings(resp.Groups[i], judge.VerdictOf(&l, &details[i]), judge.Rules)
 		}
 	}
 	return resp, nil
@@ -132,6 +135,15 @@ func pastRebalance(ctx context.Context, n *coordinator.Node, g *inspect.Group) *
 		return nil
 	}
 	return groupEvent(events[0]).GetRebalance().GetRebalance()
+}
+
+// addFindings also says which rules apply to the group and its topics.
+func addFindings(m *adminpb.DescribedGroup, v lags.Verdict, rules lag.Rules) {
+	m.Findings, m.CatchUpSeconds = findingMessages(v.Findings()), v.CatchUpSeconds()
+	m.Ignored, m.LateAfterSeconds = unlessZero(v.Rule().IsIgnored), unlessZero(v.Rule().LateAfter.Seconds())
+	for _, o := range slices.Concat(m.Offsets, m.Uncommitted) {
+		o.Ignored = unlessZero(rules.IgnoresTopic(o.GetTopic()))
+	}
 }
 
 func addDetails(m *adminpb.DescribedGroup, d *lags.Details) {

@@ -41,7 +41,7 @@ func (s *lagService) ListGroupLag(ctx context.Context, req *adminpb.ListGroupLag
 // SurveyGroups returns a page of groups, with totals and findings for all of them.
 func (s *lagService) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroupsRequest) (*adminpb.SurveyGroupsResponse, error) {
 	v, err := s.lags.Survey(ctx, lags.Query{
-		Sort: req.GetSort(), Skip: int(req.GetSkip()), Limit: int(req.GetLimit()),
+		Sort: req.GetSort(), FindingsFirst: req.GetFindingsFirst(), Skip: int(req.GetSkip()), Limit: int(req.GetLimit()),
 		State: req.GetState(), Owner: req.GetOwner(), Topic: req.GetTopic(), Search: req.GetSearch(), ReadersOf: req.GetTopics(),
 	})
 	if err != nil {
@@ -84,7 +84,7 @@ func surveyMessage(in *inspect.Inspector, v *lags.Survey) *adminpb.SurveyGroupsR
 		Unmirrored: worst(&v.Unmirrored), Lost: worst(&v.Lost), Unknown: worst(&v.Unknown), Readers: map[string]*adminpb.GroupFindings{},
 		Totals: &adminpb.GroupTotals{
 			Groups: v.Totals.Groups, BrokerGroups: v.Totals.AtBroker, GroupsWithMembers: v.Totals.WithMembers, GroupsWithLag: v.Totals.WithLag,
-			LateGroups: v.Totals.Late, UnjudgedGroups: v.Totals.Unjudged, Members: v.Totals.Members, Lag: v.Totals.Lag,
+			LateGroups: v.Totals.Late, UnjudgedGroups: v.Totals.Unjudged, IgnoredGroups: v.Totals.Ignored, Members: v.Totals.Members, Lag: v.Totals.Lag,
 		},
 	}
 	for topic, readers := range v.Readers {
@@ -115,6 +115,7 @@ func addVerdict(m *adminpb.ListedGroup, v lags.Verdict) {
 	m.UncommittedPartitions = int32(g.Uncommitted)
 	m.UnknownPartitions = unlessZero(int32(g.BeyondEnd + g.WithoutEnd + g.WithoutAge))
 	m.Findings = findingMessages(v.Findings())
+	m.Ignored, m.CatchUpSeconds = unlessZero(v.Rule().IsIgnored), v.CatchUpSeconds()
 }
 
 func findingMessages(findings []lags.Finding) (all []*adminpb.Finding) {

@@ -41,7 +41,7 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	}
 	slices.SortFunc(own, func(a, b group.Listed) int { return strings.Compare(a.ID, b.ID) })
 	resp := &adminpb.ListGroupsResponse{NextPage: nextPage, MirrorOff: g.inspector.HasOwners && !g.inspector.HasMirror()}
-	judge := lags.Judge{Node: g.inspector.Node()}
+	judge := lags.Judge{Node: g.inspector.Node(), Rules: g.lags.Cache.Rules()}
 	if req.GetLag() {
 		resp.Judged = unlessZero(judge.Node != nil)
 		if judge.Snapshot, err = g.awaitLag(ctx, req, resp, began); err != nil {

@@ -101,6 +101,7 @@ func New(o Options) *Server {
 	if broker.logs != nil {
 		tracker := broker.logs.Accidents
 		tracker.Log, tracker.Node, inspector.CheckCommits = o.Log, o.node, tracker.CheckCommits
+		tracker.Rules = groupLags.Cache.Rules
 		if o.Metrics != nil {
 			o.Metrics.MustRegister(tracker.Counter)
 			go tracker.Run(running)

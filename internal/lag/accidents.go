@@ -21,10 +21,11 @@ func (a *Accident) addTo(f *diagnosis.Facts) {
 }
 
 // Gone returns the groups that were recently deleted or have expired, in any order. They are not among the Groups.
+// It leaves out ignored groups.
 func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
 	return func(yield func(string, diagnosis.Kind) bool) {
 		for id, a := range s.evidence.Gone {
-			if !yield(id, a.Reset.Kind()) {
+			if !s.rules.Of(id).IsIgnored && !yield(id, a.Reset.Kind()) {
 				return
 			}
 		}
@@ -34,7 +35,7 @@ func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
 // FactsOfGone returns the facts of a group if it is a result of Gone.
 func (s *Snapshot) FactsOfGone(id string) (f diagnosis.Facts, isGone bool) {
 	a := s.evidence.Gone[id]
-	if a == nil {
+	if a == nil || s.rules.Of(id).IsIgnored {
 		return f, false
 	}
 	return diagnosis.Facts{Group: id, Past: diagnosis.Past{Reset: a.Reset}}, true

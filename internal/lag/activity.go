@@ -1,21 +1,42 @@
 package lag
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // activity is the part of a Scanned that a Group keeps. Times are in milliseconds since 1970, and 0 if unknown.
 type activity struct {
 	IsAtBroker bool
 	isShare    bool
 	Members    int
+	Rule       Rule
+	state      int64 // an index of states
 
 	committed, rebalanced, rebalancingSince, retainedSince int64
 }
 
-func activityOf(g *Scanned) activity {
+// states has the values of Scanned.State.
+var states = []string{"", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}
+
+func activityOf(g *Scanned, rule Rule) activity {
 	if !g.Active.IsZero() {
 		g.Members, g.Rebalanced = max(g.Members, 1), g.Active
 	}
-	return activity{g.IsAtBroker, g.IsShare, g.Members, millis(g.Committed), millis(g.Rebalanced), millis(g.RebalancingSince), millis(g.RetainedSince)}
+	return activity{
+		IsAtBroker: g.IsAtBroker, isShare: g.IsShare, Members: g.Members, Rule: rule, state: int64(max(slices.Index(states, g.State), 0)),
+		committed: millis(g.Committed), rebalanced: millis(g.Rebalanced), rebalancingSince: millis(g.RebalancingSince), retainedSince: millis(g.RetainedSince),
+	}
+}
+
+func (a *activity) audience() audience {
+	switch {
+	case a.Rule.IsIgnored:
+		return ignoredGroups
+	case a.IsAtBroker:
+		return brokerGroups
+	}
+	return ownGroups
 }
 
 // Committed returns the time of the latest commit, or the zero time.
@@ -32,17 +53,24 @@ func (a *activity) RetainedSince() time.Time { return timeOf(a.retainedSince) }
 
 // appendTo appends the numbers that readActivity reads. The commit time is relative to base, so that a recent one is short.
 func (a *activity) appendTo(v *varints, base int64) {
-	members := int64(a.Members) << 2
+	members := int64(a.Members) << 3
 	if a.IsAtBroker {
 		members |= 1
 	}
 	if a.isShare {
 		members |= 2
 	}
-	v.add(members, base-a.committed, a.rebalanced, a.rebalancingSince, a.retainedSince)
+	if a.Rule.IsIgnored {
+		members |= 4
+	}
+	v.add(members, a.Rule.LateAfter.Milliseconds(), a.state, base-a.committed, a.rebalanced, a.rebalancingSince, a.retainedSince)
 }
 
 func readActivity(v *varints, base int64) activity {
 	members := v.next()
-	return activity{members&1 != 0, members&2 != 0, int(members >> 2), base - v.next(), v.next(), v.next(), v.next()}
+	return activity{
+		IsAtBroker: members&1 != 0, isShare: members&2 != 0, Members: int(members >> 3),
+		Rule: Rule{IsIgnored: members&4 != 0, LateAfter: duration(v.next())}, state: v.next(),
+		committed: base - v.next(), rebalanced: v.next(), rebalancingSince: v.next(), retainedSince: v.next(),
+	}
 }

@@ -26,7 +26,8 @@ type Cache struct {
 	SkipAges       bool // compute only the lag in records
 
 	mu      sync.Mutex
-	latest  *run // nil: none has finished, or it is too old
+	rules   *Rules // nil: the defaults
+	latest  *run   // nil: none has finished, or it is too old
 	running *run
 	started int // the number of runs so far
 	expiry  *time.Timer
@@ -42,6 +43,23 @@ type run struct {
 	result     *Snapshot
 	took       time.Duration
 	reuseUntil time.Time
+}
+
+// SetRules sets the rules of later computations.
+func (c *Cache) SetRules(r Rules) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rules = &r
+}
+
+// Rules returns the current rules.
+func (c *Cache) Rules() Rules {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.rules == nil {
+		return Rules{}
+	}
+	return *c.rules
 }
 
 // Fresh returns a result that is newer than the call.
@@ -157,7 +175,7 @@ func (c *Cache) finish(r *run) {
 	if previous == nil || previous.isSmall() {
 		workers = 2 // scrapes wait for this result
 	}
-	r.result = compute(r.source, previous, workers, c.KeepPartitions, !c.SkipAges)
+	r.result = compute(r.source, previous, c.Rules(), workers, c.KeepPartitions, !c.SkipAges)
 	r.took = time.Since(r.result.Began)
 	reuse := reuseFactor * r.took
 	r.reuseUntil = time.Now().Add(reuse)

@@ -23,7 +23,7 @@ type Source interface {
 	// shards may be scanned at once. After an error, the visited groups count nevertheless.
 	Scan(shard int, visit func(Scanned)) error
 	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
-	// nevertheless. Two calls may run at once.
+	// nevertheless. Several calls may run at once.
 	Ranges(topics []string) (Ranges, error)
 	// Lines answers queries about the timestamps of records, like timeline.Finder.
 	Lines([]timeline.Query) []*timeline.Line
@@ -34,6 +34,7 @@ type Scanned struct {
 	ID         string
 	IsAtBroker bool
 	Members    int
+	State      string   // only of kcoord's groups with members
 	Offsets    []Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
 	Readers    []Member // one for each member
 	// Unjudged says why the offsets are unknown, or is empty.
@@ -87,9 +88,11 @@ type Ranges = map[string]map[int32]Range
 type computation struct {
 	*Snapshot
 
-	mu      sync.Mutex       // guards indexes, isOwn and the Snapshot while workers run
-	indexes map[string]int64 // of Snapshot.topics
-	isOwn   []bool           // a group of kcoord has the topic, by its index
+	mu        sync.Mutex       // guards indexes, audiences and the Snapshot while workers run
+	indexes   map[string]int64 // of Snapshot.topics, or ignoredTopic
+	audiences []audience       // by the index of the topic
+
+	rangeErrors [audienceCount]error
 
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
@@ -98,6 +101,19 @@ type computation struct {
 
 	hasDeletions bool // some log starts above 0
 }
+
+// audience is the most important kind of group that has a topic.
+type audience int
+
+const (
+	ignoredGroups audience = iota
+	brokerGroups
+	ownGroups
+	audienceCount
+)
+
+// ignoredTopic stands for the index of a topic that the rules leave out.
+const ignoredTopic = -1
 
 // log is a partition whose range is known.
 type log struct {
@@ -115,13 +131,15 @@ func (c *computation) log(topic, partition int64) *log {
 }
 
 // Compute computes the lag once, without a Cache. The result has no trends.
-func Compute(source Source, hasAges bool) *Snapshot { return compute(source, nil, 1, false, hasAges) }
+func Compute(source Source, rules Rules, hasAges bool) *Snapshot {
+	return compute(source, nil, rules, 1, false, hasAges)
+}
 
 // compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
 // result has no groups, and says why.
-func compute(source Source, previous *Snapshot, workers int, keepPartitions, hasAges bool) *Snapshot {
+func compute(source Source, previous *Snapshot, rules Rules, workers int, keepPartitions, hasAges bool) *Snapshot {
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
-	c.unjudged = map[string]string{}
+	c.rules, c.unjudged = rules, map[string]string{}
 	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
 		clear(c.shards) // they may contain offsets instead of lags
 		c.GroupsUnknown, c.EndsUnknown, c.UnreadShards = err, err, len(c.shards)
@@ -185,41 +203,31 @@ func (c *computation) setLogs(byName Ranges) {
 	}
 }
 
-// findRanges asks separately for the topics that only the broker's groups read, so that their failures do not affect
-// kcoord's groups. It fails only after a panic.
+// findRanges asks separately for the topics of each audience, so that their failures do not affect more important groups.
+// It fails only after a panic.
 func (c *computation) findRanges(source Source) (Ranges, error) {
 	var (
-		own, others    []string
-		all, ownRanges Ranges
+		topics [audienceCount][]string
+		found  [audienceCount]Ranges
 	)
-	for i, name := range c.topics {
-		if c.isOwn[i] {
-			own = append(own, name)
-		} else {
-			others = append(others, name)
-		}
+	for i, of := range c.audiences {
+		topics[of] = append(topics[of], c.topics[i])
 	}
-	err := divide(2, 2, func(_, i int) {
-		if i == 0 {
-			ownRanges, c.EndsUnknown = source.Ranges(own)
-		} else if len(others) > 0 {
-			all, c.BrokerEndsUnknown = source.Ranges(others)
+	err := divide(len(topics), len(topics), func(_, i int) {
+		if audience(i) == ownGroups || len(topics[i]) > 0 {
+			found[i], c.rangeErrors[i] = source.Ranges(topics[i])
 		}
 	})
-	if all == nil {
-		return ownRanges, err
+	c.EndsUnknown, c.BrokerEndsUnknown = c.rangeErrors[ownGroups], c.rangeErrors[brokerGroups]
+	all := Ranges{}
+	for _, some := range found {
+		maps.Copy(all, some)
 	}
-	maps.Copy(all, ownRanges)
 	return all, err
 }
 
 // lacksEnds reports whether a partition of a topic may exist although it has no range.
-func (c *computation) lacksEnds(topic int64) bool {
-	if c.isOwn[topic] {
-		return c.EndsUnknown != nil
-	}
-	return c.BrokerEndsUnknown != nil
-}
+func (c *computation) lacksEnds(topic int64) bool { return c.rangeErrors[c.audiences[topic]] != nil }
 
 // divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
 func divide(n, workers int, do func(worker, i int)) error {
@@ -287,8 +295,9 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	err := source.Scan(i, func(g Scanned) {
 		groups = append(groups, position{g.ID, len(data)})
 		work += 1 + len(g.Offsets)
-		entries = c.entriesOf(&g, entries)
-		c.appendEntries(&data, activityOf(&g), entries)
+		a := activityOf(&g, c.rules.Of(g.ID))
+		entries = c.entriesOf(&g, a.audience(), entries)
+		c.appendEntries(&data, a, entries)
 	})
 	if errors.Is(err, panics.ErrRecovered) { // the last group may be incomplete
 		groups, data = nil, nil
@@ -314,15 +323,21 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	return shard{groups: groups, data: data}
 }
 
-func (c *computation) index(topic string, isOwn bool) int64 {
+func (c *computation) index(topic string, of audience) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i, isKnown := c.indexes[topic]
 	if !isKnown {
-		i = int64(len(c.topics))
-		c.indexes[topic], c.topics, c.isOwn = i, append(c.topics, topic), append(c.isOwn, false)
+		i = ignoredTopic
+		if !c.rules.IgnoresTopic(topic) {
+			i = int64(len(c.topics))
+			c.topics, c.audiences = append(c.topics, topic), append(c.audiences, of)
+		}
+		c.indexes[topic] = i
 	}
-	c.isOwn[i] = c.isOwn[i] || isOwn
+	if i != ignoredTopic {
+		c.audiences[i] = max(c.audiences[i], of)
+	}
 	return i
 }
 

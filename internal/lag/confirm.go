@@ -160,7 +160,7 @@ func (c *computation) confirmStalls(source Rereader, previous checks) checks {
 	for i, s := range c.shards {
 		for _, p := range s.groups {
 			g := s.group(p, c.topics)
-			if !g.IsLate() {
+			if !g.IsOverdue() || g.Rule.IsIgnored {
 				continue
 			}
 			if f := c.Facts(&g); diagnosis.IsStalled(&f, g.At()) {

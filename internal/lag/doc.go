@@ -10,6 +10,9 @@
 // partitions that no member has also count as unassigned: see role. A partition whose lag is unknown is counted,
 // and never makes a group's age 0.
 //
+// Rules leave out topics, and mark groups as ignored. Such a group has a lag, but never makes a Snapshot incomplete. A group's own
+// time only affects its diagnosis: the facts are gathered from diagnosis.Late on.
+//
 // The lag in seconds comes from package timeline. Trends, stalls and the arrivals of records come from a comparison with
 // the previous computation, so they are only known while readers keep asking. For findings, a timestamp counts only if it agrees with
 // the record's arrival.

@@ -34,16 +34,16 @@ const (
 )
 
 // entriesOf returns the partitions that a group has an offset in, is assigned, or subscribes to. It reuses the memory of spare.
-func (c *computation) entriesOf(g *Scanned, spare []entry) []entry {
+func (c *computation) entriesOf(g *Scanned, of audience, spare []entry) []entry {
 	if g.Unjudged != "" {
-		c.setUnjudged(g.ID, g.Unjudged)
+		c.setUnjudged(g.ID, of, g.Unjudged)
 		return spare[:0]
 	}
 	entries, s := spare[:0], SubscriptionOf(g.Readers)
 	var topic int64
 	for i, o := range g.Offsets {
 		if i == 0 || o.Topic != g.Offsets[i-1].Topic {
-			topic = c.index(o.Topic, !g.IsAtBroker)
+			topic = c.index(o.Topic, of)
 		}
 		p := entity.PartitionOf(o.Topic, o.Partition)
 		if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(p)) {
@@ -51,21 +51,25 @@ func (c *computation) entriesOf(g *Scanned, spare []entry) []entry {
 		}
 	}
 	if len(g.Readers) == 0 {
-		return entries
+		return withoutIgnored(entries)
 	}
 	if s.LacksAssignment(len(entries) > 0) {
-		c.setUnjudged(g.ID, lacksAssignment)
+		c.setUnjudged(g.ID, of, lacksAssignment)
 	}
 	for _, p := range s.AssignedWithoutOffset(g.Offsets) {
-		entries = append(entries, entry{topic: c.index(p.Topic, !g.IsAtBroker), partition: int64(p.Number), offset: Uncommitted})
+		entries = append(entries, entry{topic: c.index(p.Topic, of), partition: int64(p.Number), offset: Uncommitted})
 	}
 	if s.knowsAssigned {
 		for _, name := range s.Topics() {
-			entries = append(entries, entry{topic: c.index(name, !g.IsAtBroker), offset: Uncommitted, role: roleRest})
+			entries = append(entries, entry{topic: c.index(name, of), offset: Uncommitted, role: roleRest})
 		}
 	}
 	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(a.topic, b.topic) })
-	return entries
+	return withoutIgnored(entries)
+}
+
+func withoutIgnored(entries []entry) []entry {
+	return slices.DeleteFunc(entries, func(e entry) bool { return e.topic == ignoredTopic })
 }
 
 const lacksAssignment = "kcoord does not know which partitions its members have. " +
@@ -81,7 +85,10 @@ func (s *Subscription) roleOf(p entity.TopicPartition) role {
 	return roleRead
 }
 
-func (c *computation) setUnjudged(id, reason string) {
+func (c *computation) setUnjudged(id string, of audience, reason string) {
+	if of == ignoredGroups {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unjudged[id], c.HasUnknown = reason, true

@@ -28,6 +28,7 @@ type Evidence struct {
 	Accidents, Gone map[string]*Accident // of the groups that exist, and of the others
 	MirrorProblems  map[string]string
 	Rebalancing     map[string]Rebalancing // only the broker's groups
+	States          map[string]string      // of the broker's groups with members
 	// Failure says why these facts may be incomplete for any group, or is nil.
 	Failure error
 	// SharesUnknown says why the snapshot lacks share groups, or is nil.
@@ -85,6 +86,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: int(g.withoutWait), Unreadable: int(g.unreadable),
 		Waited: duration(g.waited), Arriving: g.arriving, NeverAssigned: g.neverAssigned, Unjudged: s.unjudged[g.ID],
 	}
+	f.IsIgnored, f.LateAfter = g.Rule.IsIgnored, g.Rule.LateAfter
 	f.PendingBlocker, f.Bootstrap = e.PendingBlockers[g.ID], e.Bootstrap
 	stall := s.stalls[g.ID]
 	f.MayHaveMoved = stall.isRefuted || stall.failure != nil
@@ -97,6 +99,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 	}
 	if f.Trend, f.HasTrend = g.Change(); f.HasTrend {
 		f.TrendSince = timeOf(g.older.at)
+		f.Advance = float64(g.offsets-g.older.offsets) * 60_000 / float64(g.now-g.older.at)
 		f.TrendPause = float64(g.sample().pause-g.older.pause) / float64(g.now-g.older.at)
 	}
 	offsets, retained := e.OwnRetention, g.retainedSince
@@ -128,6 +131,22 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		f.OffsetRetention = diagnosis.Retention{Since: timeOf(retained), Time: offsets.Time, Unknown: offsets.Unknown}
 	}
 	return f
+}
+
+// State returns Kafka's name for the state of a group, or "" if it is unknown.
+func (s *Snapshot) State(g *Group) string {
+	if state := s.evidence.States[g.ID]; state != "" && g.IsAtBroker {
+		return state
+	}
+	if g.Members == 0 && s.KnowsMembers(g) {
+		return "Empty"
+	}
+	return states[g.state]
+}
+
+// KnowsMembers reports whether g.Members is current and exact. A missing right can hide the members of a group at the broker.
+func (s *Snapshot) KnowsMembers(g *Group) bool {
+	return !g.IsAtBroker || g.watchProblem == nil && s.unjudged[g.ID] == ""
 }
 
 // firstToExpire returns the retention of the late topic whose waiting records are deleted first.

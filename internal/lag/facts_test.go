@@ -94,7 +94,7 @@ func TestLostSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const unknown = -1
 		c, s := &Cache{}, &steadySource{began: time.Now(), start: 2000}
-		for minute, step := range []struct{ offset, since int64 }{{1000, unknown}, {1000, 0}, {1000, 0}, {3000, unknown}, {1000, 4}, {1500, 4}} {
+		for minute, step := range []struct{ offset, since int64 }{{1000, unknown}, {1000, unknown}, {1000, unknown}, {3000, unknown}, {1000, 4}, {1500, 4}} {
 			s.group = Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.offset, 0}}}
 			got, since := findingOf(t, c, s), int64(unknown)
 			if !got.Since.IsZero() {
@@ -106,4 +106,25 @@ func TestLostSince(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 	})
+}
+
+// TestCatchUp has a consumer that begins 3000 seconds behind.
+func TestCatchUp(t *testing.T) {
+	for _, tc := range []struct{ speed, commitsEvery, doneAt int64 }{{3, 5, 1500}, {1, 7, 0}, {1, 100, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			c, s := &Cache{}, &steadySource{began: time.Now()}
+			for now := int64(0); now < 300; now += 15 {
+				at := now - now%tc.commitsEvery
+				committed, offset := s.began.Add(time.Duration(at)*time.Second), 600+at*tc.speed
+				s.group = Scanned{ID: "g", Members: 1, Committed: committed, Offsets: []Offset{{"t", 0, offset, committed.UnixMilli()}, {"t", 1, offset, committed.UnixMilli()}}}
+				snapshot := c.Fresh(t.Context(), s)
+				g, _ := snapshot.Find(0, "g")
+				left, isKnown := diagnosis.CatchUp(new(snapshot.Facts(&g)), g.At())
+				if isKnown != (now > 0 && tc.doneAt > 0) || isKnown && left.Round(time.Second) != time.Duration(tc.doneAt-now)*time.Second {
+					t.Errorf("%+v after %d s: %v, %t", tc, now, left, isKnown)
+				}
+				time.Sleep(15 * time.Second)
+			}
+		})
+	}
 }

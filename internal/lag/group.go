@@ -1,7 +1,6 @@
 package lag
 
 import (
-	"cmp"
 	"iter"
 	"time"
 
@@ -33,6 +32,7 @@ type Group struct {
 	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
 	arriving    int64 // records per minute, in the late partitions
 
+	offsets       int64 // the sum of Topic.OffsetSum
 	unassigned    int64 // the sum of Topic.Unassigned
 	neverAssigned int64 // the part of it in partitions without an offset
 
@@ -43,7 +43,7 @@ type Group struct {
 	stillSince   int64 // when the slowest offset last moved or the group got members, or later
 	triedSince   int64 // for diagnosis.Partition.TriedSince; 0: none
 	waitingSince int64 // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
-	lostSince    int64 // the first computation that found lost records; 0: none, or there was no earlier one
+	lostSince    int64 // the first computation that found lost records; 0: none; or sinceUnknown
 	watchProblem error // why the broker's groups in its shard may be out of date
 	old, older   sample
 
@@ -116,10 +116,11 @@ func (g *Group) latePartitions(yield func(slowest) bool) {
 type sample struct {
 	at, records int64
 	pause       int64 // the time since the group's latest commit; 0 if unknown
+	offsets     int64
 }
 
 func (g *Group) sample() sample {
-	s := sample{at: g.now, records: g.records}
+	s := sample{at: g.now, records: g.records, offsets: g.offsets}
 	if g.committed > 0 {
 		s.pause = g.now - g.committed
 	}
@@ -141,11 +142,6 @@ func (g *Group) follow(previous *Group) {
 	}
 	if g.withoutWait == 0 && g.unreadable == 0 && g.BeyondEnd == 0 {
 		g.waitingSince = g.now - max(g.recordAge, g.waited)
-	}
-	if g.lost > 0 && previous.lost > 0 {
-		g.lostSince = cmp.Or(previous.lostSince, previous.now)
-	} else if g.lost > 0 && previous.now > 0 {
-		g.lostSince = g.now
 	}
 	if previous.partitions != g.partitions || previous.now == 0 { // a change of the sum would be no trend
 		return
@@ -175,14 +171,31 @@ func (g *Group) follow(previous *Group) {
 	}
 }
 
+// sinceUnknown is the time of a loss that may be older than the first computation.
+const sinceUnknown = -1
+
+// followLoss gives a loss a time only if an earlier computation has seen the group without it. Otherwise the time would move with
+// each pause of the readers. The flag says that the group may have lost records that do not count now.
+func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
+	switch {
+	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:
+	case previous.lostSince != 0:
+		g.lostSince = previous.lostSince
+	case previous.now == 0, previous.partitions < g.partitions:
+		g.lostSince = sinceUnknown
+	case g.lost > 0:
+		g.lostSince = g.now
+	}
+}
+
 // appendTo appends the numbers that shard.group reads.
 func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
 	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince, g.lostSince)
-	v.add(g.withoutWait, g.waited, g.arriving, g.unassigned, g.neverAssigned)
+	v.add(g.withoutWait, g.waited, g.arriving, g.unassigned, g.neverAssigned, g.offsets)
 	for _, s := range [...]sample{g.old, g.older} {
-		v.add(g.now-s.at, s.records-g.records, s.pause)
+		v.add(g.now-s.at, s.records-g.records, s.pause, g.offsets-s.offsets)
 	}
 	if g.recordAge > 0 {
 		g.slowest.appendTo(v, g.committed)
@@ -198,9 +211,9 @@ func (s shard) group(p position, names []string) Group {
 	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
 	g.unreadable, g.waitingSince, g.lostSince = r.next(), s.now-r.next(), r.next()
 	g.withoutWait, g.waited, g.arriving = r.next(), r.next(), r.next()
-	g.unassigned, g.neverAssigned = r.next(), r.next()
-	g.old = sample{s.now - r.next(), g.records + r.next(), r.next()}
-	g.older = sample{s.now - r.next(), g.records + r.next(), r.next()}
+	g.unassigned, g.neverAssigned, g.offsets = r.next(), r.next(), r.next()
+	g.old = sample{s.now - r.next(), g.records + r.next(), r.next(), g.offsets - r.next()}
+	g.older = sample{s.now - r.next(), g.records + r.next(), r.next(), g.offsets - r.next()}
 	if g.recordAge > 0 {
 		g.slowest = readSlowest(&r, g.committed)
 		g.quiet, g.stillSince, g.triedSince = r.next(), s.now-r.next(), r.next()
@@ -219,6 +232,9 @@ func (g *Group) Change() (perMinute int64, isKnown bool) {
 	}
 	return int64(float64(g.records-g.older.records) * 60_000 / float64(span)), true
 }
+
+// IsOverdue is like IsLate, but uses the group's own time.
+func (g *Group) IsOverdue() bool { return g.IsLate() && duration(g.recordAge) >= g.Rule.LateAfter }
 
 // Slowest returns the partition that is most likely stuck, or the zero value if no record of a known age waits.
 func (g *Group) Slowest() diagnosis.Partition {

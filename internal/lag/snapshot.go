@@ -27,6 +27,7 @@ type Snapshot struct {
 	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
 	BrokerEndsUnknown error
 
+	rules    Rules
 	outage   outage
 	evidence Evidence
 	unjudged map[string]string // the reasons that the scan has found, by group
@@ -59,6 +60,14 @@ func (s *Snapshot) IsComplete() bool {
 
 func (s *Snapshot) hasFailures() bool {
 	return s.EndsUnknown != nil || s.BrokerEndsUnknown != nil || s.GroupsUnknown != nil || s.BrokerUnknown != nil
+}
+
+// Len returns the number of Groups.
+func (s *Snapshot) Len() (n int) {
+	for _, in := range s.shards {
+		n += len(in.groups)
+	}
+	return n
 }
 
 // Groups returns all readable groups, shard by shard.

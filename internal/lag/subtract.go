@@ -13,6 +13,7 @@ type subtraction struct {
 	group        Group
 	wasLate      []Offset // the late partitions in the previous computation, sorted
 	isLossUnsure bool     // the group's offsets could not be read again
+	hasLeftLoss  bool     // the group has lost records in a topic that it has left
 	partitions   varints  // of the current topic
 
 	hasUnassigned bool // in any group so far
@@ -39,13 +40,18 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 		}
 		work.recall(&previous)
 		work.isLossUnsure = c.losses[p.id].failure != nil
+		work.hasLeftLoss = false
 		for some := range byTopic(entries) {
 			work.addTopic(some)
 		}
 		if g.unknown() > 0 {
 			g.addUnknown()
 		}
-		hasUnknown, hasLost = hasUnknown || g.unknown() > 0 || work.isLossUnsure, hasLost || g.lost+g.maybeLost > 0
+		if !g.Rule.IsIgnored {
+			hasUnknown = hasUnknown || g.unknown() > 0 || work.isLossUnsure
+		}
+		hasLost = hasLost || g.lost+g.maybeLost > 0
+		g.followLoss(&previous, work.isLossUnsure || work.hasLeftLoss)
 		g.follow(&previous)
 		s.groups[i].at = len(data)
 		g.appendTo(&data)
@@ -100,12 +106,15 @@ func (s *subtraction) addTopic(entries []entry) {
 		}
 		t.Add(one)
 		g.Add(one)
+		t.offsets += e.offset
 		if s.HasPartitions {
-			s.partitions.add(e.partition, one.records, one.age)
+			s.partitions.add(e.partition, one.records, one.age, e.offset)
 		}
 	}
 	g.Uncommitted += int(t.uncommitted)
 	g.unassigned += t.unassigned
+	g.offsets += t.offsets
+	s.hasLeftLoss = s.hasLeftLoss || t.unassignedLost > 0
 	s.hasUnassigned = s.hasUnassigned || t.unassigned+t.unassignedLost > 0
 	t.unknown, t.data = int64(g.unknown()-unknownBefore), s.partitions
 	if t.partitions > 0 || t.unknown > 0 {

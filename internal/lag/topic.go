@@ -34,6 +34,7 @@ func (g *Group) allTopics(yield func(Topic) bool) {
 	}
 	for i := r.next(); i != end; i = r.next() {
 		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next(), unknown: r.next(), unassigned: r.next(), unassignedLost: r.next()}
+		t.offsets = r.next()
 		size := r.next()
 		t.data, r = r[:size], r[size:]
 		if !yield(t) {
@@ -49,14 +50,15 @@ type Topic struct {
 
 	uncommitted, unknown       int64   // in partitions
 	unassigned, unassignedLost int64   // in records
-	data                       varints // for each partition its number, lag and age
+	offsets                    int64   // the sum
+	data                       varints // for each partition its number, lag, age and offset
 }
 
 // appendTo appends the numbers that Group.allTopics reads. The index is that of the topic's name.
 func (t Topic) appendTo(v *varints, index int64) {
 	v.add(index)
 	t.Total.appendTo(v)
-	v.add(t.uncommitted, t.unknown, t.unassigned, t.unassignedLost, int64(len(t.data)))
+	v.add(t.uncommitted, t.unknown, t.unassigned, t.unassignedLost, t.offsets, int64(len(t.data)))
 	*v = append(*v, t.data...)
 }
 
@@ -77,9 +79,34 @@ func (t Topic) IsPartial() bool { return t.unknown > 0 }
 func (t Topic) Partitions() iter.Seq2[int32, Total] {
 	return func(yield func(int32, Total) bool) {
 		for r := t.data; len(r) > 0; {
-			if !yield(int32(r.next()), Total{partitions: 1, records: r.next(), age: r.next()}) {
+			if p := readPartition(&r); !yield(p.number, p.lag) {
 				return
 			}
 		}
 	}
+}
+
+// Offsets is like Partitions, but returns the committed offsets.
+func (t Topic) Offsets() iter.Seq2[int32, int64] {
+	return func(yield func(int32, int64) bool) {
+		for r := t.data; len(r) > 0; {
+			if p := readPartition(&r); !yield(p.number, p.offset) {
+				return
+			}
+		}
+	}
+}
+
+// OffsetSum returns the sum of the committed offsets in the partitions whose end is known.
+func (t Topic) OffsetSum() int64 { return t.offsets }
+
+// keptPartition is an item of Topic.data.
+type keptPartition struct {
+	number int32
+	lag    Total
+	offset int64
+}
+
+func readPartition(v *varints) keptPartition {
+	return keptPartition{int32(v.next()), Total{partitions: 1, records: v.next(), age: v.next()}, v.next()}
 }

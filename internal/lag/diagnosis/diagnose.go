@@ -1,12 +1,13 @@
 package diagnosis
 
 import (
+	"math"
 	"slices"
 	"time"
 )
 
 const (
-	// Late is the age of a waiting record from which its group is late.
+	// Late is the age of a waiting record from which its group is late, unless the group has its own time.
 	Late = time.Minute
 	// MaxPause is the longest time between two commits of a consumer that is no member. It is Flink's default timeout for a checkpoint.
 	MaxPause = 10 * time.Minute
@@ -61,8 +62,14 @@ type Finding struct {
 }
 
 // Urgency is lower for a group that needs attention sooner. Groups with consumers come first, because a dead group may keep its
-// findings for a long time. The findings are a result of Diagnose, and not empty.
+// findings for a long time. Healthy groups and then ignored ones come last. The findings are a result of Diagnose.
 func Urgency(f *Facts, findings []Finding) int {
+	if f.IsIgnored {
+		return math.MaxInt
+	}
+	if len(findings) == 0 {
+		return math.MaxInt - 1
+	}
 	has := func(k Kind) bool { return slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == k }) }
 	worst, isRead, class := findings[0].Kind, f.Members > 0 || has(Stuck) || has(FallingBehind), 3
 	switch {
@@ -78,6 +85,9 @@ func Urgency(f *Facts, findings []Finding) int {
 
 // Diagnose returns the findings of a group at a time, the most serious first.
 func Diagnose(f *Facts, now time.Time) (all []Finding) {
+	if f.IsIgnored {
+		return nil
+	}
 	add := func(k Kind, since time.Time) { all = append(all, Finding{k, since}) }
 	if f.Lost > 0 {
 		add(LostRecords, f.LostSince)
@@ -142,9 +152,12 @@ func (f *Facts) arrival(age time.Duration, now time.Time) time.Time {
 	return later(now.Add(-age), f.WaitingSince)
 }
 
-// isLate reports whether a record of some age has waited for the time Late.
+// late returns the time after which the group is late.
+func (f *Facts) late() time.Duration { return max(Late, f.LateAfter) }
+
+// isLate reports whether a record of some age has waited too long.
 func (f *Facts) isLate(age time.Duration, now time.Time) bool {
-	return now.Sub(f.arrival(age, now)) >= Late
+	return now.Sub(f.arrival(age, now)) >= f.late()
 }
 
 // hasConsumers reports whether the group has members, or consumers that assign their partitions themselves and keep committing.
@@ -174,7 +187,7 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	since = earlier(p.Committed, f.Past.StillSince)
 	if f.Members == 0 {
 		since = later(arrived, earlier(since, p.StillSince))
-		return since, f.Committed.Sub(since) >= MaxPause
+		return since, f.Committed.Sub(since) >= max(MaxPause, f.LateAfter)
 	}
 	if since.IsZero() {
 		since = now
@@ -183,14 +196,14 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	}
 	since = earlier(later(since, f.Past.MembersSince), p.StillSince)
 	since = later(arrived, earlier(since, f.triedSince(now)))
-	return since, now.Sub(since) >= Late
+	return since, now.Sub(since) >= f.late()
 }
 
 // isStanding reports whether the slowest partition is late, and its offset has not moved for as long. Unlike stuckSince, it gives
 // no grace to members that have just come or gone.
 func (f *Facts) isStanding(now time.Time) bool {
 	since := earlier(f.Slowest.Committed, f.Past.StillSince)
-	return f.isLate(f.Slowest.Age, now) && !since.IsZero() && now.Sub(since) >= Late
+	return f.isLate(f.Slowest.Age, now) && !since.IsZero() && now.Sub(since) >= f.late()
 }
 
 // triedSince returns the time since which members have failed to move the slowest offset, or zero. Later joins and leaves do not
@@ -199,7 +212,7 @@ func (f *Facts) triedSince(now time.Time) (since time.Time) {
 	p, rebalances := &f.Slowest, f.Past.Rebalances
 	arrived := f.arrival(p.Age, now)
 	if stands := earlier(p.Committed, f.Past.StillSince); !stands.IsZero() {
-		late := later(stands, arrived).Add(Late)
+		late := later(stands, arrived).Add(f.late())
 		i := slices.IndexFunc(rebalances, func(r Rebalance) bool { return r.Members > 0 && !r.At.Before(late) })
 		if i >= 0 && slices.ContainsFunc(rebalances[i:], func(r Rebalance) bool { return r.Members == 0 }) {
 			since = rebalances[i].At
@@ -213,25 +226,25 @@ func (f *Facts) triedSince(now time.Time) (since time.Time) {
 
 // isBlocked ignores a transaction that may have just begun, because its records may have old timestamps.
 func (f *Facts) isBlocked(now time.Time) bool {
-	return f.Blocker != nil && !f.Blocker.Started.IsZero() && now.Sub(f.Blocker.Started) >= Late
+	return f.Blocker != nil && !f.Blocker.Started.IsZero() && now.Sub(f.Blocker.Started) >= f.late()
 }
 
 // desertedSince returns the time since which nobody has read the records that wait.
 func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) {
-	if !f.isLate(f.Age, now) || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= maxAbsence {
+	if !f.isLate(f.Age, now) || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= maxAbsence+f.LateAfter {
 		return since, false
 	}
 	since = f.Committed
 	if f.haveMembersLeft() {
 		since = f.Rebalanced
 	}
-	return since, now.Sub(earlier(since, f.triedSince(now))) >= Late
+	return since, now.Sub(earlier(since, f.triedSince(now))) >= f.late()
 }
 
 // abandonedSince returns the time of the last commit or member of a late group, if that is long ago.
 func (f *Facts) abandonedSince(now time.Time) (since time.Time, isAbandoned bool) {
 	since = later(f.Committed, f.Rebalanced)
-	return since, f.isLate(f.Age, now) && f.Members == 0 && !since.IsZero() && now.Sub(since) >= maxAbsence
+	return since, f.isLate(f.Age, now) && f.Members == 0 && !since.IsZero() && now.Sub(since) >= maxAbsence+f.LateAfter
 }
 
 // haveMembersLeft reports whether members were the last consumers of a group that has none now.

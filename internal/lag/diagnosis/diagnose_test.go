@@ -26,6 +26,12 @@ func (f *Facts) lastCommit(d time.Duration) {
 	f.Committed, f.Slowest.Committed, f.Slowest.StillSince = ago(d), ago(d), ago(d)
 }
 
+// weekly makes the group a job that runs once a week.
+func (f *Facts) weekly(lastRun time.Duration) {
+	f.LateAfter, f.Members, f.Rebalanced, f.Age = 7*day, 0, ago(lastRun), lastRun
+	f.lastCommit(lastRun)
+}
+
 // firstLook leaves only the history, which has the offset of a minute ago.
 func (f *Facts) firstLook(earlier int64) {
 	f.HasTrend, f.Waited, f.Past.Earlier, f.Past.EarlierOffset = false, 0, ago(minute), earlier
@@ -92,6 +98,12 @@ func TestDiagnose(t *testing.T) {
 		"assigns, and has ended": {func(f *Facts) { f.Members = 0; f.lastCommit(11 * minute) }, "no-members 11m0s", "no longer commits"},
 		"assigns, and is stuck":  {func(f *Facts) { f.Members, f.Slowest.Age, f.Past.StillSince = 0, hour, ago(20*minute) }, "stuck 20m0s", ""},
 		"a tool is no consumer":  {func(f *Facts) { f.Members, f.Past.ToolCommit = 0, f.Committed }, "no-members 1h0m0s", ""},
+
+		"within its own time":      {func(f *Facts) { f.LateAfter, f.Trend = hour, 60; f.lastCommit(10 * minute) }, "", ""},
+		"after its own time":       {func(f *Facts) { f.LateAfter = 5 * minute; f.lastCommit(8 * minute) }, "stuck 8m0s", ""},
+		"a weekly job":             {func(f *Facts) { f.weekly(6 * day) }, "", ""},
+		"a weekly job has not run": {func(f *Facts) { f.weekly(7 * day) }, "no-members 168h0m0s", ""},
+		"retention does not wait":  {func(f *Facts) { f.LateAfter, f.RecordRetention = day, Retention{Since: ago(50 * minute), Time: hour} }, "records-expire-soon 5m0s", ""},
 
 		"the lag grows":     {func(f *Facts) { f.Trend = 60 }, "falling-behind 10m0s", "grows by 60 records a minute. kcoord offsets history"},
 		"the lag varies":    {func(f *Facts) { f.Trend = 5 }, "", ""},
@@ -163,5 +175,23 @@ func TestUrgency(t *testing.T) {
 			t.Errorf("%v is not less urgent than the case before it", tc)
 		}
 		previous = got
+	}
+}
+
+func TestCatchUpNeedsProgress(t *testing.T) {
+	for name, change := range map[string]func(*Facts){
+		"":                      func(*Facts) {},
+		"a reset":               func(f *Facts) { f.Past.ToolCommit = ago(second) },
+		"retention":             func(f *Facts) { f.Advance = 0 },
+		"a stuck partition":     func(f *Facts) { f.Past.StillSince = ago(hour) },
+		"an unknown end":        func(f *Facts) { f.WithoutEnd = 1 },
+		"the members have left": func(f *Facts) { f.Members, f.Rebalanced = 0, now },
+	} {
+		f := late()
+		f.Trend, f.Advance = -60, 120
+		change(f)
+		if left, isKnown := CatchUp(f, now); isKnown != (name == "") || isKnown && left != 10*minute {
+			t.Errorf("%q: %v, %t", name, left, isKnown)
+		}
 	}
 }

@@ -10,6 +10,10 @@ type Facts struct {
 	Group   string
 	Members int
 	IsShare bool
+	// IsIgnored means that the group has no findings.
+	IsIgnored bool
+	// LateAfter replaces Late if it is longer. It does not delay the warnings about retention.
+	LateAfter time.Duration
 	// Unjudged says why the other facts may be missing or out of date, or is empty.
 	Unjudged      string
 	MirrorProblem string
@@ -36,7 +40,8 @@ type Facts struct {
 	Trend      int64 // in records per minute
 	HasTrend   bool
 	TrendSince time.Time
-	Arriving   int64 // records per minute, in the late partitions
+	Arriving   int64   // records per minute, in the late partitions
+	Advance    float64 // of the committed offsets during the trend, in records per minute
 	// TrendPause is the growth of the time since the latest commit, as a share of the trend's span.
 	TrendPause float64
 

@@ -5,7 +5,7 @@ import "time"
 // tolerance is the share of the arriving records by which a consumer may seem too slow.
 const tolerance = 0.1
 
-// fallsBehind reports whether kcoord has seen a record wait for the time Late, while consumers have read and the lag has grown.
+// fallsBehind reports whether kcoord has seen a record wait too long, while consumers have read and the lag has grown.
 func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	switch {
 	case !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
@@ -33,9 +33,38 @@ func (f *Facts) keepsPace(now time.Time) bool {
 
 // risksExpiry reports whether late records are close to their deletion. If members commit, an old timestamp alone does not make a record late.
 func (f *Facts) risksExpiry(now time.Time) bool {
-	if f.Age < Late || !f.RecordRetention.EndsSoon(now) || f.keepsPace(now) {
+	if f.Age < Late || !f.RecordRetention.EndsSoon(now) {
+		return false
+	}
+	strict := *f
+	strict.LateAfter = 0 // retention does not wait for the group
+	if strict.keepsPace(now) {
 		return false
 	}
 	membersCommit := f.Members > 0 && f.Committed.After(f.Rebalanced)
-	return !membersCommit || f.isLate(f.Waited, now) || f.isStanding(now)
+	return !membersCommit || strict.isLate(f.Waited, now) || strict.isStanding(now)
+}
+
+// CatchUp estimates the time until a group that is behind has no lag. It is known only while consumers commit records faster
+// than they arrive. A reset or retention also lowers the lag, but gives no estimate.
+func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
+	const longest = 30 * 24 * time.Hour
+	stands := earlier(f.Slowest.Committed, f.Past.StillSince)
+	switch {
+	case f.IsIgnored, f.Age < Late, !f.hasConsumers(now):
+		return 0, false
+	case f.Unjudged != "", f.IsPastUnread, f.Lost > 0, f.Uncommitted+f.BeyondEnd+f.WithoutEnd > 0:
+		return 0, false
+	case !f.HasTrend, f.Trend >= 0, f.Advance <= 0, f.TrendSince.Before(later(f.Past.Reset.At, f.Past.ToolCommit)):
+		return 0, false
+	case !stands.IsZero() && now.Sub(stands) >= Late:
+		return 0, false
+	}
+	// The first commit of the trend may include work from before it.
+	reading, arriving := f.Advance/max(1-f.TrendPause, 1), max(f.Advance+float64(f.Trend), 0)
+	gain := reading - arriving
+	if gain <= tolerance*arriving || float64(f.Records) > gain*longest.Minutes() {
+		return 0, false
+	}
+	return time.Duration(float64(f.Records) / gain * float64(time.Minute)), true
 }

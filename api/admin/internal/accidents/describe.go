@@ -23,7 +23,7 @@ type past struct {
 	logs     lag.Ranges        // of their topics, as far as they are known
 }
 
-func readPast(ctx context.Context, n *coordinator.Node, id string, logs *logCache) (*past, error) {
+func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rules, logs *logCache) (*past, error) {
 	events, err := n.GroupHistory(ctx, id, history.Query{Kinds: restore.Evidence, WithCurrent: true})
 	if err != nil {
 		return nil, err
@@ -38,7 +38,9 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, logs *logCach
 		return inspect.LogStarts(ranges, topics)
 	})
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
-	p.mistakes = slices.DeleteFunc(p.mistakes, func(m restore.Mistake) bool { return isHarmless(ctx, &m.Reverses, logs) })
+	p.mistakes = slices.DeleteFunc(p.mistakes, func(m restore.Mistake) bool {
+		return hasOnlyIgnoredTopics(&m.Reverses, rules) || isHarmless(ctx, &m.Reverses, logs)
+	})
 	var topics []string
 	for _, m := range p.mistakes {
 		topics = append(topics, topicsOf(&m.Reverses)...)
@@ -59,6 +61,10 @@ func isHarmless(ctx context.Context, e *history.Event, logs *logCache) bool {
 		isClamped := e.Detail == history.Undone && c.After.Offset <= log.Start
 		return !isClamped && !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)
 	})
+}
+
+func hasOnlyIgnoredTopics(e *history.Event, rules lag.Rules) bool {
+	return len(slices.DeleteFunc(topicsOf(e), rules.IgnoresTopic)) == 0
 }
 
 func topicsOf(e *history.Event) (topics []string) {

@@ -44,9 +44,10 @@ var errUnlisted = errors.New("kcoord has not read the recent resets yet")
 
 // Tracker follows the accidents of all groups. It is safe for concurrent use.
 type Tracker struct {
-	// Set Log and Node before the first use. Node returns the latest node, or nil. Only the loops require it.
-	Log  zerolog.Logger
-	Node func() *coordinator.Node
+	// Set Log, Node and Rules before the first use. Node returns the latest node, or nil. Only the loops require it.
+	Log   zerolog.Logger
+	Node  func() *coordinator.Node
+	Rules func() lag.Rules
 
 	Counter *prometheus.CounterVec
 
@@ -85,6 +86,7 @@ type group struct {
 // New returns a tracker that logs nothing.
 func New(brokers Brokers) *Tracker {
 	t := &Tracker{Log: zerolog.Nop(), brokers: brokers, roundLock: make(chan struct{}, 1), starts: map[entity.TopicPartition]seenStart{}}
+	t.Rules = func() lag.Rules { return lag.Rules{} }
 	t.Counter = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "kcoord_group_accidents_total", Help: "Accidents of groups, by the kind of their finding.",
 	}, []string{"kind"})
@@ -215,7 +217,11 @@ func (t *Tracker) enqueue(m *term, id string) *group {
 // enqueueStale enqueues the groups with accidents that were not read for the longest time.
 func (t *Tracker) enqueueStale(m *term) {
 	var stale []*group
+	rules := t.Rules()
 	for id, a := range m.results {
+		if rules.Of(id).IsIgnored {
+			continue
+		}
 		if g := m.groups[id]; !a.Reset.At.IsZero() && (!a.Reset.IsGone || time.Since(g.readAt) >= time.Minute) {
 			stale = append(stale, g)
 		}
@@ -246,11 +252,14 @@ func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (ha
 }
 
 func (t *Tracker) read(ctx context.Context, m *term, g *group, logs *logCache) error {
-	p, err := readPast(ctx, m.node, g.id, logs)
+	rules := t.Rules()
+	p, err := readPast(ctx, m.node, g.id, rules, logs)
 	if err != nil {
 		return err
 	}
-	t.announce(g, p)
+	if !rules.Of(g.id).IsIgnored { // the result is kept, because the rules can change
+		t.announce(g, p)
+	}
 	t.setResult(m, g.id, p.accident())
 	if !slices.ContainsFunc(p.events, restore.IsUndecided) {
 		g.isQueued, g.readAt, g.newSince = false, time.Now(), time.Time{}

@@ -80,7 +80,7 @@ func TestPartitionsAddUpToTheSum(t *testing.T) {
 		}
 
 		s := &Service{Logs: logsWith(ranges)}
-		want, _ := s.Logs.snapshotOf(t.Context(), []*inspect.Group{g}, later.readAgain).Find(0, g.ID)
+		want, _ := s.Logs.snapshotOf(t.Context(), []*inspect.Group{g}, lag.Rules{}, later.readAgain).Find(0, g.ID)
 		details := s.describe(t.Context(), []*inspect.Group{g}, later)[0]
 		var got lag.Group
 		var unassigned int64

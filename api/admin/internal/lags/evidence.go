@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -31,6 +32,9 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 	found := &suspects{lateTopics: map[string]bool{}, positions: map[lag.Position]bool{}, mirrorProblems: map[string]string{}}
 	retention := s.node.OffsetsRetention()
 	for g := range snapshot.Groups() {
+		if g.Rule.IsIgnored {
+			continue
+		}
 		if g.IsAtBroker {
 			found.hasMembersAtBroker = found.hasMembersAtBroker || g.Members > 0
 			found.hasIdleAtBroker = found.hasIdleAtBroker || g.Members == 0 && g.IsLate()
@@ -100,7 +104,8 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 		},
 		func() {
 			if found.hasMembersAtBroker {
-				e.Rebalancing = s.findRebalancing(ctx, snapshot, previous.Rebalancing)
+				e.States = s.logs.GroupStates(ctx)
+				e.Rebalancing = s.findRebalancing(snapshot, e.States, previous.Rebalancing)
 			}
 		},
 	} {
@@ -128,9 +133,12 @@ func (s nodeSource) findAccidents(ctx context.Context, snapshot *lag.Snapshot, l
 }
 
 // findRebalancing returns the broker's groups that rebalance now.
-func (s nodeSource) findRebalancing(ctx context.Context, snapshot *lag.Snapshot, previous map[string]lag.Rebalancing) map[string]lag.Rebalancing {
+func (s nodeSource) findRebalancing(snapshot *lag.Snapshot, states map[string]string, previous map[string]lag.Rebalancing) map[string]lag.Rebalancing {
 	found := map[string]lag.Rebalancing{}
-	for _, id := range s.logs.RebalancingGroups(ctx) {
+	for id, state := range states {
+		if !slices.Contains(topicinfo.RebalanceStates, state) {
+			continue
+		}
 		g, exists := s.find(snapshot, id)
 		if !exists || !g.IsAtBroker {
 			continue

@@ -18,6 +18,7 @@ type Judge struct {
 	Node      *coordinator.Node
 	Snapshot  *lag.Snapshot // the shared one; nil: there is none yet
 	Unwatched *lag.Snapshot // from a BrokerList; may be nil
+	Rules     lag.Rules     // for the groups that Snapshot lacks
 }
 
 // Finding is a finding with its explanation.
@@ -37,7 +38,7 @@ type Verdict struct {
 
 // StartJudge gets the shared snapshot in the background. The returned function waits for it.
 func (s *Service) StartJudge(ctx context.Context) func() Judge {
-	j := Judge{Node: s.Inspector.Node()}
+	j := Judge{Node: s.Inspector.Node(), Rules: s.Cache.Rules()}
 	var getting sync.WaitGroup
 	getting.Go(func() {
 		_ = panics.Catch(func() { j.Snapshot = s.Cache.Quick(ctx, Source(j.Node, s.Logs)) }) // the groups are then not judged
@@ -66,6 +67,8 @@ func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 			v.Lag, _ = j.Unwatched.Find(0, l.ID)
 		}
 		v.facts, v.at = diagnosis.Facts{Group: l.ID, Lost: v.Lag.Lost(), Unjudged: j.whyMissing(l)}, time.Now()
+		rule := j.Rules.Of(l.ID)
+		v.facts.IsIgnored, v.facts.LateAfter = rule.IsIgnored, rule.LateAfter
 	}
 	v.facts.MirrorProblem = ""
 	if l.MirrorProblem != "" {
@@ -74,13 +77,13 @@ func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 	return v
 }
 
-// FindingsOf returns the findings of a described group.
-func (j Judge) FindingsOf(l *inspect.Listed, d *Details) []Finding {
+// VerdictOf judges a described group.
+func (j Judge) VerdictOf(l *inspect.Listed, d *Details) Verdict {
 	v := j.Verdict(l)
 	if !v.isShared {
 		v.facts.Lost = d.Lost()
 	}
-	return v.Findings()
+	return v
 }
 
 func (j Judge) whyMissing(l *inspect.Listed) string {
@@ -110,4 +113,17 @@ func (v *Verdict) Findings() (all []Finding) {
 		all = append(all, Finding{found, text, command, diagnosis.SkipCommand(&v.facts, found.Kind, v.at)})
 	}
 	return all
+}
+
+// Rule returns the rule by which the group was judged.
+func (v *Verdict) Rule() lag.Rule {
+	return lag.Rule{IsIgnored: v.facts.IsIgnored, LateAfter: v.facts.LateAfter}
+}
+
+// CatchUpSeconds returns the result of diagnosis.CatchUp, or nil.
+func (v *Verdict) CatchUpSeconds() *float64 {
+	if left, isKnown := diagnosis.CatchUp(&v.facts, v.at); isKnown {
+		return new(max(left.Round(time.Second).Seconds(), 1))
+	}
+	return nil
 }

@@ -43,7 +43,7 @@ type Brokers interface {
 	RecordRetention(ctx context.Context, topics []string) map[string]lag.Setting
 	OffsetRetention(context.Context) lag.Setting
 	Bootstrap(context.Context) string
-	RebalancingGroups(context.Context) []string
+	GroupStates(context.Context) map[string]string
 }
 
 // Logs provides the facts about the partitions that groups read.

@@ -43,7 +43,7 @@ func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late 
 		}
 		c := candidate{id: id, isUnusual: i < len(unusual), past: previous[id]}
 		if c.isUnusual {
-			if _, exists := s.find(snapshot, id); !exists {
+			if g, exists := s.find(snapshot, id); !exists || g.Rule.IsIgnored {
 				continue
 			}
 			isUnusual[id] = true

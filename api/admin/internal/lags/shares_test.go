@@ -51,7 +51,7 @@ func TestLagOfShareGroups(t *testing.T) {
 		if err != nil || len(groups) != 1 {
 			t.Fatal(name, groups, err)
 		}
-		snapshot := s.Logs.snapshotOf(t.Context(), groups, nil)
+		snapshot := s.Logs.snapshotOf(t.Context(), groups, lag.Rules{}, nil)
 		g, _ := snapshot.Find(0, "queue")
 		if f := snapshot.Facts(&g); f.Records != tc.want || f.Lost != 0 || !strings.Contains(f.Unjudged, tc.unjudged) || snapshot.IsComplete() != (tc.unjudged == "") {
 			t.Errorf("%s: the facts are %+v", name, f)

@@ -99,6 +99,7 @@ func scanned(g group.Scanned) lag.Scanned {
 	}
 	r := g.Members.Rebalance
 	s.Members, s.Rebalanced = max(len(g.Members.Members), 1), r.Ended
+	s.State = g.Members.State
 	s.Readers = inspect.OwnGroup(*g.Members).Readers()
 	if r.Running() {
 		s.Rebalanced, s.RebalancingSince = r.Began, r.Began

@@ -31,8 +31,9 @@ const (
 
 // Query selects the page of a survey. Empty filters select all groups.
 type Query struct {
-	Sort        string
-	Skip, Limit int
+	Sort          string
+	FindingsFirst bool
+	Skip, Limit   int
 
 	State, Owner, Topic, Search string
 	// ReadersOf has the topics for Survey.Readers.
@@ -57,8 +58,8 @@ func (q *Query) check() error {
 
 // Totals counts all groups, whatever the query selects.
 type Totals struct {
-	Groups, AtBroker, WithMembers, WithLag, Late, Unjudged int32
-	Members, Lag                                           int64
+	Groups, AtBroker, WithMembers, WithLag, Late, Unjudged, Ignored int32
+	Members, Lag                                                    int64
 }
 
 // Survey is an overview of all groups. It keeps only a few rows, which its Judge can explain.
@@ -96,7 +97,7 @@ func (s *Service) Survey(ctx context.Context, q Query) (*Survey, error) {
 		return nil, err
 	}
 	v := newSurvey(q)
-	v.Node = node
+	v.Node, v.Rules = node, s.Cache.Rules()
 	v.Snapshot, v.AtBroker = s.recentFacts(ctx, node)
 	v.annotate = s.Inspector.Annotator()
 	counted := v.addBrokerGroups()
@@ -128,6 +129,9 @@ func newSurvey(q Query) *Survey {
 		Readers:     map[string]*Top{},
 		query:       q,
 		topicTotals: topicTotals{},
+	}
+	if q.FindingsFirst {
+		v.Matches.order = findingsFirst(v.Matches.order)
 	}
 	for _, topic := range q.ReadersOf {
 		v.Readers[topic] = &Top{size: maxWorst, order: byName}
@@ -212,14 +216,15 @@ func (v *Survey) add(r *Row) {
 	if r.IsAtBroker && verdict.isShared { // the list may be older
 		r.Members = g.Members
 	}
-	if findings := diagnosis.Diagnose(&verdict.facts, verdict.at); len(findings) > 0 {
-		r.rank = diagnosis.Urgency(&verdict.facts, findings)
+	findings, isIgnored := diagnosis.Diagnose(&verdict.facts, verdict.at), verdict.facts.IsIgnored
+	r.rank = diagnosis.Urgency(&verdict.facts, findings)
+	if len(findings) > 0 {
 		v.addFindings(r, findings)
 	}
-	if g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0 {
+	if g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0 && !isIgnored {
 		v.Unknown.add(r)
 	}
-	v.Totals.add(r, g.IsLate())
+	v.Totals.add(r, &verdict)
 	v.topics = v.topics[:0]
 	for t := range g.AllTopics() {
 		v.topics = append(v.topics, t)
@@ -227,8 +232,11 @@ func (v *Survey) add(r *Row) {
 			readers.add(r)
 		}
 	}
-	if v.selects(r) {
-		v.Matches.add(r)
+	if !v.selects(r) {
+		return
+	}
+	v.Matches.add(r)
+	if !isIgnored {
 		for _, t := range v.topics {
 			v.topicTotals.add(t)
 		}
@@ -261,17 +269,21 @@ func (v *Survey) addFindings(r *Row, findings []diagnosis.Finding) {
 	}
 }
 
-func (t *Totals) add(r *Row, isLate bool) {
+func (t *Totals) add(r *Row, v *Verdict) {
 	t.Groups++
 	if r.Members > 0 {
 		t.WithMembers++
 		t.Members += int64(r.Members)
 	}
+	if v.facts.IsIgnored {
+		t.Ignored++
+		return
+	}
 	if r.records > 0 {
 		t.WithLag++
 		t.Lag += r.records
 	}
-	if isLate {
+	if v.Lag.IsOverdue() {
 		t.Late++
 	}
 }

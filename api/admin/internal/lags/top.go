@@ -30,18 +30,22 @@ func byRank(rank func(*Row) int64) func(a, b *Row) int {
 	}
 }
 
-var (
-	byAge   = byRank(func(r *Row) int64 { return -r.age })
-	bySince = byRank(func(r *Row) int64 { return r.Since })
-	byLost  = byRank(func(r *Row) int64 { return -r.lost })
-	// byUrgency sorts by the findings, and then by the seconds of lag.
-	byUrgency = func(a, b *Row) int {
-		if a.rank != b.rank {
-			return a.rank - b.rank
+// findingsFirst sorts by the findings, and then in another order.
+func findingsFirst(then func(a, b *Row) int) func(a, b *Row) int {
+	return func(a, b *Row) int {
+		if c := cmp.Compare(a.rank, b.rank); c != 0 {
+			return c
 		}
-		return byAge(a, b)
+		return then(a, b)
 	}
-	orders = map[string]func(a, b *Row) int{"": byName, "name": byName, "seconds": byAge, "lag": byRank(func(r *Row) int64 { return -r.records })}
+}
+
+var (
+	byAge     = byRank(func(r *Row) int64 { return -r.age })
+	bySince   = byRank(func(r *Row) int64 { return r.Since })
+	byLost    = byRank(func(r *Row) int64 { return -r.lost })
+	byUrgency = findingsFirst(byAge)
+	orders    = map[string]func(a, b *Row) int{"": byName, "name": byName, "seconds": byAge, "lag": byRank(func(r *Row) int64 { return -r.records })}
 )
 
 // Top counts rows, and keeps the first few of them in an order.

@@ -31,16 +31,16 @@ func (b *BrokerList) EndsUnknown() error {
 // ListAtBroker lists the broker's groups.
 func (s *Service) ListAtBroker(ctx context.Context, f inspect.GroupFilter, withLag bool) *BrokerList {
 	groups, unwatched := s.Inspector.ListAtBroker(ctx, f, withLag)
-	return &BrokerList{BrokerGroups: groups, Unwatched: s.Logs.snapshotOf(ctx, unwatched, s.Inspector.ReadAgain)}
+	return &BrokerList{BrokerGroups: groups, Unwatched: s.Logs.snapshotOf(ctx, unwatched, s.Cache.Rules(), s.Inspector.ReadAgain)}
 }
 
 type readAgain func(context.Context, []*inspect.Group) ([]*inspect.Group, error)
 
-func (l *Logs) snapshotOf(ctx context.Context, unwatched []*inspect.Group, again readAgain) *lag.Snapshot {
+func (l *Logs) snapshotOf(ctx context.Context, unwatched []*inspect.Group, rules lag.Rules, again readAgain) *lag.Snapshot {
 	if len(unwatched) == 0 {
 		return nil
 	}
-	return lag.Compute(unwatchedSource{ctx, l, unwatched, again}, l.HasAges())
+	return lag.Compute(unwatchedSource{ctx, l, unwatched, again}, rules, l.HasAges())
 }
 
 // unwatchedSource is a lag.Source for one call.

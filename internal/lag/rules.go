@@ -1,0 +1,58 @@
+package lag
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Rule says what is normal for a group. The zero value is the default.
+type Rule struct {
+	// IsIgnored means that the group has neither findings nor metrics. Lists still show its lag.
+	IsIgnored bool
+	// LateAfter is described in diagnosis.Facts.
+	LateAfter time.Duration
+}
+
+// GroupRule applies to the groups that match its pattern.
+type GroupRule struct {
+	Pattern *regexp.Regexp
+	Text    string // the pattern as the operator wrote it
+	Rule
+}
+
+// Rules is the value of the setting lag.rules. The zero value ignores only the groups of Kafka's console tools.
+type Rules struct {
+	Groups        []GroupRule // the first match counts
+	IgnoredTopics []*regexp.Regexp
+}
+
+// Of returns the rule of a group. For the group of a console tool, a pattern counts only if it names the tool.
+// Otherwise a time for all groups would bring those groups back.
+func (r Rules) Of(group string) Rule {
+	tool := toolOf(group)
+	for _, g := range r.Groups {
+		if strings.Contains(g.Text, tool) && g.Pattern.MatchString(group) {
+			return g.Rule
+		}
+	}
+	return Rule{IsIgnored: tool != ""}
+}
+
+// IgnoresTopic reports whether a topic counts for no group.
+func (r Rules) IgnoresTopic(topic string) bool {
+	return slices.ContainsFunc(r.IgnoredTopics, func(p *regexp.Regexp) bool { return p.MatchString(topic) })
+}
+
+// toolSuffix matches the ids that Kafka's tools use by default, after their first word.
+var toolSuffix = regexp.MustCompile(`^(consumer-\d+|share-consumer)$`)
+
+// toolOf returns "console" or "perf" for the default group of such a tool, and otherwise "".
+func toolOf(group string) string {
+	tool, rest, _ := strings.Cut(group, "-")
+	if (tool == "console" || tool == "perf") && toolSuffix.MatchString(rest) {
+		return tool
+	}
+	return ""
+}
