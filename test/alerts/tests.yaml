@@ -155,3 +155,18 @@ tests:
       - expr: count(ALERTS{alertname="KcoordGroupIsNotConsuming",alertstate="firing"})
         eval_time: 12m
         exp_samples: [{labels: '{}', value: 1}]
+
+  # A group with its own time fires no alert before that time has passed.
+  - interval: 1m
+    input_series:
+      - {series: 'kcoord_group_late_after_seconds{instance="a",consumergroup="g"}', values: 3600x80}
+      - {series: 'kcoord_group_lag_seconds{instance="a",consumergroup="g"}', values: 0+60x80}
+      - {series: 'kafka_consumergroup_lag_sum{instance="a",consumergroup="g",topic="t"}', values: 20000x80}
+      - {series: 'kcoord_group_lag_unknown_partitions{instance="a",consumergroup="g",reason="no_commit"}', values: 1x80}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{consumergroup="g",alertstate="firing"}[1h])
+        eval_time: 1h
+        exp_samples: []
+      - expr: count(ALERTS{consumergroup="g",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 3}]

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // Config contains all settings of kcoord.
@@ -48,6 +49,7 @@ type Config struct {
 
 	GroupLag      string // the labels of the metrics for the lag of groups: "topics", "partitions" or "off"
 	HasLagSeconds bool
+	LagRules      lag.Rules
 
 	FeaturesScope FeaturesScope
 

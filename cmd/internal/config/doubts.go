@@ -44,6 +44,8 @@ func (k *Key) doubt(value string) string {
 	hasHost := strings.Contains(k.Allowed, "HOST")
 	hasNames := strings.Contains(k.Allowed, "=POLICY") || k.Name == nodePrincipalsKey
 	switch {
+	case k.Name == lagRulesName:
+		return doubtLagRules(value)
 	case k.isPattern:
 		return DoubtPattern(value)
 	case k.Secret && secretVariable.MatchString(value), !k.Secret && shellVariable.MatchString(value), hasHost && strings.Contains(value, "$"):

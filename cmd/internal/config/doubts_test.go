@@ -10,7 +10,7 @@ import (
 func TestDoubtfulValuesGetWarnings(t *testing.T) {
 	for want, settings := range map[string][]string{
 		"write a|b":       {"broker.groups=billing,shop", "broker.groups=billing | shop", "broker.transactional.ids=tx-{a,b}"},
-		"write .*":        {"broker.groups=connect-*", "broker.transactional.ids=a.*|shop*"},
+		"write .*":        {"broker.groups=connect-*", "lag.rules=a=1h,test-*=ignore", "broker.transactional.ids=a.*|shop*"},
 		"remove them":     {`broker.groups="connect-.*"`, "broker.groups=/connect-.*/"},
 		"not a pattern":   {"legacy.clients.ids=app-*=deny", "transaction.offset.commit.legacy.groups=*=allow", "quorum.node.principals=User:*", "advertise=*.example:9092"},
 		"use a semicolon": {"quorum.node.principals=User:CN=a, User:CN=b"},

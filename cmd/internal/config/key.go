@@ -42,6 +42,9 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if cause == nil {
 		return nil
 	}
+	if errors.As(cause, &entryError{}) && s.written == "" && s.unresolved == "" { // the value of a placeholder may be a secret
+		return fmt.Errorf("config: %s %s: %w", s.Key, s.Source, cause)
+	}
 	err := fmt.Errorf("config: %s = %q %s: must be %s", s.Key, k.shown(cmp.Or(s.written, s.Value)), s.Source, k.Allowed)
 	if s.unresolved != "" {
 		return fmt.Errorf("%w; the placeholder has no value, because %s", err, s.unresolved)

@@ -19,6 +19,7 @@ var table = func() []Key {
 
 // reloadable lists the keys that SIGHUP can change.
 var reloadable = []string{
+	lagRulesName,
 	"log.level", "shutdown.timeout.ms", "topics.refresh.interval.ms", "topics.max.age.ms",
 	"socket.request.max.bytes", "connections.max.idle.ms", "max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides",
 	"group.min.session.timeout.ms", "group.max.session.timeout.ms", "group.initial.rebalance.delay.ms", "group.max.size",
@@ -119,7 +120,8 @@ func ownKeys() []Key {
 		choice("log.format", func(c *Config) *string { return &c.LogFormat },
 			"The format of log lines. `auto` is `console` if stderr is a terminal, and `json` otherwise.", "auto", "console", "json"),
 		choice("metrics.group.lag", func(c *Config) *string { return &c.GroupLag },
-			"The metrics for the lag of groups: by topic, also by partition, or none. `topics` gives one series for each topic of each group.", "topics", "partitions", "off"),
+			"The metrics for the lag of groups: by topic, also by partition, or none.", "topics", "partitions", "off"),
+		lagRulesKey(),
 		boolean("lag.seconds.enable", true, func(c *Config) *bool { return &c.HasLagSeconds },
 			"Finds the lag in seconds for the metrics, the commands and the page. With false, they show only the lag in records, "+
 				"and kcoord reads no old records for them."),

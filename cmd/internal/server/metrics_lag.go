@@ -52,6 +52,8 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 	})
 	writeProblems(w, s)
 	writeFindings(w, s)
+	writeRules(w, s)
+	writeActivity(w, s)
 	writeGroups(w, s, gaugeGroupSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
 		if _, isKnown := g.Age(); !isKnown || !s.HasAges {
 			return lines
@@ -154,7 +156,7 @@ func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines f
 		lines []byte
 	)
 	for g = range s.Groups() {
-		if !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page
+		if g.Rule.IsIgnored || !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page for an invalid id
 			continue
 		}
 		prefix = append(prefix[:beforeID], labelEscaper.Replace(g.ID)...)

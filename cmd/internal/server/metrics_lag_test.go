@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -141,7 +142,9 @@ func TestLagMetrics(t *testing.T) {
 			if _, hasAge := got["kcoord_lag_age_seconds"]; hasAge != (tc.snapshot != nil) {
 				t.Errorf("%s: has an age: %t", name, hasAge)
 			}
-			maps.DeleteFunc(got, func(name string, _ float64) bool { return strings.HasPrefix(name, gaugeFindings.name) })
+			for _, other := range []lagGauge{gaugeFindings, gaugeMembers, gaugeState, gaugeOffset} {
+				maps.DeleteFunc(got, func(name string, _ float64) bool { return strings.HasPrefix(name, other.name) })
+			}
 			delete(got, "kcoord_lag_read_denied_partitions")
 			if got[unread] == 0 {
 				delete(got, unread)
@@ -165,6 +168,30 @@ func TestFindingsMetric(t *testing.T) {
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%v, not %v", got, want)
+	}
+}
+
+func TestActivityMetrics(t *testing.T) {
+	const odd = "a\"\\\n日"
+	many := map[string][]lag.Offset{}
+	for i := range manyGroups {
+		many[strconv.Itoa(i)] = nil
+	}
+	for _, tc := range []struct {
+		groups oddGroups
+		series string
+		want   float64 // 0: absent
+	}{
+		{oddGroups{}, gaugeOffsetSum.name + " " + odd + " orders", 15},
+		{oddGroups{brokerErr: errors.New("down")}, gaugeOffsetSum.name + " " + odd + " orders", 0},
+		{oddGroups{}, gaugeState.name + " new Empty", 1},
+		{oddGroups{others: many}, gaugeState.name + " new Empty", 0},
+	} {
+		s := tc.groups.compute(t, false)
+		got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }}, false)
+		if got[tc.series] != tc.want {
+			t.Errorf("%q is %v, not %v", tc.series, got[tc.series], tc.want)
+		}
 	}
 }
 

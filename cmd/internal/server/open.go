@@ -183,6 +183,7 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	s.onClose(func(context.Context) error { broker.Close(); return nil })
 	broker.SkipAges = !s.config.HasLagSeconds
 	s.lags.KeepPartitions, s.lags.SkipAges = s.config.GroupLag == "partitions", broker.SkipAges
+	s.lags.SetRules(s.config.LagRules)
 	s.kafka = s.newKafka()
 	a := s.serveAdmin(l, broker, advertised)
 	if err := s.serveHTTP(l, broker, a); err != nil {

@@ -36,6 +36,7 @@ func (s *server) reload() {
 	s.mu.Unlock()
 	s.applyLimits()
 	s.brokerSettings.Wake()
+	s.lags.SetRules(current.LagRules)
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
 	if node := s.nodes.open.Load(); node != nil {
 		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)

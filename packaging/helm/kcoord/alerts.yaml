@@ -84,7 +84,7 @@ groups:
           description: Its clients may be waiting. `kcoord groups list` and `kcoord txns list` show the move, and the log of kcoord has the cause. Check the brokers.
 
       - alert: KcoordGroupLags # adapt the number of records to your topics
-        expr: sum by (instance, consumergroup) (kafka_consumergroup_lag_sum) > 10000
+        expr: sum by (instance, consumergroup) (kafka_consumergroup_lag_sum) > 10000 unless on (instance, consumergroup) kcoord_group_lag_seconds < kcoord_group_late_after_seconds
         for: 15m
         labels:
           severity: warning
@@ -92,8 +92,8 @@ groups:
           summary: "Group {{ $labels.consumergroup }} has had a high lag for 15 minutes, and is {{ $value | humanize }} records behind."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions that lag, their members, and open transactions that block them."
 
-      - alert: KcoordGroupIsLate # adapt the seconds, and exclude groups that run only now and then
-        expr: kcoord_group_lag_seconds > 900
+      - alert: KcoordGroupIsLate # adapt the seconds; lag.rules gives single groups more time
+        expr: kcoord_group_lag_seconds > 900 unless kcoord_group_lag_seconds < kcoord_group_late_after_seconds
         for: 5m
         labels:
           severity: warning
@@ -110,7 +110,7 @@ groups:
           summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} committed them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
 
-      - alert: KcoordGroupIsNotConsuming # exclude groups that run only now and then; KcoordGroupLostRecords has the third severe finding
+      - alert: KcoordGroupIsNotConsuming # KcoordGroupLostRecords has the third severe finding
         expr: max without (kind) (kcoord_group_findings{kind=~"stuck|no-members"}) == 1
         for: 10m
         labels:
@@ -119,7 +119,7 @@ groups:
           summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` names the cause, when it began, and the next command."
 
-      - alert: KcoordGroupAccident # exclude kind="expired" if throwaway groups are common
+      - alert: KcoordGroupAccident
         expr: increase(kcoord_group_accidents_total[15m]) > 0
         for: 1m
         labels:
@@ -146,8 +146,11 @@ groups:
           summary: "Group {{ $labels.consumergroup }} has an offset beyond the end of the log in {{ $value }} partitions."
           description: "Its consumers will skip records or be reset. `kcoord groups describe {{ $labels.consumergroup }}` shows these partitions with a negative lag, and `kcoord offsets reset` corrects them."
 
-      - alert: KcoordGroupDoesNotCommit # exclude groups that never commit, or that read only some partitions of a topic
-        expr: kcoord_group_lag_unknown_partitions{reason="no_commit"} > 0
+      - alert: KcoordGroupDoesNotCommit # waits for a group's time in lag.rules, up to a day; ignore groups that never commit there
+        expr: >-
+          kcoord_group_lag_unknown_partitions{reason="no_commit"} > 0 unless ignoring (reason)
+          60 * count_over_time(kcoord_group_lag_unknown_partitions{reason="no_commit"}[25h:1m])
+          < ignoring (reason) clamp_max(kcoord_group_late_after_seconds, 86400)
         for: 15m
         labels:
           severity: warning
