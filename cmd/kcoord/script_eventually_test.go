@@ -1,6 +1,10 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
 	"regexp"
 	"time"
 
@@ -21,4 +25,21 @@ func eventually(ts *testscript.TestScript, _ bool, args []string) {
 		}
 	}
 	ts.Fatalf("the output does not match %s", args[0])
+}
+
+// eventuallyGet has the arguments REGEXP URL. It prints the first response that matches.
+func eventuallyGet(ts *testscript.TestScript, _ bool, args []string) {
+	pattern := regexp.MustCompile("(?m)" + args[0])
+	var body []byte
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(pollInterval) {
+		resp, err := http.Get(args[1])
+		ts.Check(err)
+		body, err = io.ReadAll(resp.Body)
+		ts.Check(errors.Join(err, resp.Body.Close()))
+		if pattern.Match(body) {
+			fmt.Fprintf(ts.Stdout(), "%s", body)
+			return
+		}
+	}
+	ts.Fatalf("the response does not match %s: %s", args[0], body)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
@@ -99,6 +100,21 @@ func commitOffsets(ts *testscript.TestScript, _ bool, args []string) {
 		offsets.AddOffset(args[1], int32(parseNumber(ts, p)), parseNumber(ts, at), -1)
 	}
 	ts.Check(kadm.NewClient(c).CommitAllOffsets(context.Background(), args[0], offsets))
+}
+
+// createGroups has the arguments PREFIX COUNT TOPIC:PARTITION OFFSET. The ids end with a number.
+func createGroups(ts *testscript.TestScript, _ bool, args []string) {
+	c := scriptClient(ts)
+	defer c.Close()
+	var commits errgroup.Group
+	commits.SetLimit(50)
+	for i := range parseNumber(ts, args[1]) {
+		offsets := offsetOf(ts, args[2], args[3])
+		commits.Go(func() error {
+			return kadm.NewClient(c).CommitAllOffsets(context.Background(), fmt.Sprint(args[0], i), offsets)
+		})
+	}
+	ts.Check(commits.Wait())
 }
 
 // commitAs has the arguments CLIENT GROUP TOPIC:PARTITION OFFSET…. It commits one offset after the other on a new connection.

@@ -50,7 +50,7 @@ func WarnOfLag(groups []*adminpb.ListedGroup) {
 	if slices.ContainsFunc(groups, HasLost) {
 		fmt.Fprintln(os.Stderr, lostNote)
 	}
-	unknown := slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return !IsPartial(g) })
+	unknown := slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return !IsPartial(g) || g.GetIgnored() })
 	if len(unknown) > 0 {
 		fmt.Fprintf(os.Stderr, "Warning: the lag or its age is unknown in some partitions of %s, such as %q. kcoord groups describe shows them.\n",
 			table.Count(int64(len(unknown)), "group"), unknown[0].GetGroup())

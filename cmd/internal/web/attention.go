@@ -15,7 +15,8 @@ const maxUnfolded = 3
 
 // Findings returns what needs attention, and what kcoord could not judge.
 func (n *nowView) Findings() []finding {
-	return slices.Concat(n.nodeFindings(), fold(slices.Concat(n.groupFindings(), n.transactionFindings())), n.unjudged())
+	groups, leftOut := n.groupFindings()
+	return slices.Concat(n.nodeFindings(), fold(slices.Concat(groups, n.transactionFindings())), leftOut, n.unjudged())
 }
 
 // fold hides the end of a long list behind one line, so that the table of groups stays in sight.
@@ -66,22 +67,22 @@ func (n *nowView) nodeFindings() (all []finding) {
 }
 
 // groupFindings returns the findings of groupsWithFindings, and counts the other groups that have some.
-func (n *nowView) groupFindings() []finding {
+func (n *nowView) groupFindings() (all, leftOut []finding) {
 	listed := n.groupsWithFindings()
 	more := int(n.Survey.GetAttention().GetCount()) - len(listed)
-	all := n.findingsOf(listed)
+	all = n.findingsOf(listed)
 	if n.isNarrowed() {
 		slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" before "warn"
 		if more > 0 {
-			all = append(all, n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", count(more, "other group")))
+			leftOut = append(leftOut, n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", count(more, "other group")))
 		}
-		return all
+		return all, leftOut
 	}
 	// The groups that were only not judged come last, and unjudged counts them.
 	if more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1])) {
-		all = append(all, n.leftOut("This list leaves out %s with findings", count(more, "more group")))
+		leftOut = append(leftOut, n.leftOut("This list leaves out %s with findings", count(more, "more group")))
 	}
-	return all
+	return all, leftOut
 }
 
 // groupsWithFindings returns the most urgent groups. After a search or with a filter, it returns those in the table.

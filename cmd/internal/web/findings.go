@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -46,6 +47,9 @@ func findingTone(f *adminpb.Finding) string {
 	}
 	return "warn"
 }
+
+// Notes says which rules apply to the group, and when it will have caught up.
+func (g *groupView) Notes() []string { return cli.NotesOf(g.Group) }
 
 // findingLabel returns the kind of a finding in a few words.
 func findingLabel(f *adminpb.Finding) string { return short(strings.ReplaceAll(f.GetKind(), "-", " ")) }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
 const (
@@ -40,14 +41,17 @@ type nowView struct {
 
 func loadNow(ctx context.Context, v *view) any {
 	v.Title = "Now"
-	n := &nowView{view: v, Search: cut(v.Param("q"), 1000), Sort: "lag"}
-	if sort := v.Param("sort"); sort == "name" || sort == "seconds" {
+	n := &nowView{view: v, Search: cut(v.Param("q"), 1000), Sort: "finding"}
+	if sort := v.Param("sort"); sort == "name" || sort == "lag" || sort == "seconds" {
 		n.Sort = sort
 	}
 	n.State, n.Owner, n.Topic = oneOf(n.States(), v.Param("state")), oneOf(n.Owners(), v.Param("owner")), cut(strings.TrimSpace(v.Param("topic")), 1000)
 	survey := &adminpb.SurveyGroupsRequest{
 		Search: n.Search, State: n.State, Owner: n.Owner, Topic: n.Topic,
 		Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * rowsPerPage), Limit: rowsPerPage,
+	}
+	if n.Sort == "finding" {
+		survey.Sort, survey.FindingsFirst = "lag", true
 	}
 	deleted := &adminpb.ListDeletedGroupsRequest{Limit: 10}
 	if n.Search != "" {
@@ -105,6 +109,11 @@ func (n *nowView) LacksGroups() bool {
 func (n *nowView) LacksLag() bool {
 	s := n.Survey
 	return n.LacksGroups() || s.GetLagPending() || s.GetTotals().GetUnjudgedGroups() > 0 || s.GetEndsUnknown()+s.GetOffsetsUnknown() != ""
+}
+
+// CatchUp says when a group will have caught up.
+func (*nowView) CatchUp(g *adminpb.ListedGroup) string {
+	return "catches up in " + cli.FormatEstimate(g.GetCatchUpSeconds())
 }
 
 // OpenCount returns the number of open transactions.

@@ -102,6 +102,17 @@ func TestNowSaysWhatTheHistoryLacks(t *testing.T) {
 	})
 }
 
+func TestEstimatesAndIgnoredGroups(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(0), Totals: &pb.GroupTotals{IgnoredGroups: 1}, Groups: []*pb.ListedGroup{
+			{Group: "replay", LagChange: new(int64(-5)), CatchUpSeconds: new(250.0)}, {Group: "test", State: "Empty", Ignored: new(true)},
+		}})
+		h.get("/").expect(200, "Ignored groups 1", "kcoord ignores 1 group.", "catches up in about 4 minutes", "test Empty ignored")
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable", CatchUpSeconds: new(10_000.0)})
+		h.get("/group?id=replay").expect(200, "will have caught up in about 3 hours.")
+	})
+}
+
 func TestNowFilters(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.answers["SurveyGroups"] = func(_ context.Context, req any) (proto.Message, error) {
@@ -141,10 +152,10 @@ func TestNowFoldsManyFindings(t *testing.T) {
 		for i := range 20 {
 			groups = append(groups, &pb.ListedGroup{Group: fmt.Sprint("g", i), Findings: []*pb.Finding{{Kind: "reset", Text: "was reset."}}})
 		}
-		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(20, groups...), EndsUnknown: "no leader"})
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(511, groups...), EndsUnknown: "no leader"})
 		r := h.get("/")
 		r.expect(200, "Group g2 was reset. 17 more findings Group g3 was reset.", "Group g19 was reset.")
-		if _, after, _ := strings.Cut(r.html, "</details>"); !strings.Contains(after, "no leader") {
+		if _, after, _ := strings.Cut(r.html, "</details>"); !strings.Contains(after, "no leader") || !strings.Contains(after, "491 more groups") {
 			h.t.Errorf("the fold hides what is unknown: %s", r.html)
 		}
 	})

@@ -2,19 +2,44 @@ package groups
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 func hasNoFinding(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 }
 
+// sortByFindings puts the most urgent groups first, like the page. The lag decides among equals.
+func sortByFindings(groups []*adminpb.ListedGroup) []*adminpb.ListedGroup {
+	byUrgency := map[int][]*adminpb.ListedGroup{}
+	for _, g := range groups {
+		var findings []diagnosis.Finding
+		for _, f := range g.GetFindings() {
+			findings = append(findings, diagnosis.Finding{Kind: diagnosis.Kind(f.GetKind())})
+		}
+		urgency := diagnosis.Urgency(&diagnosis.Facts{Members: int(g.GetMembers()), IsIgnored: g.GetIgnored()}, findings)
+		byUrgency[urgency] = append(byUrgency[urgency], g)
+	}
+	sorted := make([]*adminpb.ListedGroup, 0, len(groups))
+	for _, urgency := range slices.Sorted(maps.Keys(byUrgency)) {
+		slices.SortFunc(byUrgency[urgency], compareLag)
+		sorted = append(sorted, byUrgency[urgency]...)
+	}
+	return sorted
+}
+
 // formatKinds returns the kind of the most serious finding and the number of the others, such as "stuck +1". A wide table has
 // all kinds.
 func formatKinds(g *adminpb.ListedGroup, isWide bool) string {
+	if g.GetIgnored() {
+		return "(ignored)"
+	}
 	var kinds []string
 	for _, f := range g.GetFindings() {
 		kinds = append(kinds, f.GetKind())
@@ -25,9 +50,12 @@ func formatKinds(g *adminpb.ListedGroup, isWide bool) string {
 	return strings.Join(kinds, ",")
 }
 
-// formatFindings returns a paragraph for each finding of a group. The width 0 means no limit.
+// formatFindings returns a paragraph for each note and finding of a group. The width 0 means no limit.
 func formatFindings(g *adminpb.DescribedGroup, width int) string {
 	var text strings.Builder
+	for _, note := range cli.NotesOf(g) {
+		fmt.Fprintf(&text, "\n%s\n", wrap(table.Plain(note), width))
+	}
 	for _, f := range g.GetFindings() {
 		fmt.Fprintf(&text, "\n%s\n  %-12s %s\n", wrap("The group "+table.Plain(f.GetText()), width), "finding", table.Plain(f.GetKind()))
 		if f.SinceMs != nil {

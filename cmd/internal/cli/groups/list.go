@@ -105,15 +105,14 @@ func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 // noticeableAge is the age of the lag from which a table says how old it is.
 const noticeableAge = 2 * time.Second
 
-// printGroups prints the groups with the highest lag first.
+// printGroups prints the groups with the highest lag first. In a table, findings count before the lag.
 func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty string) error {
 	if a.IsData() {
 		slices.SortFunc(resp.Groups, compareLag)
 		slices.SortFunc(resp.BrokerGroups, compareLag)
 		return a.PrintData(resp)
 	}
-	all := slices.Concat(resp.Groups, resp.BrokerGroups)
-	slices.SortFunc(all, compareLag)
+	all := sortByFindings(slices.Concat(resp.Groups, resp.BrokerGroups))
 	if err := a.PrintTable(groupTable(a, all), empty); err != nil {
 		return err
 	}
@@ -179,7 +178,7 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	if showsUnassigned {
 		last = append(last, ">UNASSIGNED")
 	}
-	if slices.ContainsFunc(groups, func(g *adminpb.ListedGroup) bool { return !hasNoFinding(g) }) {
+	if slices.ContainsFunc(groups, func(g *adminpb.ListedGroup) bool { return !hasNoFinding(g) || g.GetIgnored() }) {
 		last = append(last, "FINDING")
 	}
 	t := table.New(slices.Concat(header, last)...)
