@@ -48,7 +48,7 @@ func TestLiveUpdate(t *testing.T) {
 		d.commit(fmt.Sprint("group-", i), int64(50+i))
 	}
 	b := newTab(t, d.Node)
-	b.open("/")
+	b.open("/?sort=lag")
 	b.see("#totals", "^Groups30 ")
 	b.inspect("now")
 
