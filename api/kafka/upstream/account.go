@@ -6,7 +6,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
@@ -20,8 +19,9 @@ const handshakeTimeout = 10 * time.Second
 // Handshake starts TLS on a new connection to an address. A nil Handshake means that TLS is not used.
 type Handshake func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error)
 
-// run returns the secured connection. After a failure it closes nc.
+// run completes each dial, and returns the secured connection. After a failure it closes nc.
 func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+	noteDialed(ctx, addr)
 	if h == nil {
 		return nc, nil
 	}
@@ -63,38 +63,6 @@ func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	return a.TLS.run(ctx, nc, addr)
-}
-
-// ClientOptions returns the options with which a franz-go client logs in. The function dial must start TLS.
-func (a Account) ClientOptions(seed string, dial func(ctx context.Context, addr string) (net.Conn, error)) []kgo.Opt {
-	options := []kgo.Opt{
-		kgo.SeedBrokers(seed),
-		kgo.Dialer(func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }),
-	}
-	if a.SASL != nil {
-		options = append(options, kgo.SASL(a.SASL))
-	}
-	return options
-}
-
-// ClientOptions returns the options with which a franz-go client reaches all brokers with kcoord's account.
-func (b *Broker) ClientOptions() []kgo.Opt {
-	const seed = "upstream.invalid:9092" // never resolved
-	return b.o.Account.ClientOptions(seed, func(ctx context.Context, addr string) (net.Conn, error) {
-		if err := b.awaitCluster(ctx); err != nil {
-			return nil, err
-		}
-		l := b.linkTo(addr)
-		if local := b.localAddr.Load(); addr == seed || local != nil && addr == *local {
-			l.dial = b.dialUpstream
-		}
-		err := l.open(ctx) // checks the cluster; franz-go needs a new connection for its own login
-		l.close()
-		if err != nil {
-			return nil, err
-		}
-		return l.dial(ctx)
-	})
 }
 
 // DialClient opens a connection for a client's requests. It never uses kcoord's account. The node id -1 means the

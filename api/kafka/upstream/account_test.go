@@ -44,7 +44,7 @@ func (b *broker) authenticate(req kmsg.Request, expires *time.Time) kmsg.Respons
 		return resp
 	case *kmsg.ApiVersionsResponse:
 		if b.password != "" {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: 36, MaxVersion: 2})
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: 17, MaxVersion: 1}, kmsg.ApiVersionsResponseApiKey{ApiKey: 36, MaxVersion: 2})
 		}
 		if expires.IsZero() {
 			return resp

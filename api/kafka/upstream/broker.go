@@ -43,6 +43,7 @@ type Broker struct {
 	cluster   atomic.Pointer[Cluster]
 	nodes     atomic.Pointer[nodes]
 	current   atomic.Pointer[string] // in gateway mode: address of the broker that answered the last refresh
+	fallback  fallback
 	localAddr atomic.Pointer[string] // in sidecar mode: address that the broker behind kcoord advertises
 	denials   denials
 	sidecars  sync.Map // has the hosts of the other sidecars as keys

@@ -24,7 +24,7 @@ type Conn struct {
 // Connect logs in to a broker, and checks that it answers requests. If TLS or SASL is the reason for a failure, the
 // error wraps a LoginError. The context also limits all later requests.
 func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
-	c := &Conn{ctx: ctx, Addr: addr, l: &link{timeout: handshakeTimeout, mechanism: a.SASL}}
+	c := &Conn{ctx: ctx, Addr: addr, l: &link{timeout: handshakeTimeout, mechanism: a.SASL, fallback: &fallback{}}}
 	c.l.dial = func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, addr) }
 	c.l.onVersions = func(resp *kmsg.ApiVersionsResponse) { c.Versions = resp }
 	if err := c.l.open(ctx); err != nil {

@@ -41,6 +41,9 @@ type broker struct {
 	throttle   time.Duration // how long a connection is not read after each response; set it before the first one
 	dropsDials bool          // a dial waits until its context ends
 	password   string        // empty: no SASL
+
+	// closesAt selects the ApiVersions requests after which the broker closes the connection. It may be nil.
+	closesAt func(version int16) bool
 }
 
 func newBroker(topics ...Topic) *broker {
@@ -167,6 +170,9 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
+		if b.closesAt != nil && b.closesAt(req.Version) {
+			return nil
+		}
 		if req.Version > 3 { // like a broker of Kafka 3.x
 			resp.SetVersion(0)
 			resp.(*kmsg.ApiVersionsResponse).ErrorCode = kerr.UnsupportedVersion.Code

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
 // SoftwareName is the client name in ApiVersions requests of kcoord and its commands. If another kcoord gets such a
@@ -51,18 +53,40 @@ type Responder struct {
 
 // Identify is like Instance, but also tells whether the kcoord has a leader.
 func Identify(ctx context.Context, nc net.Conn) (r Responder, err error) {
-	l := &link{nc: nc, timeout: 3 * time.Second, onVersions: func(resp *kmsg.ApiVersionsResponse) {
-		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			switch tag {
-			case instanceTag:
-				r.Instance = string(value)
-			case leaderTag:
-				r.HasLeader, r.LacksLeader = string(value) == "true", string(value) == "false"
-			}
-		})
-	}}
-	if err := l.requestVersions(ctx); err != nil {
+	l := &link{nc: nc, timeout: 3 * time.Second, onVersions: ignoreVersions}
+	if err := l.requestVersions(ctx, []int16{3, 0}); err != nil { // version 3 is the oldest with tagged fields
 		return Responder{}, err
 	}
-	return r, nc.SetDeadline(time.Time{})
+	return responderOf(l.versions), nc.SetDeadline(time.Time{})
+}
+
+func responderOf(resp *kmsg.ApiVersionsResponse) (r Responder) {
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		switch tag {
+		case instanceTag:
+			r.Instance = string(value)
+		case leaderTag:
+			r.HasLeader, r.LacksLeader = string(value) == "true", string(value) == "false"
+		}
+	})
+	return r
+}
+
+// InstanceAt is like Instance, for an address. It logs in only if it has to fall back to an older ApiVersions.
+func (a Account) InstanceAt(ctx context.Context, addr string) (string, error) {
+	nc, err := a.Dial(ctx, addr)
+	if err != nil {
+		return "", err
+	}
+	instance, err := Instance(ctx, nc)
+	nc.Close()
+	if !exchange.WasClosed(err) {
+		return instance, err
+	}
+	conn, err := Connect(ctx, addr, a)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return responderOf(conn.Versions).Instance, nil
 }

@@ -16,12 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
 	"github.com/kcoord/kcoord/api/internal/liveness"
-	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/nodekey"
 )
-
-// versionsAge is how long a broker's versions and features are used before they are requested again.
-const versionsAge = 30 * time.Second
 
 // maxThrottle limits how much longer a link waits for a broker that throttles it.
 const maxThrottle = time.Minute
@@ -38,6 +33,7 @@ type link struct {
 	onConnect       func()                          // called after the login on a new connection; may be nil
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
+	fallback        *fallback                       // may be nil
 	isEssential     bool                            // the link has priority over the connections of clients
 	clientID        *string                         // nil: the default; otherwise the link may have to pass a sidecar
 	nc              net.Conn
@@ -50,6 +46,7 @@ type link struct {
 	metadataVersion int16     // the highest version of Metadata that both sides support
 
 	mechanism   sasl.Mechanism // nil: no login
+	dialed      string         // the host:port of nc, for the login
 	saslVersion int16          // the version of SaslAuthenticate; -1 if the broker does not have it
 	renewAt     time.Time      // when the session must be renewed; zero: never
 	backoff     loginBackoff
@@ -61,7 +58,7 @@ type link struct {
 
 // newLink returns a link that logs in with kcoord's account.
 func (b *Broker) newLink(dial func(context.Context) (net.Conn, error)) *link {
-	return &link{dial: dial, timeout: b.o.Timeout, onVersions: ignoreVersions, mechanism: b.o.Account.SASL, denials: &b.denials}
+	return &link{dial: dial, timeout: b.o.Timeout, onVersions: ignoreVersions, mechanism: b.o.Account.SASL, denials: &b.denials, fallback: &b.fallback}
 }
 
 // linkTo returns a link to an address from Metadata.
@@ -212,21 +209,13 @@ func (l *link) renew(ctx context.Context) error {
 	if time.Since(l.versionsAt) < versionsAge {
 		return nil
 	}
-	return l.requestVersions(ctx)
+	return l.requestVersions(ctx, l.fallback.versions())
 }
 
 func (l *link) connect(ctx context.Context) error {
 	// The dial of an essential link may need another link to find its address.
 	ctx = context.WithValue(ctx, ownKey{}, l.isEssential || ctx.Value(ownKey{}) == true)
-	nc, err := l.dial(ctx)
-	if err != nil {
-		return connectError{err}
-	}
-	l.nc, l.isNew, l.throttle = nc, true, 0
-	if err := l.requestVersions(ctx); err != nil {
-		return err
-	}
-	if err := l.logIn(ctx); err != nil {
+	if err := l.start(ctx, l.fallback.versions()); err != nil {
 		return err
 	}
 	if err := l.checkIdentity(ctx); err != nil {
@@ -238,40 +227,14 @@ func (l *link) connect(ctx context.Context) error {
 	return nil
 }
 
-func (l *link) requestVersions(ctx context.Context) error {
-	var resp *kmsg.ApiVersionsResponse
-	var err error
-	for _, version := range []int16{4, 3, 0} { // version 4 shows all features, 3 some of them, and 0 none
-		resp, err = l.requestVersion(ctx, version)
-		if err != nil || resp.ErrorCode != kerr.UnsupportedVersion.Code {
-			break
-		}
-	}
+// redial gives a closed link a new connection.
+func (l *link) redial(ctx context.Context) error {
+	nc, err := l.dial(withDialed(ctx, &l.dialed))
 	if err != nil {
-		return err
+		return connectError{err}
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		l.moveOn()
-		l.close()
-		return fmt.Errorf("upstream: ApiVersions: %w", err)
-	}
-	l.metadataVersion = 4 // the first version that can request topics without creating them
-	if last := cluster.MaxVersion(resp, kmsg.Metadata); last >= 0 {
-		l.metadataVersion = min(last, 12)
-	}
-	l.saslVersion = min(cluster.MaxVersion(resp, kmsg.SASLAuthenticate), 1)
-	l.onVersions(resp)
-	l.versions, l.versionsAt = resp, time.Now()
+	l.nc, l.isNew, l.throttle = nc, true, 0
 	return nil
-}
-
-func (l *link) requestVersion(ctx context.Context, version int16) (*kmsg.ApiVersionsResponse, error) {
-	req := ownSoftware.Request(version)
-	if l.clientID != nil {
-		nodekey.Add(req)
-	}
-	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-	return resp, l.exchange(ctx, req, resp)
 }
 
 // ask sends a request that needs a login, and reads its response. Call open first.

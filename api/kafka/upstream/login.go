@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,7 @@ func (l *link) logIn(ctx context.Context) error {
 // authenticate returns the lifetime of the new session, or zero if it does not expire.
 func (l *link) authenticate(ctx context.Context) (time.Duration, error) {
 	name := l.mechanism.Name()
-	session, token, err := l.mechanism.Authenticate(ctx, l.nc.RemoteAddr().String())
+	session, token, err := l.mechanism.Authenticate(ctx, cmp.Or(l.dialed, l.nc.RemoteAddr().String()))
 	if err != nil {
 		return 0, loginErrorf("%s: %w", name, err)
 	}
@@ -81,7 +82,7 @@ func (l *link) authenticate(ctx context.Context) (time.Duration, error) {
 	case resp.ErrorCode != 0:
 		return 0, loginErrorf("the broker's listener does not use SASL: set security.protocol to PLAINTEXT or SSL, or use another listener")
 	}
-	for {
+	for done := false; ; {
 		req := &kmsg.SASLAuthenticateRequest{Version: max(0, l.saslVersion), SASLAuthBytes: token}
 		resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 		if err := l.exchange(ctx, req, resp); err != nil {
@@ -94,11 +95,13 @@ func (l *link) authenticate(ctx context.Context) (time.Duration, error) {
 			}
 			return 0, loginErrorf("the broker refused the %s login (%s): correct the credentials", name, reason)
 		}
-		var done bool
-		if done, token, err = session.Challenge(resp.SASLAuthBytes); err != nil {
-			return 0, loginErrorf("%s: %w", name, err)
+		token = nil
+		if !done {
+			if done, token, err = session.Challenge(resp.SASLAuthBytes); err != nil {
+				return 0, loginErrorf("%s: %w", name, err)
+			}
 		}
-		if done {
+		if done && len(token) == 0 { // with Kerberos, the client sends the last token
 			const year = 365 * 24 * time.Hour // avoids an overflow
 			return time.Duration(min(resp.SessionLifetimeMillis, year.Milliseconds())) * time.Millisecond, nil
 		}

@@ -153,12 +153,7 @@ func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 	if b.singleBroker {
 		return b.address, nil
 	}
-	nc, err := b.account.Dial(ctx, to)
-	if err != nil {
-		return "", err
-	}
-	defer nc.Close()
-	switch instance, err := upstream.Instance(ctx, nc); {
+	switch instance, err := b.account.InstanceAt(ctx, to); {
 	case err != nil:
 		return "", err
 	case instance == "" || instance != b.kcoord.GetInstance():

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/cluster"
@@ -30,7 +29,7 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 	}
 	conn.Close()
 	s.CommandConfig = commandConfig
-	switch instance, err := instanceAt(ctx, account, address); {
+	switch instance, err := account.InstanceAt(ctx, address); {
 	case err != nil:
 		return fmt.Errorf("%s: %w: try again", address, err)
 	case instance == "":
@@ -76,16 +75,6 @@ func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig
 		}
 	}
 	return nil
-}
-
-// instanceAt returns the instance of the kcoord at an address, or "" for a broker.
-func instanceAt(ctx context.Context, account upstream.Account, address string) (string, error) {
-	nc, err := account.Dial(ctx, address)
-	if err != nil {
-		return "", err
-	}
-	defer nc.Close()
-	return upstream.Instance(ctx, nc)
 }
 
 // limited lowers the highest version of a request, because kgo ignores the version that the caller has set.
