@@ -47,7 +47,7 @@ func TestJAASLikeKafka(t *testing.T) {
 func TestRefusedSettings(t *testing.T) {
 	for want, s := range map[string]Settings{
 		"upstream.sasl.mechanism is missing": {},
-		"GSSAPI is not supported":            {Mechanism: "GSSAPI"},
+		"NTLM is not supported":              {Mechanism: "NTLM"},
 		"needs a username":                   {Mechanism: "PLAIN", Password: "hunter2"},
 		"does not begin":                     {JAASConfig: `password="hunter2";`},
 		"does not end":                       {JAASConfig: `M required password="hunter2"`},

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-const supported = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+const supported = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
 
 // Mechanism returns the mechanism that the settings describe. It is safe for concurrent use.
 func Mechanism(s Settings) (sasl.Mechanism, error) {
@@ -18,11 +18,15 @@ func Mechanism(s Settings) (sasl.Mechanism, error) {
 	if err != nil {
 		return nil, fmt.Errorf(`%ssasl.jaas.config %w: use the form 'MODULE required NAME="VALUE" ...;'`, s.Prefix, err)
 	}
-	switch name := strings.ToUpper(s.Mechanism); name {
+	switch name := s.MechanismName(); name {
 	case "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
 		return withPassword(name, s, options)
 	case "OAUTHBEARER":
 		return withToken(s, options)
+	case "GSSAPI":
+		return withKerberos(s, options)
+	case "AWS_MSK_IAM":
+		return withIAM(s, options)
 	case "":
 		return nil, fmt.Errorf("%ssasl.mechanism is missing: set it to %s", s.Prefix, supported)
 	}

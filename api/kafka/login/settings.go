@@ -2,6 +2,8 @@
 // Errors name settings and options, but never contain a password or a token.
 package login
 
+import "strings"
+
 // Settings are the sasl.* settings of a Kafka client. The comments give their keys.
 type Settings struct {
 	Prefix string // precedes the keys in errors, such as "upstream."
@@ -16,4 +18,20 @@ type Settings struct {
 	ClientSecret     string // sasl.oauthbearer.client.credentials.client.secret, a secret
 	Scope            string // sasl.oauthbearer.scope
 	URLEncodeHeader  bool   // sasl.oauthbearer.header.urlencode
+
+	KerberosServiceName string // sasl.kerberos.service.name
+	KerberosPrincipal   string // sasl.kerberos.principal
+	KerberosKeytab      string // sasl.kerberos.keytab
+
+	ClientCallbackHandler string // sasl.client.callback.handler.class
+}
+
+// MechanismName returns the mechanism in upper case, or "" if it is missing. Settings for Kerberos need not name GSSAPI,
+// because that is the default of Kafka's clients.
+func (s Settings) MechanismName() string {
+	hasKerberosKeys := s.KerberosServiceName != "" || s.KerberosPrincipal != "" || s.KerberosKeytab != ""
+	if s.Mechanism == "" && (hasKerberosKeys || strings.Contains(s.JAASConfig, "Krb5LoginModule")) {
+		return "GSSAPI"
+	}
+	return strings.ToUpper(s.Mechanism)
 }

@@ -10,7 +10,8 @@ import (
 
 // isPath reports whether the value of a key names a file or a folder.
 func isPath(key string) bool {
-	return key == "data" || key == "config" || key == "properties" || key == "admin.tokens.file" || strings.HasSuffix(key, ".location")
+	return key == "data" || key == "config" || key == "properties" || key == "admin.tokens.file" || strings.HasSuffix(key, ".location") ||
+		strings.HasSuffix(key, ".keytab")
 }
 
 // expandHome replaces ~ at the beginning of a path. No shell does that for files, or for a flag such as --data=~/x.

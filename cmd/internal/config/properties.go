@@ -81,10 +81,10 @@ func ReadClientProperties(file string) (_ Upstream, warnings []string, _ error) 
 
 // checkClientLogin fails if the properties file of a Kafka client chooses SASL, but lacks the mechanism or the password.
 func checkClientLogin(u Upstream, file string) error {
-	switch s, mechanism := u.SASL, strings.ToUpper(u.SASL.Mechanism); {
+	switch s, mechanism := u.SASL, u.SASL.MechanismName(); {
 	case !u.Protocol.HasSASL():
 	case mechanism == "":
-		return fmt.Errorf("sasl.mechanism is missing in %s: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; "+
+		return fmt.Errorf("sasl.mechanism is missing in %s: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM; "+
 			"in a file for librdkafka, rename sasl.mechanisms, and keep sasl.username and sasl.password", file)
 	case (mechanism == "PLAIN" || strings.HasPrefix(mechanism, "SCRAM-")) && s.JAASConfig == "" && (s.Username == "" || s.Password == ""):
 		return fmt.Errorf("sasl.jaas.config is missing in %s: set it, or set sasl.username and sasl.password as for librdkafka", file)

@@ -87,7 +87,7 @@ func TestRefusedSecuritySettings(t *testing.T) {
 		{"admin.ssl.provider=SunJSSE", "Java"},
 		{"listener.name.a.sasl.enabled.mechanisms=PLAIN", "the broker checks"},
 		{"sasl.jaas.config=x", "upstream.sasl.jaas.config"},
-		{"upstream.sasl.kerberos.service.name=kafka", "Kerberos"},
+		{"upstream.sasl.kerberos.kinit.cmd=kinit", "Kerberos"},
 		{"admin.ssl.client.auth=required", "needs a key store"},
 		{"quorum.ssl.client.auth=none", "required"},
 	} {

@@ -96,7 +96,7 @@ var refusals = []struct {
 	},
 	{regexp.MustCompile(`^config\.providers`), "config providers work only in a properties file: move it there"},
 	{regexp.MustCompile(`ssl\.allow\.(dn|san)\.changes$`), "kcoord always allows other names in a reloaded certificate: remove it"},
-	{regexp.MustCompile(`upstream\.sasl\.kerberos\.`), "kcoord's own account cannot use Kerberos: use SCRAM, PLAIN, OAUTHBEARER or a certificate"},
+	{regexp.MustCompile(`upstream\.sasl\.kerberos\.(kinit|ticket|min)\.`), "kcoord gets Kerberos tickets itself, without kinit: remove it"},
 	{regexp.MustCompile(`upstream\.sasl\.login\.(refresh|retry|connect|read)\.`), "kcoord chooses the timing of its logins itself: remove it"},
 	{regexp.MustCompile(`upstream\.sasl\.oauthbearer\.assertion\.`), "kcoord cannot get tokens with assertions: use a client id and a secret"},
 	{regexp.MustCompile(`^(listener\.name\..*\.)?(sasl\.(enabled|jaas|kerberos|login|server\.callback)\.|connections\.max\.reauth\.ms$)`), "the broker checks the logins of clients: set it there"},

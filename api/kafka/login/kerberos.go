@@ -1,0 +1,191 @@
+package login
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/jcmturner/gokrb5/v8/client"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/kerberos"
+
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// ticketAge is how long tickets are used while the KDC can issue new ones. A broker with a new key refuses old tickets.
+const ticketAge = 5 * time.Minute
+
+var kerberosModule = module{
+	mechanism: "GSSAPI",
+	handler:   "org.apache.kafka.common.security.kerberos.KerberosClientCallbackHandler",
+	options: []string{
+		"principal", "useKeyTab", "keyTab", "useTicketCache", "ticketCache", "serviceName",
+		"storeKey", "doNotPrompt", "renewTGT", "renewTicket", "refreshKrb5Config", "isInitiator", "client", "debug", // these have no effect
+	},
+}
+
+// gssapi logs in with Kerberos. All connections share the tickets.
+type gssapi struct {
+	service string
+
+	lock     chan struct{} // has an element while a login uses the fields below
+	user     kerberosUser
+	client   *client.Client
+	reloadAt time.Time
+	names    map[string]string // the host name in each broker's principal, by the host in its address
+}
+
+func withKerberos(s Settings, options map[string]string) (sasl.Mechanism, error) {
+	if err := kerberosModule.check(s, options); err != nil {
+		return nil, err
+	}
+	for _, pair := range []struct{ key, value, option string }{
+		{"service.name", s.KerberosServiceName, "serviceName"},
+		{"principal", s.KerberosPrincipal, "principal"},
+		{"keytab", s.KerberosKeytab, "keyTab"},
+	} {
+		if other := options[pair.option]; pair.value != "" && other != "" && other != pair.value {
+			return nil, fmt.Errorf("%ssasl.kerberos.%s differs from %s in %[1]ssasl.jaas.config: remove one of them", s.Prefix, pair.key, pair.option)
+		}
+	}
+	user, err := newKerberosUser(s, options)
+	if err != nil {
+		return nil, err
+	}
+	c, err := user.newClient()
+	if err != nil {
+		return nil, err
+	}
+	user.principal = principalOf(c) // another user's kinit must not change the account
+	return &gssapi{
+		service: cmp.Or(s.KerberosServiceName, options["serviceName"], "kafka"),
+		lock:    make(chan struct{}, 1), user: user, client: c, names: map[string]string{},
+	}, nil
+}
+
+func (*gssapi) Name() string { return kerberosModule.mechanism }
+
+// Authenticate asks the KDC in another goroutine, because the library cannot cancel its requests.
+func (g *gssapi) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*endpointTimeout)
+	defer cancel()
+	var session sasl.Session
+	var token []byte
+	done := make(chan error, 1)
+	select {
+	case g.lock <- struct{}{}:
+		go func() {
+			defer func() { <-g.lock }()
+			done <- panics.Try(func() (err error) {
+				session, token, err = g.authenticate(ctx, addr)
+				return err
+			})
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return session, token, err
+	case <-ctx.Done():
+		return nil, nil, fmt.Errorf("the KDC has not answered (%w): check its address in krb5.conf", ctx.Err())
+	}
+}
+
+func (g *gssapi) authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := g.ensureTicket(ctx, host); err != nil {
+		return nil, nil, err
+	}
+	mechanism := kerberos.Auth{Client: g.client, Service: g.service}.AsMechanism()
+	return mechanism.Authenticate(ctx, net.JoinHostPort(g.names[host], port))
+}
+
+// ensureTicket leaves a valid ticket for a broker in g.client. While the KDC is down, old tickets serve until they expire.
+func (g *gssapi) ensureTicket(ctx context.Context, host string) error {
+	if time.Now().Before(g.reloadAt) && g.getTicket(ctx, g.client, host) == nil {
+		return nil
+	}
+	err := g.reload(ctx, host)
+	if _, _, isValid := g.client.GetCachedTicket(g.service + "/" + g.names[host]); err != nil && !isValid {
+		return err
+	}
+	g.reloadAt = time.Now().Add(ticketAge)
+	return nil
+}
+
+// reload reads the files again, because other processes renew them. It replaces g.client if it gets a ticket for a broker.
+func (g *gssapi) reload(ctx context.Context, host string) error {
+	c, err := g.user.newClient()
+	if err != nil {
+		return err
+	}
+	if c, err = kinit(c); err != nil {
+		return g.user.explain(err)
+	}
+	if err := g.getTicket(ctx, c, host); err != nil {
+		c.Destroy()
+		return err
+	}
+	g.client.Destroy()
+	g.client = c
+	return nil
+}
+
+// getTicket lets a client get a ticket for the first name of a host that the KDC knows.
+func (g *gssapi) getTicket(ctx context.Context, c *client.Client, host string) (err error) {
+	var tried []string
+	for _, lookUp := range []func(context.Context, string) string{g.knownName, reverseName, machineName} {
+		name := strings.ToLower(strings.TrimSuffix(lookUp(ctx, host), "."))
+		if name == "" {
+			continue
+		}
+		principal := g.service + "/" + name
+		if _, _, err = c.GetServiceTicket(principal); err == nil {
+			g.names[host] = name
+			return nil
+		}
+		if !strings.Contains(err.Error(), "KDC_ERR_S_PRINCIPAL_UNKNOWN") { // the library keeps only the text of an error
+			return g.user.explain(err)
+		}
+		tried = append(tried, principal)
+	}
+	delete(g.names, host)
+	return fmt.Errorf("the KDC does not know %s: use the host name in the broker's principal as its address, and check sasl.kerberos.service.name",
+		strings.Join(tried, " or "))
+}
+
+func (g *gssapi) knownName(_ context.Context, host string) string { return cmp.Or(g.names[host], host) }
+
+// reverseName returns the name of an IP address, which Java's clients use too. It returns "" for other hosts.
+func reverseName(ctx context.Context, host string) string {
+	if names, _ := net.DefaultResolver.LookupAddr(ctx, host); len(names) > 0 {
+		return names[0]
+	}
+	return ""
+}
+
+// machineName returns the full name of this machine for a loopback address, on which a sidecar reaches its broker.
+// It returns "" for other hosts.
+func machineName(ctx context.Context, host string) string {
+	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	name, _ := os.Hostname()
+	if strings.Contains(name, ".") {
+		return name
+	}
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, name)
+	for _, address := range addresses {
+		if full := reverseName(ctx, address); strings.HasPrefix(full, name+".") {
+			return full
+		}
+	}
+	return name
+}
