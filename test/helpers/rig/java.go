@@ -55,6 +55,10 @@ func fetchJars(dir, version string, artifacts ...string) error {
 		dependencies = fmt.Appendf(dependencies, mavenDependency, "org.apache.kafka", artifact, version)
 	}
 	dependencies = fmt.Appendf(dependencies, mavenDependency, "org.slf4j", "slf4j-simple", "1.7.36")
+	return fetchDependencies(dir, dependencies)
+}
+
+func fetchDependencies(dir string, dependencies []byte) error {
 	project := filepath.Join(dir, "pom.xml")
 	if err := os.WriteFile(project, fmt.Appendf(nil, mavenProject, dependencies), 0o600); err != nil {
 		return err

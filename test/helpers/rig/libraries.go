@@ -43,6 +43,14 @@ func JavaClient(version string, more ...string) (string, error) {
 	return filepath.Join(dir, "*"), err
 }
 
+// JavaLibrary returns a class path with an artifact from Maven and its dependencies.
+func JavaLibrary(group, artifact, version string) (string, error) {
+	dir, err := installOnce("java-"+artifact+"-"+version, func(dir string) error {
+		return fetchDependencies(dir, fmt.Appendf(nil, mavenDependency, group, artifact, version))
+	})
+	return filepath.Join(dir, "*"), err
+}
+
 // lockInstaller waits for the other installations of a language, also in other processes. Two Mavens must not write to
 // the same local repository. Closing the file releases the lock.
 func lockInstaller(cache, language string) (*os.File, error) {
