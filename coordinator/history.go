@@ -55,6 +55,16 @@ func (n *Node) AddLogStarts(ctx context.Context, commit history.Key, starts []hi
 	return n.history.AddLogStarts(ctx, int(n.groups.Partition(commit.ID)), commit, starts)
 }
 
+// AddLogSamples adds the ranges of some topics' logs to the history. The samples of a topic must be sorted by time.
+func (n *Node) AddLogSamples(ctx context.Context, byTopic map[string][]history.LogSample) error {
+	return n.history.AddLogSamples(ctx, byTopic)
+}
+
+// LogSamples returns the ranges that the logs of a topic have had, oldest first. It includes earlier topics with that name.
+func (n *Node) LogSamples(ctx context.Context, topic string) ([]history.LogSample, error) {
+	return n.history.LogSamples(ctx, topic)
+}
+
 // HistoryPauses returns an event of the kind Gap for each time during which the history was off. They apply to all groups.
 func (n *Node) HistoryPauses() ([]history.Event, error) { return n.history.Pauses() }
 
@@ -77,6 +87,12 @@ func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e histor
 // GroupsWithEvents returns the groups that have exact events, including deleted ones, in any order.
 func (n *Node) GroupsWithEvents(ctx context.Context) ([]string, error) {
 	return n.history.GroupsWithEvents(ctx)
+}
+
+// ChangedGroups visits the groups that may have exact events in the time of a query, some of them repeatedly. The cursor is 0, or
+// the result of an earlier call to this node. Then it may leave out the groups without newer events.
+func (n *Node) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
+	return n.history.ChangedGroups(ctx, q, cursor, visit)
 }
 
 // TxnHistory is like GroupHistory, for a transactional id.

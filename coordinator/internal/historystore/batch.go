@@ -14,7 +14,7 @@ import (
 type Batch struct {
 	records []history.Record
 	written []history.Written
-	samples map[string][]sample // by group, oldest first
+	samples map[entity.Name][]sample // oldest first
 }
 
 // Put adds a record that does not count towards the size of the history.
@@ -39,10 +39,14 @@ func (b *Batch) AddEvent(r history.Record, w history.Written) {
 
 // AddSample adds the positions After as a sample. It keeps no reference to them.
 func (b *Batch) AddSample(id string, at time.Time, changes []history.Change) {
+	b.add(entity.Name{Kind: entity.Group, ID: id}, newSample(at, changes))
+}
+
+func (b *Batch) add(name entity.Name, s sample) {
 	if b.samples == nil {
-		b.samples = map[string][]sample{}
+		b.samples = map[entity.Name][]sample{}
 	}
-	b.samples[id] = append(b.samples[id], newSample(at, changes))
+	b.samples[name] = append(b.samples[name], s)
 }
 
 // Write writes a batch to a shard of groups, and waits until it is durable.
@@ -56,20 +60,23 @@ func (k *Keeper) Write(ctx context.Context, shard int, b *Batch) error {
 
 func (k *Keeper) writeLocked(ctx context.Context, s *store, b *Batch) error {
 	prefixes := make([][]byte, 0, len(b.samples))
-	for id := range b.samples {
-		prefixes = append(prefixes, recentSamples.PrefixOf(entity.Name{Kind: entity.Group, ID: id}))
+	for name := range b.samples {
+		prefixes = append(prefixes, recentSamples.PrefixOf(name))
 	}
 	slices.SortFunc(prefixes, bytes.Compare)
 	var count, growth int64
 	add := func(recent record) {
 		var full []record
 		before := recent
-		for i := range b.samples[recent.ID] {
-			if records := k.extend(recent, &b.samples[recent.ID][i]); len(records) > 0 {
-				full, recent, count = append(full, records[:len(records)-1]...), records[len(records)-1], count+1
+		for i := range b.samples[recent.Name] {
+			if records := k.extend(recent, &b.samples[recent.Name][i]); len(records) > 0 {
+				full, recent = append(full, records[:len(records)-1]...), records[len(records)-1]
+				if recent.Kind == entity.Group {
+					count++
+				}
 			}
 		}
-		delete(b.samples, recent.ID)
+		delete(b.samples, recent.Name)
 		if bytes.Equal(recent.value, before.value) {
 			return
 		}
@@ -86,8 +93,8 @@ func (k *Keeper) writeLocked(ctx context.Context, s *store, b *Batch) error {
 			return err
 		}
 	}
-	for id := range b.samples {
-		add(record{Key: recentKey(entity.Name{Kind: entity.Group, ID: id})})
+	for name := range b.samples {
+		add(record{Key: recentKey(name)})
 	}
 	if err := s.put(ctx, b.records); err != nil {
 		return err

@@ -10,6 +10,11 @@
 // full record moves to the older samples. A sample has all partitions of its group. Its time is read together with the
 // offsets, under the shard's lock, so it is never earlier than their commits.
 //
+// # Samples of logs
+//
+// The first shard has the starts and ends of each topic that groups read. They are samples of a name of a third kind, so all groups
+// share them. Walks thin, trim and expire them like other samples, also in a release that does not know this kind.
+//
 // # Walks
 //
 // A walk reads the headers of all records, and rewrites the names that need it: it packs events into chunks, thins

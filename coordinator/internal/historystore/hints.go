@@ -176,9 +176,7 @@ func (k *Keeper) loadHints(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		// A walk moves events from the stream Events to the later ones, so this order misses none.
-		prefixes := [][]byte{history.Deletions.Prefix(), history.Events.Prefix(), minorEvents.Prefix(), majorEvents.Prefix()}
-		if err := k.stores[h.loaded].loadPrefixes(prefixes, add); err != nil {
+		if err := k.stores[h.loaded].loadEvents(add); err != nil {
 			return err
 		}
 	}

@@ -46,6 +46,7 @@ type Keeper struct {
 	latestRound      atomic.Int64 // how long it took, in nanoseconds
 	mustWalk         atomic.Bool
 	hints            hints
+	changes          changeLog
 	recording        recording
 
 	// Only the walking goroutine uses these fields.
@@ -94,6 +95,7 @@ func (k *Keeper) Spacing(age time.Duration) time.Duration {
 func (k *Keeper) Written(w history.Written) {
 	k.grown.Add(diskSize(w.Bytes))
 	k.hints.addNew(w)
+	k.changes.add(w.Name)
 }
 
 // Stats returns the state of the history. It does not wait.

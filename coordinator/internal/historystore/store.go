@@ -73,6 +73,12 @@ func (s *store) load(name entity.Name, streams []history.Stream, visit func(reco
 	return s.loadPrefixes(prefixes, visit)
 }
 
+// loadEvents visits the durable records with exact events of all names.
+func (s *store) loadEvents(visit func(record)) error {
+	// A walk moves events from the stream Events to the later ones, so this order misses none.
+	return s.loadPrefixes([][]byte{history.Deletions.Prefix(), history.Events.Prefix(), minorEvents.Prefix(), majorEvents.Prefix()}, visit)
+}
+
 func (s *store) loadPrefixes(prefixes [][]byte, visit func(record)) error {
 	log, err := s.orphans()
 	if err != nil {

@@ -1,0 +1,76 @@
+package historystore
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// maxChangeLogBytes limits the memory of a changeLog.
+const maxChangeLogBytes = 2 << 20
+
+// changeLog has the groups of the latest events. Events are numbered from 1 on, once somebody has asked for them.
+type changeLog struct {
+	mu    sync.Mutex
+	first int64 // the number of ids[0]; 0: nobody has asked yet
+	ids   []string
+	bytes int
+}
+
+func (l *changeLog) add(name entity.Name) {
+	const overhead = 16
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.first == 0 || name.Kind != entity.Group {
+		return
+	}
+	l.ids = append(l.ids, strings.Clone(name.ID)) // the id may be part of a large request
+	l.bytes += overhead + len(name.ID)
+	for l.bytes > maxChangeLogBytes {
+		l.bytes -= overhead + len(l.ids[0])
+		l.ids, l.first = l.ids[1:], l.first+1
+	}
+}
+
+// since returns the groups of the events from a number on, and the number of the next event.
+func (l *changeLog) since(number int64) (ids []string, next int64, isKnown bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.first = max(l.first, 1)
+	next = l.first + int64(len(l.ids))
+	if number < l.first {
+		return nil, next, false
+	}
+	return l.ids[number-l.first:], next, true
+}
+
+// ChangedGroups visits the groups that may have exact events in the time of a query, some of them repeatedly. The cursor is 0, or
+// the result of an earlier call. Then it usually visits only the groups with newer events, and reads nothing.
+func (k *Keeper) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
+	stores := k.stores[:len(k.groups)]
+	if err := awaitDurable(ctx, stores...); err != nil {
+		return cursor, err
+	}
+	ids, next, isKnown := k.changes.since(cursor)
+	if isKnown {
+		for _, id := range ids {
+			visit(id)
+		}
+		return next, nil
+	}
+	for _, s := range stores {
+		err := s.loadEvents(func(r record) {
+			if c, _ := r.header(); r.Kind == entity.Group && q.Overlaps(time.UnixMilli(c.first), endOf(&r)) {
+				visit(r.ID)
+			}
+		})
+		if err != nil {
+			return cursor, err
+		}
+	}
+	return next, nil
+}

@@ -1,0 +1,62 @@
+package historystore
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// topicKind is the kind of the names that have samples of logs. It is stored, so it never changes. In such a sample, the field
+// partitions is the topic's id, and the offsets are all starts followed by all ends.
+const topicKind entity.Kind = 't'
+
+var errNoSpace = errors.New("the disk is short of space")
+
+// AddLogSamples stores samples of topics in one step, and waits until they are durable. Those of a topic must be sorted by time.
+func (k *Keeper) AddLogSamples(ctx context.Context, byTopic map[string][]history.LogSample) error {
+	if k.disk.Level() >= diskspace.Blocked {
+		return errNoSpace
+	}
+	var b Batch
+	for topic, samples := range byTopic {
+		for _, s := range samples {
+			b.add(entity.Name{Kind: topicKind, ID: topic}, sample{at: s.At, partitions: s.TopicID[:], offsets: slices.Concat(s.Starts, s.Ends)})
+		}
+	}
+	return k.Write(ctx, 0, &b)
+}
+
+// LogSamples returns the samples of all topics that have had a name, oldest first.
+func (k *Keeper) LogSamples(ctx context.Context, topic string) (all []history.LogSample, _ error) {
+	var chunks []chunk
+	err := k.stores[0].locked(ctx, func() error {
+		return k.stores[0].load(entity.Name{Kind: topicKind, ID: topic}, []history.Stream{olderSamples, recentSamples}, func(r record) {
+			if c, ok := parseChunk(slices.Clone(r.value)); ok {
+				chunks = append(chunks, c)
+			}
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	expiry := k.limits(0).expiry
+	for _, c := range chunks {
+		for _, s := range c.appendSamples(nil) {
+			for len(all) > 0 && all[len(all)-1].At >= s.at { // the clock has gone back
+				all = all[:len(all)-1]
+			}
+			if s.at < expiry {
+				continue
+			}
+			n := len(s.offsets) / 2
+			decoded := history.LogSample{At: s.at, Starts: s.offsets[:n], Ends: s.offsets[n : 2*n]}
+			copy(decoded.TopicID[:], s.partitions)
+			all = append(all, decoded)
+		}
+	}
+	return all, nil
+}

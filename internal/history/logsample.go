@@ -1,0 +1,9 @@
+package history
+
+// LogSample has the ranges that the logs of a topic had at one time.
+type LogSample struct {
+	At      int64    // in milliseconds since 1970
+	TopicID [16]byte // zero: unknown
+	// Starts and Ends have an offset for each partition, by its number. It is None if the broker has not answered.
+	Starts, Ends []int64
+}
