@@ -14,7 +14,6 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
@@ -22,7 +21,8 @@ const (
 	// A range is divided into minSteps to maxSteps parts. Groups with many partitions get fewer, so that the brokers are
 	// asked for about maxEnds ends.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
-	// chartRangesTimeout and linesTimeout limit the waits for the brokers. An unfinished search continues in the background.
+	// These timeouts limit the waits for the brokers. An unfinished search continues in the background.
+	chartGroupTimeout  = 2 * time.Second
 	chartRangesTimeout = time.Second
 	linesTimeout       = 2 * time.Second
 )
@@ -56,13 +56,20 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 	p := plot{since: since, until: until, isWatching: node.Watcher() != nil, spacing: func(at int64) int64 {
 		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
-	offsets, err := s.currentPartitions(ctx, id)
-	if err != nil {
+	offsets, currentErr := s.currentPartitions(ctx, id) // the past is known without the group's broker
+	readUntil := min(until+4*p.spacing(until), now)
+	events, err := eventsOfRange(ctx, node, id, since, readUntil)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	events, err := s.events(ctx, node, id, offsets, since, min(until+4*p.spacing(until), now), now)
-	if err != nil {
-		return nil, err
+	case currentErr != nil && len(events) == 0:
+		return nil, currentErr
+	case currentErr != nil: // the history lacks the commits since the watcher was last up to date
+		if w := node.Watcher(); w != nil && !w.Status().CurrentAt.IsZero() {
+			p.until = min(until, max(events[len(events)-1].At.UnixMilli(), w.Status().CurrentAt.UnixMilli()))
+		}
+	case readUntil == now && len(offsets)+len(events) > 0:
+		events = append(events, sampleOf(offsets, now))
 	}
 	resp := &Chart{}
 	if len(events) == 0 {
@@ -72,7 +79,10 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 	p.step = stepFor(until-max(since, events[0].At.UnixMilli()), int64(min(max(maxEnds/max(partitions, 1), minSteps), maxSteps)))
 	points := p.choose(events)
 	clearUnsubscribed(points, offsets)
-	resp.Points, resp.Unknown = s.measure(ctx, points, offsets, now)
+	resp.Points, resp.Unknown = s.measure(ctx, node, points, offsets, now)
+	if currentErr != nil {
+		resp.Unknown = cmp.Or(resp.Unknown, "the current offsets are unknown: "+status.Convert(currentErr).Message())
+	}
 	return resp, nil
 }
 
@@ -80,6 +90,8 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition, error) {
 	node := s.Inspector.Node()
 	_ = inspect.SyncWatcher(ctx, node, id, inspect.SyncPatience) // otherwise the chart lacks the latest events
+	ctx, cancel := context.WithTimeout(ctx, chartGroupTimeout)
+	defer cancel()
 	g, err := s.Inspector.GroupWithOffsets(ctx, id, inspect.IsWatching(node))
 	switch {
 	case inspect.IsAtBroker(err), inspect.IsHidden(err):
@@ -114,9 +126,8 @@ func clearUnsubscribed(points []point, current []Partition) {
 	}
 }
 
-// events returns the events of a range, from the last sample before it on. If the range ends now, the last event is a
-// sample of the current offsets.
-func (s *Service) events(ctx context.Context, node *coordinator.Node, id string, offsets []Partition, since, until, now int64) ([]history.Event, error) {
+// eventsOfRange returns the events of a range, from the last sample before it on.
+func eventsOfRange(ctx context.Context, node *coordinator.Node, id string, since, until int64) ([]history.Event, error) {
 	last, err := node.GroupHistory(ctx, id, history.Query{Until: time.UnixMilli(since), Kinds: []history.Kind{history.Progress}, Last: 1})
 	if err != nil {
 		return nil, inspect.Status(err)
@@ -126,156 +137,13 @@ func (s *Service) events(ctx context.Context, node *coordinator.Node, id string,
 		q.Since = last[0].At
 	}
 	events, err := node.GroupHistory(ctx, id, q)
-	if err != nil || until < now {
-		return events, inspect.Status(err)
-	}
-	if len(offsets) == 0 && len(events) == 0 {
-		return nil, nil
-	}
+	return events, inspect.Status(err)
+}
+
+func sampleOf(offsets []Partition, now int64) history.Event {
 	current := history.Event{At: time.UnixMilli(now), Kind: history.Progress}
 	for _, o := range offsets {
 		current.Changes = append(current.Changes, history.Change{Topic: o.Topic, Partition: o.Number, After: history.Position{Offset: o.Offset}})
 	}
-	return append(events, current), nil
-}
-
-// measure returns the lag at some points, and the reason if some are unknown.
-func (s *Service) measure(ctx context.Context, points []point, current []Partition, now int64) (measured []ChartPoint, unknown string) {
-	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Logs.HasAges()}
-	rangesCtx, cancel := context.WithTimeout(ctx, chartRangesTimeout)
-	defer cancel()
-	logs, err := s.Logs.Ranges(rangesCtx, c.topics())
-	c.askForEnds(logs)
-	c.findUncommitted(logs)
-	linesCtx, cancel := context.WithTimeout(ctx, linesTimeout)
-	defer cancel()
-	c.lines = s.Logs.PastAges.Find(linesCtx, c.queries)
-	if c.hasAges {
-		c.askForAges()
-		c.lines = s.Logs.PastAges.Find(linesCtx, c.queries)
-	}
-	if err != nil {
-		unknown = err.Error()
-	}
-	for _, p := range points {
-		m := c.measure(p)
-		if m.Records == nil && len(p.offsets) > 0 && linesCtx.Err() != nil {
-			unknown = cmp.Or(unknown, "the brokers have not found all end offsets yet: try again")
-		}
-		measured = append(measured, m)
-	}
-	if unknown == "" && len(c.uncommitted) > 0 {
-		unknown = "the lag leaves out partitions in which the group has no offset"
-	}
-	return measured, unknown
-}
-
-// chart has the questions to the brokers for some points, and their answers.
-type chart struct {
-	points  []point
-	read    map[string]bool // the topics that the group reads now
-	now     int64
-	hasAges bool
-	queries []timeline.Query // one for each partition whose range is known
-	lines   []*timeline.Line // one for each query
-	// uncommitted are the partitions that have records, but no offset at the last point.
-	uncommitted []timeline.Partition
-}
-
-func (c *chart) topics() []string {
-	topics := maps.Clone(c.read)
-	for _, p := range c.points {
-		for partition := range p.offsets {
-			topics[partition.Topic] = true
-		}
-	}
-	return slices.Collect(maps.Keys(topics))
-}
-
-func (c *chart) askForEnds(logs lag.Ranges) {
-	for topic, partitions := range logs {
-		for number, log := range partitions {
-			q := timeline.Query{Partition: timeline.Partition{Topic: topic, Number: number}, Log: log}
-			isUsed := false
-			for _, p := range c.points {
-				offset, ok := p.offsetIn(q)
-				isUsed = isUsed || ok
-				if ok && offset < log.End && p.at < c.now {
-					q.Ends = append(q.Ends, p.at)
-				}
-			}
-			if isUsed {
-				c.queries = append(c.queries, q)
-			}
-		}
-	}
-}
-
-func (c *chart) findUncommitted(logs lag.Ranges) {
-	if len(c.points) == 0 {
-		return
-	}
-	last := c.points[len(c.points)-1]
-	for _, p := range withRecords(logs, c.read) {
-		if last.lacks(p) {
-			c.uncommitted = append(c.uncommitted, p)
-		}
-	}
-}
-
-func (p point) lacks(partition timeline.Partition) bool {
-	_, has := p.offsets[partition]
-	return !has
-}
-
-func (c *chart) askForAges() {
-	for i := range c.queries {
-		q := &c.queries[i]
-		for _, p := range c.points {
-			if offset, ok := p.offsetIn(*q); ok {
-				if end, isKnown := c.endAt(i, p.at, offset); isKnown && offset < end {
-					q.Ages = append(q.Ages, timeline.Moment{At: p.at, End: end, Offsets: []int64{offset}})
-				}
-			}
-		}
-	}
-}
-
-// offsetIn returns the group's offset in a partition. An offset of an earlier topic with the same name does not count.
-func (p point) offsetIn(q timeline.Query) (int64, bool) {
-	o, ok := p.offsets[q.Partition]
-	return o.offset, ok && (o.topicID == q.Log.TopicID || o.topicID == [16]byte{} || q.Log.TopicID == [16]byte{})
-}
-
-// endAt returns the end that the partition of a query had at a time, as far as it matters for an offset.
-func (c *chart) endAt(query int, at, offset int64) (end int64, isKnown bool) {
-	log := c.queries[query].Log
-	if at >= c.now || offset >= log.End {
-		return log.End, true
-	}
-	end, isKnown = c.lines[query].EndAt(at)
-	return end, isKnown && (end > log.Start || offset >= end) // otherwise the records of that time are deleted
-}
-
-func (c *chart) measure(p point) ChartPoint {
-	var total lag.Total
-	m := ChartPoint{At: p.at}
-	for i, q := range c.queries {
-		offset, ok := p.offsetIn(q)
-		if !ok {
-			continue
-		}
-		end, isKnown := c.endAt(i, p.at, offset)
-		if !isKnown || offset > q.Log.End && offset != unsubscribed { // a partial sum would look like a drop
-			return m
-		}
-		total.Add(lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, c.lines[i], p.at))
-	}
-	if records, isKnown := total.Lag(); isKnown && (records > 0 || !slices.ContainsFunc(c.uncommitted, p.lacks)) {
-		m.Records = &records
-		if c.hasAges || records == 0 {
-			m.Seconds = total.Seconds()
-		}
-	}
-	return m
+	return current
 }

@@ -1,0 +1,270 @@
+package lags
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
+)
+
+// The reasons why a point has no lag.
+const (
+	endsPending = "the brokers have not found all end offsets yet: try again"
+	endsMissing = "the history has no end offsets for some times, and the brokers could not find them"
+	endsDeleted = "the history has no end offsets for some times, and the brokers have deleted those records"
+	topicsGone  = "the history has no end offsets for some times, and the topics of those times are gone"
+	beyondEnd   = "at some times, an offset was beyond the end of its partition"
+	noOffsets   = "at some times, the group had no offsets"
+	uncommitted = "the lag leaves out partitions in which the group has no offset"
+)
+
+// logHistory is the part of coordinator.Node that has the samples of logs.
+type logHistory interface {
+	LogSamples(ctx context.Context, topic string) ([]history.LogSample, error)
+	SampleSpacing(age time.Duration) time.Duration
+}
+
+// measure returns the lag at some points, and the reason if some are unknown.
+//
+// The stored samples before and after a point bound the end of a partition. While the brokers have the records, they tell the exact
+// end. Otherwise it is interpolated.
+func (s *Service) measure(ctx context.Context, past logHistory, points []point, current []Partition, now int64) (measured []ChartPoint, unknown string) {
+	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Logs.HasAges()}
+	rangesCtx, cancel := context.WithTimeout(ctx, chartRangesTimeout)
+	defer cancel()
+	logs, rangesErr := s.Logs.Ranges(rangesCtx, c.topics())
+	c.hasAllRanges = rangesErr == nil
+	storedErr := c.findPartitions(ctx, past, logs)
+	c.askForEnds()
+	c.findUncommitted(logs)
+	linesCtx, cancel := context.WithTimeout(ctx, linesTimeout)
+	defer cancel()
+	c.findLines(linesCtx, s.Logs.PastAges)
+	if c.hasAges {
+		c.askForAges()
+		c.findLines(linesCtx, s.Logs.PastAges)
+	}
+	if err := cmp.Or(rangesErr, storedErr); err != nil {
+		unknown = err.Error()
+	}
+	for i := range points {
+		m, reason := c.measure(i)
+		if reason == endsMissing && linesCtx.Err() != nil {
+			reason = endsPending
+		}
+		measured, unknown = append(measured, m), cmp.Or(unknown, reason)
+	}
+	if unknown == "" && len(c.uncommitted) > 0 {
+		unknown = uncommitted
+	}
+	return measured, unknown
+}
+
+// chart has the questions to the history and the brokers for some points, and their answers.
+type chart struct {
+	points       []point
+	read         map[string]bool // the topics that the group reads now
+	now          int64
+	hasAges      bool
+	hasAllRanges bool // a partition without a range does not exist
+	partitions   []*chartPartition
+	// uncommitted are the partitions that have records, but no offset at the last point.
+	uncommitted []timeline.Partition
+}
+
+// chartPartition is a partition with a current range or with samples.
+type chartPartition struct {
+	timeline.Query
+	hasRange bool
+	line     *timeline.Line // nil without a range
+	stored   []storedLag    // one for each point
+}
+
+func (c *chart) topics() []string {
+	topics := maps.Clone(c.read)
+	for _, p := range c.points {
+		for partition := range p.offsets {
+			topics[partition.Topic] = true
+		}
+	}
+	return slices.Collect(maps.Keys(topics))
+}
+
+// findPartitions compares all points with the stored samples. It has only one topic's samples in memory at a time.
+func (c *chart) findPartitions(ctx context.Context, past logHistory, logs lag.Ranges) (failure error) {
+	spacing := func(at int64) int64 {
+		return past.SampleSpacing(time.Duration(c.now-at) * time.Millisecond).Milliseconds()
+	}
+	used := positions{}
+	for _, p := range c.points {
+		maps.Copy(used, p.offsets)
+	}
+	for topic, numbers := range byTopic(used) {
+		samples, err := past.LogSamples(ctx, topic)
+		failure = cmp.Or(failure, err)
+		samples = slices.DeleteFunc(samples, func(s history.LogSample) bool { return s.At >= c.now })
+		samples = append(samples, logSampleOf(c.now, logs[topic]))
+		for _, number := range numbers {
+			stored := storedLogsOf(samples, number)
+			if len(stored) == 0 {
+				continue
+			}
+			q := &chartPartition{}
+			q.Partition = timeline.Partition{Topic: topic, Number: number}
+			q.Log, q.hasRange = logs[topic][number]
+			for _, p := range c.points {
+				q.stored = append(q.stored, stored.lagAt(p.at, p.offsets[q.Partition], spacing))
+			}
+			c.partitions = append(c.partitions, q)
+		}
+	}
+	return failure
+}
+
+func (c *chart) findLines(ctx context.Context, finder *timeline.Finder) {
+	var asked []*chartPartition
+	var queries []timeline.Query
+	for _, q := range c.partitions {
+		if q.hasRange {
+			asked, queries = append(asked, q), append(queries, q.Query)
+		}
+	}
+	for i, line := range finder.Find(ctx, queries) {
+		asked[i].line = line
+	}
+}
+
+func (c *chart) askForEnds() {
+	for _, q := range c.partitions {
+		for i, p := range c.points {
+			if offset, isCurrent := c.offsetIn(q, i); isCurrent && offset < q.Log.End && p.at < c.now && !q.isSettled(i, offset) {
+				q.Ends = append(q.Ends, p.at)
+			}
+		}
+	}
+}
+
+// isSettled reports whether the brokers cannot improve the stored end at a point.
+func (q *chartPartition) isSettled(point int, offset int64) bool {
+	s := q.stored[point]
+	return s.isKnown && s.high <= max(s.low, offset, q.Log.Start)
+}
+
+func (c *chart) findUncommitted(logs lag.Ranges) {
+	if len(c.points) == 0 {
+		return
+	}
+	last := c.points[len(c.points)-1]
+	for _, p := range withRecords(logs, c.read) {
+		if last.lacks(p) {
+			c.uncommitted = append(c.uncommitted, p)
+		}
+	}
+}
+
+func (p point) lacks(partition timeline.Partition) bool {
+	_, has := p.offsets[partition]
+	return !has
+}
+
+func (c *chart) askForAges() {
+	for _, q := range c.partitions {
+		for i, p := range c.points {
+			if offset, isCurrent := c.offsetIn(q, i); isCurrent {
+				if end, unknown := c.endAt(q, i, offset); unknown == "" && max(offset, q.Log.Start) < end {
+					q.Ages = append(q.Ages, timeline.Moment{At: p.at, End: end, Offsets: []int64{offset}})
+				}
+			}
+		}
+	}
+}
+
+// offsetIn returns the group's offset at a point, and whether it belongs to the log that the brokers have now.
+func (c *chart) offsetIn(q *chartPartition, point int) (offset int64, isCurrent bool) {
+	o, has := c.points[point].offsets[q.Partition]
+	return o.offset, has && q.hasRange && !q.stored[point].isFormer && !restore.IsOtherTopic(o.topicID, q.Log.TopicID)
+}
+
+// endAt returns the end that the current log had at a point, as far as it matters for an offset.
+func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, unknown string) {
+	at, s := c.points[point].at, q.stored[point]
+	switch {
+	case q.isSettled(point, offset):
+		return s.end, ""
+	case offset > q.Log.End && offset != unsubscribed:
+		return 0, beyondEnd
+	case at >= c.now, offset >= q.Log.End:
+		return q.Log.End, ""
+	}
+	end, isFound := q.line.EndAt(at)
+	isDeleted := end <= q.Log.Start && offset < end
+	switch {
+	case s.isKnown && (!isFound || isDeleted || end < s.low || end > s.high): // producers can choose any timestamps
+		return s.end, ""
+	case !isFound:
+		return 0, endsMissing
+	case isDeleted:
+		return 0, endsDeleted
+	}
+	return end, ""
+}
+
+// lagAt returns the lag in a partition at a point. It has no partitions if the group had no offset there, or if the topic is gone.
+func (c *chart) lagAt(q *chartPartition, point int) (_ lag.Total, unknown string) {
+	p, s := c.points[point], q.stored[point]
+	offset, isCurrent := c.offsetIn(q, point)
+	switch {
+	case p.lacks(q.Partition):
+		return lag.Total{}, ""
+	case !isCurrent && s.isKnown:
+		return s.total(offset, s.end), ""
+	case !q.hasRange && !c.hasAllRanges:
+		return lag.Total{}, endsMissing
+	case !isCurrent:
+		return lag.Total{}, ""
+	}
+	end, unknown := c.endAt(q, point, offset)
+	if unknown != "" {
+		return lag.Total{}, unknown
+	}
+	total := lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, q.line, p.at)
+	_, hasAge := total.Age()
+	wasDeletedSince := max(offset, s.start) < q.Log.Start
+	if s.isKnown && (wasDeletedSince || !hasAge) {
+		return s.total(offset, end), ""
+	}
+	return total, ""
+}
+
+func (c *chart) measure(point int) (m ChartPoint, unknown string) {
+	p := c.points[point]
+	m.At = p.at
+	var total lag.Total
+	for _, q := range c.partitions {
+		part, unknown := c.lagAt(q, point)
+		if unknown != "" { // a partial sum would look like a drop
+			return m, unknown
+		}
+		total.Add(part)
+	}
+	records, isKnown := total.Lag()
+	switch {
+	case len(p.offsets) == 0:
+		return m, noOffsets
+	case !isKnown:
+		return m, topicsGone
+	case records == 0 && slices.ContainsFunc(c.uncommitted, p.lacks):
+		return m, uncommitted
+	}
+	m.Records = &records
+	if c.hasAges || records == 0 {
+		m.Seconds = total.Seconds()
+	}
+	return m, ""
+}

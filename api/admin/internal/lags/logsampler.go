@@ -1,0 +1,150 @@
+package lags
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// A round lasts at least minLogInterval, and pausePerLog for each partition. That limits the work of the brokers.
+	minLogInterval = time.Second
+	pausePerLog    = time.Millisecond
+	// scanRest is how many times longer than a scan of all groups the time until the next scan is.
+	scanRest = 200
+	// maxIdleTopics is the number of unchanged topics that get a sample in one round. They take turns.
+	maxIdleTopics = 100
+	// topicsPerStep are written together, and topicsPause lies between two such steps.
+	topicsPerStep = 100
+	topicsPause   = 400 * time.Millisecond
+)
+
+// logSampler stores the ranges of the topics in which groups have offsets. It belongs to one node.
+type logSampler struct {
+	node     *coordinator.Node
+	logs     *Logs
+	topics   map[string]*sampledTopic
+	nextScan time.Time
+}
+
+type sampledTopic struct {
+	latest   history.LogSample
+	storedAt int64 // the time of the latest stored sample
+}
+
+// SampleLogs adds the ranges of logs to the history until the context ends.
+func (s *Service) SampleLogs(ctx context.Context) {
+	var sampler logSampler
+	for pause := minLogInterval; wait.Sleep(ctx, pause) == nil; {
+		pause = minLogInterval
+		node := s.Inspector.Node()
+		if node == nil || !node.HasHistory() {
+			continue
+		}
+		if sampler.node != node {
+			sampler = logSampler{node: node, logs: s.Logs}
+		}
+		began, partitions := time.Now(), 0
+		_ = panics.Catch(func() { partitions = sampler.round(ctx) }) // the next round tries again
+		if len(sampler.topics) == 0 {                                // the watcher may still be loading
+			continue
+		}
+		interval := max(node.SampleSpacing(0), time.Duration(partitions)*pausePerLog)
+		pause = max(interval-time.Since(began), minLogInterval)
+	}
+}
+
+// round returns the number of partitions that it has found. It logs no failure, because the chart names the missing ends.
+func (s *logSampler) round(ctx context.Context) (partitions int) {
+	if !time.Now().Before(s.nextScan) {
+		s.findTopics()
+	}
+	if len(s.topics) == 0 {
+		return 0
+	}
+	names := slices.SortedFunc(maps.Keys(s.topics), func(a, b string) int { return cmp.Compare(s.topics[a].storedAt, s.topics[b].storedAt) })
+	at := time.Now().UnixMilli()
+	logs, _ := s.logs.Ranges(ctx, names)
+	due, idle := map[string][]history.LogSample{}, 0
+	for _, name := range names {
+		if len(logs[name]) == 0 {
+			continue
+		}
+		partitions += len(logs[name])
+		t, next := s.topics[name], logSampleOf(at, logs[name])
+		isIdle := next.TopicID == t.latest.TopicID && slices.Equal(next.Ends, t.latest.Ends) && slices.Equal(next.Starts, t.latest.Starts)
+		switch {
+		case !isIdle && t.latest.At > t.storedAt: // the previous sample shows how long the topic was idle
+			due[name] = []history.LogSample{t.latest, next}
+		case !isIdle:
+			due[name] = []history.LogSample{next}
+		case idle < maxIdleTopics:
+			due[name] = []history.LogSample{next}
+			idle++
+		}
+		t.latest = next
+	}
+	s.store(ctx, due)
+	return partitions
+}
+
+func (s *logSampler) store(ctx context.Context, due map[string][]history.LogSample) {
+	for names := range slices.Chunk(slices.Collect(maps.Keys(due)), topicsPerStep) {
+		step := map[string][]history.LogSample{}
+		for _, name := range names {
+			step[name] = due[name]
+		}
+		if s.node.AddLogSamples(ctx, step) != nil {
+			return
+		}
+		for _, name := range names {
+			s.topics[name].storedAt = s.topics[name].latest.At
+		}
+		if len(names) == topicsPerStep && wait.Sleep(ctx, topicsPause) != nil {
+			return
+		}
+	}
+}
+
+// findTopics scans all groups. It forgets no topic if the scan is incomplete.
+func (s *logSampler) findTopics() {
+	began, source := time.Now(), Source(s.node, s.logs)
+	found, isComplete := map[string]*sampledTopic{}, true
+	for shard := range source.Shards() {
+		err := source.Scan(shard, func(g lag.Scanned) {
+			for _, o := range g.Offsets {
+				if found[o.Topic] == nil {
+					found[o.Topic] = cmp.Or(s.topics[o.Topic], &sampledTopic{})
+				}
+			}
+		})
+		isComplete = isComplete && err == nil
+	}
+	if !isComplete {
+		maps.Copy(found, s.topics)
+	}
+	s.topics, s.nextScan = found, began
+	const cheap, longestRest = 100 * time.Millisecond, 10 * time.Minute
+	if took := time.Since(began); took > cheap {
+		s.nextScan = began.Add(min(scanRest*took, longestRest))
+	}
+}
+
+func logSampleOf(at int64, partitions map[int32]lag.Range) history.LogSample {
+	s := history.LogSample{At: at}
+	for number, log := range partitions {
+		for int(number) >= len(s.Ends) {
+			s.Starts, s.Ends = append(s.Starts, history.None), append(s.Ends, history.None)
+		}
+		s.TopicID, s.Starts[number], s.Ends[number] = log.TopicID, log.Start, log.End
+	}
+	return s
+}

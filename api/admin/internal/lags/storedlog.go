@@ -1,0 +1,111 @@
+package lags
+
+import (
+	"math"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// storedLog has the ranges of one log over time. Its times and ends ascend.
+type storedLog struct {
+	topicID             [16]byte
+	times, starts, ends []int64
+}
+
+// storedLogs are the logs that a partition has had, oldest first. A new one begins if the topic is created again, or truncated.
+type storedLogs []*storedLog
+
+func storedLogsOf(samples []history.LogSample, partition int32) (all storedLogs) {
+	var l *storedLog
+	for _, s := range samples {
+		if partition < 0 || int(partition) >= len(s.Ends) || s.Ends[partition] == history.None {
+			continue
+		}
+		if l == nil || restore.IsOtherTopic(l.topicID, s.TopicID) || s.Ends[partition] < l.lastEnd() {
+			l = &storedLog{topicID: s.TopicID}
+			all = append(all, l)
+		}
+		l.times = append(l.times, s.At)
+		l.starts = append(l.starts, s.Starts[partition])
+		l.ends = append(l.ends, s.Ends[partition])
+	}
+	return all
+}
+
+func (l *storedLog) lastEnd() int64 { return l.ends[len(l.ends)-1] }
+
+// storedLag is the history's knowledge about one partition at one point.
+type storedLag struct {
+	// isFormer means that the partition may have had another log then, so that the brokers cannot tell its end.
+	isFormer bool
+	// isKnown means that the other fields are valid.
+	isKnown   bool
+	start     int64
+	low, high int64 // the ends in the samples before and after the point
+	end       int64 // an estimate between them
+	age       int64 // of the first record that waited, in milliseconds
+	hasAge    bool
+}
+
+// total returns the lag of an offset for an end between low and high.
+func (s storedLag) total(offset, end int64) lag.Total {
+	records := end - max(offset, s.start)
+	return lag.Measured(records, s.age, s.hasAge && records > 1) // a single offset may be a marker, which waits forever
+}
+
+// lagAt compares a position with the samples around a time. The function spacing returns their usual distance.
+func (all storedLogs) lagAt(at int64, o position, spacing func(at int64) int64) (s storedLag) {
+	for _, l := range all {
+		if l.times[0] <= at && at <= l.times[len(l.times)-1] && !restore.IsOtherTopic(o.topicID, l.topicID) {
+			s = l.lagAt(at, o.offset, spacing)
+		}
+	}
+	if last := len(all) - 1; last > 0 && at < all[last].times[0] {
+		s.isFormer = restore.IdentityOf(o.topicID, all[last].topicID) != restore.SameTopic
+	}
+	return s
+}
+
+// lagAt requires a time from the first sample to the last one.
+func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) storedLag {
+	after, isExact := slices.BinarySearch(l.times, at)
+	before := after
+	if !isExact {
+		before--
+	}
+	s := storedLag{isKnown: true, start: l.starts[before], low: l.ends[before], high: l.ends[after], end: l.ends[before]}
+	switch {
+	case offset > l.lastEnd() && offset != unsubscribed:
+		return storedLag{}
+	case s.low == s.high, offset >= s.high:
+	case l.followsHole(after, spacing):
+		return storedLag{}
+	case offset != s.low: // otherwise the group had read everything, and the next records may have come later
+		s.end = interpolate(at, l.times[before], l.times[after], s.low, s.high)
+	}
+	if first := max(offset, s.start); first < s.high {
+		if i, _ := slices.BinarySearch(l.ends, first+1); i > 0 && !l.followsHole(i, spacing) {
+			arrival := interpolate(first+1, l.ends[i-1], l.ends[i], l.times[i-1], l.times[i])
+			s.age, s.hasAge = max(at-arrival, 0), true
+		}
+	}
+	return s
+}
+
+// followsHole reports whether samples are missing before the one with an index. All samples are further apart than usual in a
+// large cluster, or if the history was trimmed to its share.
+func (l *storedLog) followsHole(i int, spacing func(at int64) int64) bool {
+	usual := max(spacing(l.times[i-1]), minLogInterval.Milliseconds())
+	if i >= 3 {
+		usual = max(usual, min(l.times[i-1]-l.times[i-2], l.times[i-2]-l.times[i-3]))
+	}
+	return l.times[i]-l.times[i-1] > 3*usual
+}
+
+// interpolate returns the value at x of the line from (x0, y0) to (x1, y1).
+func interpolate(x, x0, x1, y0, y1 int64) int64 {
+	return y0 + int64(math.Round(float64(x-x0)*float64(y1-y0)/float64(x1-x0)))
+}
