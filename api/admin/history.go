@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/feed"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/admin/internal/plans"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
@@ -22,6 +23,7 @@ type historyService struct {
 	inspector *inspect.Inspector
 	planner   *plans.Planner
 	broker    *topicinfo.Client
+	feed      *feed.Feed
 }
 
 // maxListed limits the events or the groups in one response.

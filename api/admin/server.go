@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/feed"
 	"github.com/kcoord/kcoord/api/admin/internal/hanging"
 	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
@@ -70,7 +71,7 @@ type Options struct {
 	ClusterVersion func() string
 	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. It may be nil.
 	FeatureNeeds func() []features.Need
-	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents between calls, until Drain.
+	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents and samples the logs, until Drain.
 	Metrics prometheus.Registerer
 }
 
@@ -106,6 +107,7 @@ func New(o Options) *Server {
 			o.Metrics.MustRegister(tracker.Counter)
 			go tracker.Run(running)
 			go tracker.FollowStarts(running, broker.info.TopicNames)
+			go groupLags.SampleLogs(running)
 		}
 	}
 	planner := &plans.Planner{Inspector: inspector, Broker: broker.info}
@@ -116,6 +118,7 @@ func New(o Options) *Server {
 		coordinator: o.Coordinator, inspector: inspector, broker: broker.info, log: o.Log,
 		hanging: &hanging.Finder{Inspector: inspector, Broker: broker.info},
 	}
+	events := &feed.Feed{Brokers: broker.info}
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
 	recordService := &records{node: o.node, watchesOnly: o.Node.GetWatchesOnly(), draining: s.draining, listing: make(chan struct{}, maxListing)}
@@ -131,7 +134,7 @@ func New(o Options) *Server {
 		adminpb.RegisterOffsetsServer(g, &offsets{inspector: inspector, planner: planner, logs: broker.logs, log: o.Log})
 		adminpb.RegisterTransactionsServer(g, txns)
 		adminpb.RegisterProducersServer(g, txns)
-		adminpb.RegisterHistoryServer(g, &historyService{inspector: inspector, planner: planner, broker: broker.info})
+		adminpb.RegisterHistoryServer(g, &historyService{inspector: inspector, planner: planner, broker: broker.info, feed: events})
 		adminpb.RegisterLagsServer(g, &lagService{lags: groupLags})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -68,8 +67,13 @@ func Around(at time.Time, q history.Query) []history.Query {
 // ListPatience is how long a list of events waits for the brokers. The history must stay readable while they are down.
 const ListPatience = time.Second
 
+// LogRanges finds the ranges of logs. After an error, the returned ranges count nevertheless. They must not be changed.
+type LogRanges interface {
+	SharedRanges(ctx context.Context, topics []string) (lag.Ranges, error)
+}
+
 // Events returns the events of a group as users see them.
-func (in *Inspector) Events(ctx context.Context, topics *topicinfo.Client, id string, q history.Query) (events []history.Event, warnings []string, err error) {
+func (in *Inspector) Events(ctx context.Context, topics LogRanges, id string, q history.Query) (events []history.Event, warnings []string, err error) {
 	asked := q
 	q.Kinds = slices.DeleteFunc(slices.Clone(q.Kinds), func(k history.Kind) bool { return slices.Contains(restore.Evidence, k) })
 	if len(q.Kinds) == len(asked.Kinds) {
@@ -91,7 +95,7 @@ func (in *Inspector) Events(ctx context.Context, topics *topicinfo.Client, id st
 
 // JudgedEvents returns all events that concern the offsets of a group, except its samples. If they are too many, it prefers those
 // up to the time until, which may be zero.
-func (in *Inspector) JudgedEvents(ctx context.Context, brokers *topicinfo.Client, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
+func (in *Inspector) JudgedEvents(ctx context.Context, brokers LogRanges, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
 	if n := in.Node(); n != nil && in.CheckCommits != nil {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		in.CheckCommits(ctx, n)

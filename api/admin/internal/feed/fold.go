@@ -1,0 +1,175 @@
+package feed
+
+import (
+	"cmp"
+	"slices"
+	"time"
+	"unique"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+const (
+	// A group's similar events become one entry if they are more than maxRepeats. Its rebalances always do.
+	maxRepeats = 5
+	// Similar events of more than maxGroups groups become one entry, if each follows the previous one within maxPause.
+	maxGroups = 10
+	maxPause  = time.Minute
+)
+
+// signature is equal for similar events. It has no client id, because many clients choose a new one at each start.
+type signature struct {
+	kind                  history.Kind
+	standing              history.Standing
+	detail                string
+	principal, user, host string
+	command               int64 // only of a command for many groups, so that a loop over single groups is a series too
+}
+
+func signatureOf(e *history.Event) unique.Handle[signature] {
+	if e.Kind == history.Rebalanced {
+		return unique.Make(signature{kind: e.Kind})
+	}
+	s := signature{kind: e.Kind, standing: e.Standing, detail: e.Detail, principal: e.By.Principal, user: e.By.User, host: e.By.Host}
+	if e.By.Command.Groups > maxGroups {
+		s.command = e.By.Command.ID
+	}
+	return unique.Make(s)
+}
+
+// run is one or more similar events of a group. Times are in milliseconds since 1970.
+type run struct {
+	group       string
+	signature   unique.Handle[signature]
+	first, last int64
+	count       int64
+	latest      []byte // the stored form takes much less memory than a history.Event
+}
+
+func compareRuns(a, b *run) int {
+	if a.last != b.last {
+		return cmp.Compare(a.last, b.last)
+	}
+	return cmp.Compare(a.group, b.group)
+}
+
+// runsOf folds the events of a group, which are sorted by time.
+func runsOf(id string, events []history.Event) (runs []*run) {
+	similar := map[unique.Handle[signature]][]*history.Event{}
+	for i := range events {
+		s := signatureOf(&events[i])
+		similar[s] = append(similar[s], &events[i])
+	}
+	for s, all := range similar {
+		size := 1
+		if len(all) > maxRepeats || s.Value().kind == history.Rebalanced {
+			size = len(all)
+		}
+		for some := range slices.Chunk(all, size) {
+			latest := some[len(some)-1]
+			r := &run{group: id, signature: s, first: some[0].At.UnixMilli(), last: latest.At.UnixMilli(), latest: encode(*latest)}
+			for _, e := range some {
+				r.count += int64(max(e.Count, 1))
+			}
+			runs = append(runs, r)
+		}
+	}
+	return runs
+}
+
+// encode leaves out the members of a rebalance, except the presumed one.
+func encode(e history.Event) []byte {
+	if e.Rebalance != nil {
+		r := *e.Rebalance
+		isOther := func(id string) bool { return id != e.Presumed.MemberID }
+		r.Joined = slices.DeleteFunc(slices.Clone(r.Joined), isOther)
+		r.Left = slices.DeleteFunc(slices.Clone(r.Left), isOther)
+		e.Rebalance = &r
+	}
+	return history.AppendEvent(nil, e)
+}
+
+// series are the runs of one entry, oldest first.
+type series []*run
+
+func (s series) latest() *run { return s[len(s)-1] }
+
+// groups returns the ids, the latest first.
+func (s series) groups() (ids []string) {
+	seen := make(map[string]bool, len(s))
+	for _, r := range slices.Backward(s) {
+		if !seen[r.group] {
+			seen[r.group], ids = true, append(ids, r.group)
+		}
+	}
+	return ids
+}
+
+func (s series) entry() Entry {
+	e := Entry{Groups: s.groups(), First: s[0].first}
+	e.Latest, _ = history.DecodeEvent(s.latest().latest)
+	common := s.latest().signature.Value()
+	e.Latest.Standing = common.standing
+	if len(e.Groups) > 1 { // one group's client must not seem to be the author of all events
+		e.Latest.By = history.Actor{Principal: common.principal, User: common.user, Host: common.host}
+		e.Latest.Presumed = history.Actor{}
+	}
+	for _, r := range s {
+		e.Count, e.First = e.Count+r.count, min(e.First, r.first)
+	}
+	return e
+}
+
+// fold returns at most limit entries, oldest first, and their number without the limit.
+func fold(runs []*run, limit int) (entries []Entry, total int) {
+	slices.SortFunc(runs, compareRuns)
+	var all []series
+	finish := func(s series) {
+		if len(s) > maxGroups && len(s.groups()) > maxGroups {
+			all = append(all, s)
+		} else {
+			all = slices.AppendSeq(all, slices.Chunk(s, 1))
+		}
+	}
+	// A group that keeps repeating an event must not hide among those that had it once.
+	type class struct {
+		signature  unique.Handle[signature]
+		isRepeated bool
+	}
+	open := map[class]series{}
+	for _, r := range runs {
+		c := class{r.signature, r.count > maxRepeats}
+		s := open[c]
+		if len(s) > 0 && r.last-s.latest().last > maxPause.Milliseconds() {
+			finish(s)
+			s = nil
+		}
+		open[c] = append(s, r)
+	}
+	for _, s := range open {
+		finish(s)
+	}
+	for _, s := range latestOfEachKind(all, limit) {
+		entries = append(entries, s.entry())
+	}
+	return entries, len(all)
+}
+
+// latestOfEachKind lets the kinds take turns until the limit is reached. The result is sorted by time.
+func latestOfEachKind(all []series, limit int) (kept []series) {
+	kindOf := func(s series) history.Kind { return s.latest().signature.Value().kind }
+	byTime := func(a, b series) int {
+		return cmp.Or(compareRuns(a.latest(), b.latest()), cmp.Compare(kindOf(a), kindOf(b)))
+	}
+	slices.SortFunc(all, byTime)
+	turns, seen := make([][]series, min(limit, len(all))), map[history.Kind]int{}
+	for _, s := range slices.Backward(all) {
+		if turn := seen[kindOf(s)]; turn < len(turns) {
+			turns[turn] = append(turns[turn], s)
+			seen[kindOf(s)]++
+		}
+	}
+	kept = slices.Concat(turns...)[:len(turns)]
+	slices.SortFunc(kept, byTime)
+	return kept
+}
