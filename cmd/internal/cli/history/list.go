@@ -35,18 +35,9 @@ var optionalKinds = []string{"jump", "single-commit", "restored", "gap"}
 
 // list prints the selected events as data, or with the function show.
 func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.ListGroupEventsRequest, show func([]*adminpb.GroupEvent) error) error {
-	var sinceErr, untilErr error
-	if f.Since != "" {
-		req.SinceMs, sinceErr = cli.ParsePast("--since", f.Since, time.Now())
-	}
-	if f.Until != "" {
-		req.UntilMs, untilErr = cli.ParsePast("--until", f.Until, time.Now())
-	}
-	if err := cli.JoinErrors([]error{sinceErr, untilErr, checkLimit(f.Limit)}); err != nil {
+	var err error
+	if req.SinceMs, req.UntilMs, err = parseRange(f.Since, f.Until, f.Limit); err != nil {
 		return err
-	}
-	if req.UntilMs != 0 && req.UntilMs < req.SinceMs {
-		return usererror.Errorf("--until %s is before --since %s: swap them", f.Until, f.Since)
 	}
 	req.Group, req.Limit, req.OptionalKinds = f.Group, f.Limit, optionalKinds
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
@@ -69,6 +60,24 @@ func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.L
 		}
 		return errors.Join(err, warn(resp.GetWarnings()...), warnIfOff(resp.GetHistoryOff()))
 	})
+}
+
+// parseRange checks the flags --since, --until and --limit. A missing time is 0.
+func parseRange(since, until string, limit int32) (sinceMs, untilMs int64, _ error) {
+	var sinceErr, untilErr error
+	if since != "" {
+		sinceMs, sinceErr = cli.ParsePast("--since", since, time.Now())
+	}
+	if until != "" {
+		untilMs, untilErr = cli.ParsePast("--until", until, time.Now())
+	}
+	if err := cli.JoinErrors([]error{sinceErr, untilErr, checkLimit(limit)}); err != nil {
+		return 0, 0, err
+	}
+	if untilMs != 0 && untilMs < sinceMs {
+		return 0, 0, usererror.Errorf("--until %s is before --since %s: swap them", until, since)
+	}
+	return sinceMs, untilMs, nil
 }
 
 func checkLimit(limit int32) error {
