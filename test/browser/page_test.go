@@ -28,6 +28,9 @@ func TestEmptyViews(t *testing.T) {
 		t.Errorf("the dark scheme has the light background %s", light)
 	}
 
+	b.follow(`nav a[href="events"]`)
+	b.see("#events", "No resets, deletions or rebalances")
+	b.inspect("events-empty")
 	b.follow(`nav a[href="transactions"]`)
 	b.see("#open", "No transaction is open")
 	b.inspect("transactions-empty")

@@ -37,6 +37,14 @@ func rangeSince(age time.Duration) timeRange {
 	return timeRanges[len(timeRanges)-1]
 }
 
+// chosenRange returns the range that the visitor has chosen, or else the usual one.
+func (v *view) chosenRange(usual timeRange) timeRange {
+	if i := slices.IndexFunc(timeRanges, func(r timeRange) bool { return r.Name == v.Param("range") }); i >= 0 {
+		return timeRanges[i]
+	}
+	return usual
+}
+
 // groupView shows one group, which may have been deleted.
 type groupView struct {
 	*view
@@ -56,11 +64,8 @@ type groupView struct {
 }
 
 func loadGroup(ctx context.Context, v *view) any {
-	g := &groupView{view: v, ID: v.Param("id"), Range: rangeSince(0)}
+	g := &groupView{view: v, ID: v.Param("id"), Range: v.chosenRange(rangeSince(0))}
 	v.Title = "Group " + short(g.ID)
-	if i := slices.IndexFunc(timeRanges, func(r timeRange) bool { return r.Name == v.Param("range") }); i >= 0 {
-		g.Range = timeRanges[i]
-	}
 	var (
 		since             = v.Now.Add(-g.Range.Length).UnixMilli()
 		quick, full       *adminpb.DescribeGroupsResponse

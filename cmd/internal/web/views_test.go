@@ -83,12 +83,12 @@ func TestMissingParts(t *testing.T) {
 		}
 		h.get("/group?id=a&wait=true").expect(200, "orders 1 partition", "!Loading")
 
-		for _, method := range []string{"SurveyGroups", "DescribeGroups", "ListGroupEvents", "ListGroupLag", "ListOpenTransactions", "ListFences", "DescribeVersions"} {
+		for _, method := range []string{"SurveyGroups", "DescribeGroups", "ListGroupEvents", "ListGroupLag", "ListEvents", "ListOpenTransactions", "ListFences", "DescribeVersions"} {
 			h.answers[method] = func(context.Context, any) (proto.Message, error) {
 				return nil, status.Error(codes.Unavailable, "no leader")
 			}
 		}
-		for _, path := range []string{"/", "/group?id=a", "/transactions", "/versions?to=3.0"} {
+		for _, path := range []string{"/", "/group?id=a", "/events", "/transactions", "/versions?to=3.0"} {
 			h.get(path).expect(200, ": no leader.", "!Nothing needs attention", "!no groups yet", "!no such group", "!No transaction is open")
 		}
 	})
@@ -101,6 +101,7 @@ func TestViewsOpenWithoutAnswers(t *testing.T) {
 		"/group?id=a":        {"DescribeGroups", "ListGroupLag", "ListGroupEvents", "PlanRestore"},
 		"/transactions":      {"ListOpenTransactions", "ListFences"},
 		"/transactions?id=a": {"ExplainTransaction"},
+		"/events":            {"ListEvents"},
 		"/versions":          {"DescribeVersions"},
 	} {
 		for _, method := range methods {
@@ -248,13 +249,14 @@ func TestNamesStayText(t *testing.T) {
 	for _, resp := range []proto.Message{
 		&pb.SurveyGroupsResponse{}, &pb.ListDeletedGroupsResponse{}, &pb.ListOpenTransactionsResponse{}, &pb.ListQuarantinedResponse{},
 		&pb.ListQuarantinedTransactionsResponse{}, &pb.DescribeVersionsResponse{}, &pb.DescribeQuorumResponse{}, &pb.DescribeGroupsResponse{},
+		&pb.ListEventsResponse{},
 		&pb.ListGroupLagResponse{}, &pb.ListGroupEventsResponse{}, &pb.ListFencesResponse{}, &pb.ExplainTransactionResponse{}, &pb.PlanDowngradeResponse{},
 		&pb.PlanRestoreResponse{},
 	} {
 		h.answers[strings.TrimSuffix(string(proto.MessageName(resp).Name()), "Response")] = with(fill(resp.ProtoReflect(), hostile))
 	}
 	name := url.QueryEscape(hostile + "\xff")
-	for _, path := range []string{"/", "/?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name} {
+	for _, path := range []string{"/", "/?q=" + name, "/events?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name} {
 		request := request(path)
 		request.Header.Set("Kcoord-Update", "true")
 		r := h.serve(request)

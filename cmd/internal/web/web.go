@@ -78,6 +78,7 @@ func (p *Page) Close() { p.plans.cancel() }
 func (p *Page) Register(mux *http.ServeMux) {
 	mux.Handle("GET /{$}", p.view("now", loadNow))
 	mux.Handle("GET /group", p.view("group", loadGroup))
+	mux.Handle("GET /events", p.view("events", loadFeed))
 	mux.Handle("GET /transactions", p.view("transactions", loadTransactions))
 	mux.Handle("GET /versions", p.view("versions", p.loadVersions))
 	for name, contentType := range map[string]string{
