@@ -84,11 +84,6 @@ func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e histor
 	})
 }
 
-// GroupsWithEvents returns the groups that have exact events, including deleted ones, in any order.
-func (n *Node) GroupsWithEvents(ctx context.Context) ([]string, error) {
-	return n.history.GroupsWithEvents(ctx)
-}
-
 // ChangedGroups visits the groups that may have exact events in the time of a query, some of them repeatedly. The cursor is 0, or
 // the result of an earlier call to this node. Then it may leave out the groups without newer events.
 func (n *Node) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {

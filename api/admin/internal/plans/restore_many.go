@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -131,11 +132,12 @@ func (pl *Planner) knownGroups(ctx context.Context, req *RestoreMany, report fun
 			ids = append(ids, l.Group)
 		}
 	}
-	withEvents, err := n.GroupsWithEvents(ctx)
+	withEvents := map[string]bool{}
+	_, err = n.ChangedGroups(ctx, history.Query{}, 0, func(id string) { withEvents[id] = true })
 	if err != nil {
 		return nil, inspect.HistoryStatus(ctx, err)
 	}
-	ids = slices.Compact(slices.Sorted(slices.Values(append(ids, withEvents...))))
+	ids = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(ids, maps.Keys(withEvents)))))
 	for i, p := range req.Patterns {
 		if !slices.ContainsFunc(ids, p.MatchString) {
 			return nil, &NoMatchError{Pattern: i}
