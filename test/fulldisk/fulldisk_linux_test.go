@@ -157,7 +157,9 @@ func TestDeleteToMakeRoom(t *testing.T) {
 		left := slices.Clone(s.groups)
 		s.Kcoord.Do("the deletion", func(leader *rig.Node) error { // a node that has space again can take over meanwhile
 			_, err := leader.Admin(append([]string{"groups", "delete", "--yes"}, left...)...)
-			left = slices.DeleteFunc(left, func(id string) bool { return err == nil || strings.Contains(err.Error(), fmt.Sprintf("there is no group %q", id)) })
+			if listed, err := leader.Admin("groups", "list", "--owner", "kcoord", "-o", "json"); err == nil {
+				left = slices.DeleteFunc(left, func(id string) bool { return !strings.Contains(listed, fmt.Sprintf(`"group":%q`, id)) })
+			}
 			if len(left) == 0 {
 				return nil
 			}
