@@ -28,16 +28,33 @@ type Rules struct {
 	IgnoredTopics []*regexp.Regexp
 }
 
-// Of returns the rule of a group. For the group of a console tool, a pattern counts only if it names the tool.
-// Otherwise a time for all groups would bring those groups back.
+// Of returns the rule of a group.
 func (r Rules) Of(group string) Rule {
+	if rule, isListed := r.find(group); isListed {
+		return rule
+	}
+	return Rule{IsIgnored: toolOf(group) != ""}
+}
+
+// find returns the operator's rule. For the group of a console tool, a pattern with a time counts only if it names the tool.
+// Otherwise a time for all groups would bring those groups back.
+func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {
-		if strings.Contains(g.Text, tool) && g.Pattern.MatchString(group) {
-			return g.Rule
+		if (g.IsIgnored || strings.Contains(g.Text, tool)) && g.Pattern.MatchString(group) {
+			return g.Rule, true
 		}
 	}
-	return Rule{IsIgnored: tool != ""}
+	return Rule{}, false
+}
+
+// IsThrowaway reports whether a group is ignored only because it belongs to a console tool. It keeps the series of its lag.
+func (s *Snapshot) IsThrowaway(g *Group) bool {
+	if !g.Rule.IsIgnored {
+		return false
+	}
+	_, isListed := s.rules.find(g.ID)
+	return !isListed
 }
 
 // IgnoresTopic reports whether a topic counts for no group.

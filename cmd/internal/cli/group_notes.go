@@ -12,7 +12,7 @@ import (
 // NotesOf says which rules apply to a group, and when it will have caught up.
 func NotesOf(g *adminpb.DescribedGroup) (notes []string) {
 	if g.GetIgnored() {
-		return []string{"kcoord ignores this group, so it has no findings and no metrics. The setting lag.rules decides that. By default it ignores the groups of Kafka's console tools."}
+		return []string{"kcoord ignores this group, so it has no findings and fires no alerts. The setting lag.rules decides that. By default it ignores the groups of Kafka's console tools."}
 	}
 	if g.CatchUpSeconds != nil {
 		notes = append(notes, "At its recent pace, the group will have caught up in "+FormatEstimate(g.GetCatchUpSeconds())+".")

@@ -12,7 +12,7 @@ var (
 	gaugeOffsetSum = lagGauge{"kafka_consumergroup_current_offset_sum", "consumergroup,topic", "Sum of a group's committed offsets in a topic."}
 	gaugeOffset    = lagGauge{"kafka_consumergroup_current_offset", "consumergroup,topic,partition", "Committed offset. Only with `metrics.group.lag=partitions`."}
 	gaugeState     = lagGauge{"kafka_consumergroup_state", "consumergroup,state", "1 for the state of a group."}
-	gaugeLateAfter = lagGauge{"kcoord_group_late_after_seconds", "consumergroup", "The time that `lag.rules` gives a group."}
+	gaugeLateAfter = lagGauge{"kcoord_group_late_after_seconds", "consumergroup", "The time that `lag.rules` gives a group. Infinite for the groups of console tools."}
 )
 
 // manyGroups is the number of groups above which writeActivity skips those without members, unless the operator has asked for partitions.
@@ -64,6 +64,9 @@ func writeActivity(w *bufio.Writer, s *lag.Snapshot) {
 // writeRules writes the groups' own times, which the alerts compare with the lag.
 func writeRules(w *bufio.Writer, s *lag.Snapshot) {
 	writeGroups(w, s, gaugeLateAfter, func(lines, prefix []byte, g *lag.Group) []byte {
+		if s.IsThrowaway(g) {
+			return append(append(lines, prefix...), "\"} +Inf\n"...)
+		}
 		if g.Rule.LateAfter == 0 {
 			return lines
 		}

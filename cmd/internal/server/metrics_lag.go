@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -151,12 +152,16 @@ var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines func(lines, prefix []byte, g *lag.Group) []byte) {
 	header, prefix := gauge.header(), []byte(gauge.name+`{consumergroup="`)
 	beforeID := len(prefix)
+	hasThrowaways := slices.Contains([]lagGauge{gaugeLagSum, gaugeLag, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLateAfter}, gauge)
 	var (
 		g     lag.Group
 		lines []byte
 	)
 	for g = range s.Groups() {
-		if g.Rule.IsIgnored || !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page for an invalid id
+		if g.Rule.IsIgnored && (!hasThrowaways || !s.IsThrowaway(&g)) {
+			continue
+		}
+		if !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page for an invalid id
 			continue
 		}
 		prefix = append(prefix[:beforeID], labelEscaper.Replace(g.ID)...)
