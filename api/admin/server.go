@@ -46,7 +46,7 @@ type Server struct {
 	inProcess *inprocess.Conn
 	health    *health.Server
 	draining  <-chan struct{}
-	drain     context.CancelFunc // closes draining
+	drain     *context.CancelFunc // closes draining; a pointer, because Server must stay comparable
 }
 
 // MaxMessage is the largest request or response in bytes. A plan for a million partitions fits.
@@ -94,7 +94,7 @@ func New(o Options) *Server {
 	running, drain := context.WithCancel(context.Background())
 	s := &Server{
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
-		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: drain,
+		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: &drain,
 	}
 	broker := cmp.Or(o.Broker, &Broker{})
 	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
@@ -161,7 +161,7 @@ const drainTimeout = 300 * time.Millisecond
 // client can delay that for two minutes.
 func (s *Server) Drain(ctx context.Context) {
 	s.health.Shutdown()
-	s.drain()
+	(*s.drain)()
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	stopped := make(chan struct{})
