@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/suggest"
 )
 
 // Timeout is how long an operator's question waits for a broker.
@@ -45,6 +47,13 @@ func (c *Client) Topics(ctx context.Context, names []string) (kadm.TopicDetails,
 	defer cancel()
 	found, err := c.client.ListTopicsWithInternal(ctx, names...)
 	return found, Explain(err)
+}
+
+// Hint returns a suggest.Hint for a topic that does not exist.
+func (c *Client) Hint(ctx context.Context, name string) string {
+	all, _ := c.Topics(ctx, nil) // after an error, there are no candidates
+	delete(all, name)            // the cache may have its error
+	return suggest.Hint(name, maps.Keys(all))
 }
 
 // CurrentTopics is like Topics, but bypasses the cache. The result may have more topics, and must not be changed.

@@ -96,7 +96,7 @@ func (f *Finder) checkTopics(ctx context.Context, wanted inspect.Selection) erro
 	for _, t := range wanted {
 		partitions := topics[t.Topic].Partitions
 		if len(partitions) == 0 {
-			return status.Errorf(codes.NotFound, "the broker has no topic %q", t.Topic)
+			return status.Errorf(codes.NotFound, "the broker has no topic %q%s", t.Topic, f.Broker.Hint(ctx, t.Topic))
 		}
 		for _, p := range t.Partitions {
 			if _, ok := partitions[p]; !ok {

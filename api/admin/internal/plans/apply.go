@@ -146,7 +146,11 @@ func (pl *Planner) checkPartitions(ctx context.Context, changes []Change) error 
 		if c.New == nil {
 			continue
 		}
-		if err := inspect.CheckPartition(topics, entity.PartitionOf(c.Topic, c.Partition)); err != nil {
+		err := inspect.CheckPartition(topics, entity.PartitionOf(c.Topic, c.Partition))
+		if status.Code(err) == codes.NotFound && len(topics[c.Topic].Partitions) == 0 {
+			return status.Error(codes.NotFound, status.Convert(err).Message()+pl.Broker.Hint(ctx, c.Topic))
+		}
+		if err != nil {
 			return err
 		}
 		if c.TopicID != nil && *c.TopicID != formatTopicID(topics[c.Topic].ID) {

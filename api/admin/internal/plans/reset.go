@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/suggest"
 )
 
 // Target says where a Reset moves the offsets.
@@ -66,6 +67,7 @@ type resetPlanner struct {
 	logsErr   error                          // why the logs of some partitions are unknown
 	offline   map[entity.TopicPartition]bool // existing partitions with an unknown log, if the request allows them
 	set       map[entity.TopicPartition]*Change
+	topicHint func(name string) string // suggests one of the broker's topics
 }
 
 // PlanReset returns the changes that a request would make. It fails if the group has members that prevent them,
@@ -144,6 +146,7 @@ func keepUnmoved(changes []Change, committed []cluster.Offset, isExact bool) {
 // newPlanner collects the facts for a plan from the broker.
 func (pl *Planner) newPlanner(ctx context.Context, req *Reset, committed []cluster.Offset) (_ *resetPlanner, err error) {
 	p := &resetPlanner{req: req, committed: offsetsByPartition(committed)}
+	p.topicHint = func(name string) string { return pl.Broker.Hint(ctx, name) }
 	topics := p.topics()
 	if slices.Contains(topics, "") {
 		return nil, status.Error(codes.InvalidArgument, "the name of a topic is empty")
@@ -257,7 +260,7 @@ func (p *resetPlanner) partitions() ([]entity.TopicPartition, error) {
 			isWhole[t.Topic] = isWhole[t.Topic] || len(t.Partitions) == 0
 			for _, n := range t.Partitions {
 				if _, ok := p.committed[entity.PartitionOf(t.Topic, n)]; !ok {
-					return nil, status.Errorf(codes.NotFound, "group %q has no offset for %s-%d", p.req.Group, t.Topic, n)
+					return nil, status.Errorf(codes.NotFound, "group %q has no offset for %s-%d%s", p.req.Group, t.Topic, n, p.committedHint(t.Topic))
 				}
 				chosen[entity.PartitionOf(t.Topic, n)] = true
 			}
@@ -270,7 +273,7 @@ func (p *resetPlanner) partitions() ([]entity.TopicPartition, error) {
 		}
 		for _, t := range p.req.Partitions {
 			if isWhole[t.Topic] && !hasOffsets[t.Topic] {
-				return nil, status.Errorf(codes.NotFound, "group %q has no offsets for topic %q", p.req.Group, t.Topic)
+				return nil, status.Errorf(codes.NotFound, "group %q has no offsets for topic %q%s", p.req.Group, t.Topic, p.committedHint(t.Topic))
 			}
 		}
 	default:
@@ -280,6 +283,11 @@ func (p *resetPlanner) partitions() ([]entity.TopicPartition, error) {
 		return nil, status.Errorf(codes.NotFound, "group %q has no such offsets", p.req.Group)
 	}
 	return slices.SortedFunc(maps.Keys(chosen), entity.TopicPartition.Compare), nil
+}
+
+// committedHint suggests a topic for which the group has offsets.
+func (p *resetPlanner) committedHint(topic string) string {
+	return suggest.Hint(topic, slices.Values(topicsOf(slices.Collect(maps.Keys(p.committed)))))
 }
 
 // choose adds the partitions of the request to the map chosen. A topic without partitions stands for all its
@@ -327,7 +335,7 @@ func (p *resetPlanner) change(tp entity.TopicPartition) (*Change, error) {
 	case p.logsErr != nil && p.offline == nil:
 		return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.Topic, tp.Number, p.logsErr)
 	case p.logs[tp.Topic] == nil:
-		return nil, status.Errorf(codes.NotFound, "the broker has no topic %q", tp.Topic)
+		return nil, status.Errorf(codes.NotFound, "the broker has no topic %q%s", tp.Topic, p.topicHint(tp.Topic))
 	default:
 		return nil, status.Errorf(codes.NotFound, "the broker has no partition %s-%d", tp.Topic, tp.Number)
 	}

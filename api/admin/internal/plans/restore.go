@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/suggest"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -123,7 +124,8 @@ func (p *restorePlanner) checkWanted() error {
 	var unknown []entity.TopicPartition
 	for _, t := range p.wanted {
 		if known[t.Topic] == nil {
-			return status.Errorf(codes.NotFound, "neither group %q nor its history has an offset for topic %q: check the value of --topic", p.group, t.Topic)
+			return status.Errorf(codes.NotFound, "neither group %q nor its history has an offset for topic %q%s: check the value of --topic",
+				p.group, t.Topic, suggest.Hint(t.Topic, maps.Keys(known)))
 		}
 		for _, n := range t.Partitions {
 			if !known[t.Topic][n] {
