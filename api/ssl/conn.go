@@ -89,6 +89,8 @@ func (s *Stores) handshake(ctx context.Context, c *Conn) (*Conn, error) {
 	}
 	c.NetConn().Close()
 	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)) && s.settings.TruststoreCertificates != "":
+		err = s.settings.errorf("%w: to trust it, add its authority to $truststore.certificates", err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		err = s.settings.errorf("%w: to trust it, add its authority to $truststore.location", err)
 	case errors.As(err, new(x509.HostnameError)):

@@ -66,8 +66,8 @@ func (s Settings) check() error {
 		return s.errorf("$keystore.type %q is not supported: use PEM, PKCS12 or JKS", s.KeystoreType)
 	case !isType(s.TruststoreType):
 		return s.errorf("$truststore.type %q is not supported: use PEM, PKCS12 or JKS", s.TruststoreType)
-	case s.KeystoreLocation != "" && s.KeystoreKey+s.KeystoreCertificateChain != "":
-		return s.errorf("$keystore.location is set together with $keystore.key or $keystore.certificate.chain: use only one form")
+	case s.KeystoreLocation != "" && s.KeystoreCertificateChain != "":
+		return s.errorf("$keystore.location is set together with $keystore.certificate.chain: use only one form")
 	case s.KeyLocation != "" && s.KeystoreKey != "":
 		return s.errorf("$key.location and $keystore.key are both set: remove one of them")
 	case s.HasKeystore() && s.KeystoreLocation+s.KeystoreCertificateChain == "":

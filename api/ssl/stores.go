@@ -3,10 +3,13 @@ package ssl
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/kcoord/kcoord/internal/strangers"
 )
@@ -91,6 +94,9 @@ func (s Settings) read() (all sources, err error) {
 			return source{s.Prefix + "ssl." + textSetting, text}
 		}
 		data, readErr := os.ReadFile(path)
+		if errors.Is(readErr, syscall.EISDIR) && path == s.TruststoreLocation {
+			data, readErr = readAuthorities(path)
+		}
 		if readErr != nil && err == nil {
 			err = s.errorf("$%s: %w", fileSetting, readErr)
 		}
@@ -101,6 +107,25 @@ func (s Settings) read() (all sources, err error) {
 	all.truststore = read("truststore.location", s.TruststoreLocation, "truststore.certificates", s.TruststoreCertificates)
 	return all, err
 }
+
+// readAuthorities joins the PEM certificates in a folder such as /etc/ssl/certs. Like OpenSSL, it passes over other files.
+func readAuthorities(folder string) (all []byte, _ error) {
+	entries, err := os.ReadDir(folder)
+	for _, e := range entries {
+		path := filepath.Join(folder, e.Name())
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxAuthoritiesBytes {
+			continue
+		}
+		data, _ := os.ReadFile(path) // an unreadable file has no certificates
+		if _, err := pemCertificates(string(data)); err == nil {
+			all = append(all, data...)
+		}
+	}
+	return all, err
+}
+
+// maxAuthoritiesBytes is several times the size of a file with all public authorities.
+const maxAuthoritiesBytes = 1 << 20
 
 // Certificate returns the key store's certificate, or nil if there is no key store.
 func (s *Stores) Certificate() *x509.Certificate {
