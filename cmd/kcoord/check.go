@@ -23,7 +23,7 @@ type checkCommand struct {
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker's own listener."`
 
 	Watch         bool   `help:"Check only what kcoord watch needs, and show its rights."`
-	CommandConfig string `placeholder:"FILE" help:"With --watch: properties file of a Kafka client, with its SASL and TLS settings."`
+	CommandConfig string `placeholder:"FILE" help:"With --watch: properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
 }
 
 var levelColors = map[check.Level]table.Color{check.OK: table.Green, check.Warn: table.Yellow, check.Fail: table.Red}
@@ -35,6 +35,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 		return err
 	}
 	if planned.Upstream == "" {
+		cli.PrintWarnings(planned.Warnings)
 		return usererror.Errorf("set the broker's address with --upstream HOST:PORT")
 	}
 	cluster, err := datafolder.ClusterOf(planned.Data)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/placement"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
@@ -28,7 +26,7 @@ type placeTopicsCommand struct {
 
 	Back            bool   `help:"Move the topics back to the data brokers. First give back all groups and transactional ids."`
 	CommandConfig   string `placeholder:"FILE" help:"Properties file of a Kafka client, with an operator's SASL and TLS settings (default: kcoord's account)."`
-	BootstrapServer string `placeholder:"HOST:PORT" help:"Address for that client (default: the listener of kcoord's account)."`
+	BootstrapServer string `placeholder:"HOST:PORT" help:"Addresses for that client (default: the listener of kcoord's account, then the file's bootstrap.servers)."`
 	cli.ChangeFlags
 }
 
@@ -96,16 +94,19 @@ func (p *placeTopicsCommand) logIn(ctx context.Context, site *check.Site) error 
 	if p.CommandConfig == "" && p.BootstrapServer == "" {
 		return nil
 	}
-	operator, err := cli.ReadAccount(p.CommandConfig)
+	operator, err := cli.ReadBrokers(p.BootstrapServer, p.CommandConfig)
 	if err != nil {
 		return err
 	}
-	conn, err := cli.ConnectBroker(ctx, cmp.Or(config.WithoutScheme(p.BootstrapServer), site.Address()), operator)
+	if p.BootstrapServer == "" { // the file's addresses come last, because they may be those of sidecars
+		operator.Addresses = append([]string{site.Address()}, operator.Addresses...)
+	}
+	conn, err := operator.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	return site.UseAccount(conn, operator)
+	return site.UseAccount(conn, operator.Account)
 }
 
 func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin string) (placement.Goal, error) {

@@ -23,6 +23,7 @@ func (s *serveCommand) Run(ctx context.Context) error {
 		return err
 	}
 	if c.Upstream == "" {
+		cli.PrintWarnings(c.Warnings)
 		return usererror.Mark(errors.New("set the broker's address with --upstream HOST:PORT (kcoord dev needs no broker)"))
 	}
 	if c.Data == "" {

@@ -12,7 +12,7 @@ import (
 type watchCommand struct {
 	Upstream      *string  `placeholder:"HOST:PORT" help:"Addresses of one or more brokers, separated by commas."`
 	Data          *string  `placeholder:"DIR" help:"Data folder for the history."`
-	CommandConfig string   `placeholder:"FILE" help:"Properties file of a Kafka client, with its SASL and TLS settings."`
+	CommandConfig string   `placeholder:"FILE" help:"Properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
 	Admin         *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API, which kcoord's commands use (default: ${admin})."`
 	HTTP          *string  `name:"http" placeholder:"HOST:PORT" help:"Address for the page, metrics and health checks (default: only the page, on a free port)."`
 	Properties    string   `placeholder:"FILE" help:"File with settings in Kafka's format."`
@@ -35,6 +35,7 @@ func (w *watchCommand) Run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case c.Upstream == "":
+		cli.PrintWarnings(c.Warnings)
 		return usererror.Errorf("set a broker's address with --upstream HOST:PORT")
 	case c.Data == "":
 		return usererror.Errorf("set the data folder with --data DIR")

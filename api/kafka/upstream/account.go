@@ -54,6 +54,8 @@ type securedConn struct {
 type Account struct {
 	TLS  Handshake
 	SASL sasl.Mechanism // nil: no login
+	// SpellKeys replaces the keys in a message about a failed login with those that the user writes. It may be nil.
+	SpellKeys func(message string) string
 }
 
 // Dial connects to an address and starts TLS. It does not log in.

@@ -140,7 +140,7 @@ func explainAlert(head []byte, err error) error {
 	}
 	// In TLS 1.3, a client learns only after the handshake that its certificate was refused.
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return loginErrorf("the broker refused the TLS connection (%w): use a key store with a certificate that the broker trusts", op.Err)
+		return loginErrorf("the broker refused the TLS connection (%w): use a key store with a certificate that the broker trusts, for example in ssl.keystore.location", op.Err)
 	}
 	return err
 }

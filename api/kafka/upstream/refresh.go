@@ -67,7 +67,11 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 
 func (b *Broker) logDown(err error) {
 	if login, ok := errors.AsType[*LoginError](err); ok {
-		b.o.Log.Error().Err(login).Str("broker", b.logName()).Msg("kcoord cannot log in to the broker with its upstream.* settings; trying again")
+		cause, message := login.Error(), "kcoord cannot log in to the broker with its upstream.* settings; trying again"
+		if spell := b.o.Account.SpellKeys; spell != nil {
+			cause, message = spell(cause), spell(message)
+		}
+		b.o.Log.Error().Str("error", cause).Str("broker", b.logName()).Msg(message)
 		return
 	}
 	b.o.Log.Warn().Err(err).Str("broker", b.logName()).Msg("the topics of the broker cannot be read; trying again")

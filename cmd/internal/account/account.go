@@ -2,6 +2,8 @@
 package account
 
 import (
+	"context"
+	"net"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/kafka/login"
@@ -14,16 +16,20 @@ import (
 // Open returns the account for one listener of the brokers. The function openStores is ssl.Open, or one that also
 // reloads the stores.
 func Open(u config.Upstream, openStores func(ssl.Settings) (*ssl.Stores, error)) (a upstream.Account, err error) {
+	a.SpellKeys = u.Spelling.Text
 	if u.Protocol.HasTLS() {
 		stores, err := openStores(u.SSL)
 		if err != nil {
-			return a, usererror.Mark(err)
+			return a, usererror.Mark(u.Spelling.Wrap(err))
 		}
-		a.TLS = stores.Connect
+		a.TLS = func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+			secured, err := stores.Connect(ctx, nc, addr)
+			return secured, u.Spelling.Wrap(err)
+		}
 	}
 	if u.Protocol.HasSASL() {
 		if a.SASL, err = login.Mechanism(u.SASL); err != nil {
-			return a, usererror.Mark(err)
+			return a, usererror.Mark(u.Spelling.Wrap(err))
 		}
 	}
 	return a, nil

@@ -38,10 +38,10 @@ func (c *checker) keystores() {
 			continue
 		}
 		if stores, err := ssl.Open(settings); err != nil {
-			c.add(Fail, "%v.", err)
+			c.add(Fail, "%v.", c.config.Account.Spelling.Wrap(err))
 		} else if cert := stores.Certificate(); !slices.ContainsFunc(seen, cert.Equal) {
 			seen = append(seen, cert)
-			c.validity(settings.Prefix+"ssl.keystore", cert)
+			c.validity(c.config.Account.Spelling.Text(settings.Prefix+"ssl.keystore"), cert)
 		}
 	}
 }

@@ -65,11 +65,7 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			settings := "its upstream.* settings"
-			if c.config.WatchesOnly {
-				settings = "the settings of --command-config"
-			}
-			c.add(refusal, "kcoord cannot log in on %s with %s: %v.%s", addr, settings, login, note)
+			c.add(refusal, "kcoord cannot log in on %s with its %s settings: %v.%s", addr, u.Spelling.Text("upstream.*"), u.Spelling.Wrap(login), note)
 			break
 		}
 		level := Fail

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -14,44 +15,88 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// ReadAccount returns the account in the properties file of a Kafka client. Without a file, it is PLAINTEXT.
-func ReadAccount(commandConfig string) (upstream.Account, error) {
-	if commandConfig == "" {
-		return upstream.Account{}, nil
-	}
-	settings, warnings, err := config.ReadClientProperties(commandConfig)
-	if err != nil {
-		return upstream.Account{}, usererror.Mark(err)
-	}
-	PrintWarnings(warnings)
-	return account.Open(settings, ssl.Open)
+// Brokers are the brokers that a command may connect to, with its account.
+type Brokers struct {
+	Addresses []string
+	Account   upstream.Account
 }
 
-// ConnectBroker connects to a broker that the user has named.
-func ConnectBroker(ctx context.Context, address string, a upstream.Account) (*upstream.Conn, error) {
-	conn, err := upstream.Connect(ctx, address, a)
-	if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-		return nil, usererror.Errorf("cannot log in on %s: %w (use --command-config FILE)", address, login)
+// ReadBrokers combines a comma-separated list of addresses with the properties file of a Kafka client. Without a list,
+// the addresses are those in the file, if it has any. Without a file, the account is PLAINTEXT.
+func ReadBrokers(list, commandConfig string) (b Brokers, err error) {
+	addresses, ok := splitAddresses(list)
+	if list != "" && !ok {
+		return b, usererror.Errorf("%s: use the form HOST:PORT", list)
 	}
-	if err != nil {
-		return nil, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err))
-	}
-	return conn, nil
-}
-
-// BrokerAmong returns the address of a running broker, or "" if the sources are the folders of brokers.
-func BrokerAmong(sources []string) (address string, err error) {
-	for _, source := range sources {
-		address = config.WithoutScheme(source)
-		isAddress := IsHostPort(address) && !strings.Contains(address, "/")
-		switch _, err := os.Stat(source); {
-		case isAddress && len(sources) == 1:
-			return address, nil
-		case isAddress && err != nil:
-			return "", usererror.Errorf("%s: name either one broker or folders", source)
-		case errors.Is(err, os.ErrNotExist):
-			return "", usererror.Errorf("%s: use the form HOST:PORT, or name a folder that exists", source)
+	var settings config.Upstream
+	if commandConfig != "" {
+		var warnings []string
+		settings, warnings, err = config.ReadClientProperties(commandConfig, list == "")
+		PrintWarnings(warnings)
+		if err != nil {
+			return b, usererror.Mark(err)
 		}
 	}
-	return "", nil
+	b.Addresses = append(addresses, settings.Servers...)
+	b.Account, err = account.Open(settings, ssl.Open)
+	return b, err
+}
+
+// splitAddresses returns the items of a list, if all of them have the form HOST:PORT.
+func splitAddresses(list string) (addresses []string, ok bool) {
+	for item := range strings.SplitSeq(strings.TrimSuffix(list, ","), ",") {
+		address := config.WithoutScheme(strings.TrimSpace(item))
+		if !IsHostPort(address) || strings.Contains(address, "/") {
+			return nil, false
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, true
+}
+
+// Connect connects to the first broker that accepts the account.
+func (b Brokers) Connect(ctx context.Context) (*upstream.Conn, error) {
+	if len(b.Addresses) == 0 {
+		return nil, usererror.Errorf("the file of --command-config has no bootstrap.servers: name a broker with --bootstrap-server HOST:PORT")
+	}
+	var errs []error
+	for _, address := range b.Addresses {
+		conn, err := upstream.Connect(ctx, address, b.Account)
+		if err == nil {
+			return conn, nil
+		}
+		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
+			errs = append(errs, usererror.Errorf("cannot log in on %s: %s (use --command-config FILE)", address, b.Account.SpellKeys(login.Error())))
+		} else {
+			errs = append(errs, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err)))
+		}
+	}
+	return nil, JoinErrors(errs)
+}
+
+// AreFolders reports whether the sources are the folders of brokers. Otherwise they are lists of addresses, or there are none.
+func AreFolders(sources []string) (bool, error) {
+	isAddress := func(source string) bool {
+		_, ok := splitAddresses(source)
+		return ok
+	}
+	isFolder := func(source string) bool { return !isAddress(source) || len(sources) > 1 && exists(source) }
+	if !slices.ContainsFunc(sources, isFolder) {
+		return false, nil
+	}
+	for _, source := range sources {
+		switch {
+		case exists(source):
+		case isAddress(source):
+			return false, usererror.Errorf("%s: name either brokers or folders", source)
+		default:
+			return false, usererror.Errorf("%s: use the form HOST:PORT, or name a folder that exists", source)
+		}
+	}
+	return true, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, os.ErrNotExist)
 }

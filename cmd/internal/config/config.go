@@ -6,7 +6,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
@@ -108,7 +107,8 @@ type Setting struct {
 	Source     string // for messages: "in FILE line 3", "in the environment as KCOORD_LISTEN" or "as --listen"; "" for a default
 	properties bool   // the setting is from a properties file, which may contain the broker's settings
 	isFromFile bool
-	precedence int // of the source; 0 for a default
+	clientKey  string // the key as a client's file spells it; "" for other sources
+	precedence int    // of the source; 0 for a default
 
 	written    string // the value with its placeholders, if a config provider has replaced one; errors show only this
 	unresolved string // why a placeholder was not replaced
@@ -123,6 +123,7 @@ type Sources struct {
 	Properties string    // path of a properties file, or ""
 	Defaults   []Setting // settings that replace the defaults of some keys; their Source is ""
 	// CommandConfig is the path of a Kafka client's properties file, or "". It sets the account, and only flags override it.
+	// Its addresses and librdkafka's keys yield to all other sources.
 	CommandConfig string
 	// WatchesOnly means that kcoord has no clients. The settings of their listeners then have no effect.
 	WatchesOnly bool
@@ -130,7 +131,7 @@ type Sources struct {
 
 // Load reads all settings and checks them.
 func Load(sources Sources) (Config, error) {
-	all, err := sources.settings()
+	all, client, err := sources.settings()
 	if err != nil {
 		return Config{}, err
 	}
@@ -163,13 +164,16 @@ func Load(sources Sources) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	if file := sources.CommandConfig; file != "" && strings.HasPrefix(settings["upstream.security.protocol"].Source, "in "+file+" line ") {
-		if err := checkClientLogin(c.Account, file); err != nil { // only now, because other sources may add to the file
+	if sources.WatchesOnly {
+		client.spellKeys(&c.Account, settings)
+	}
+	if settings[accountPrefix+protocolKey].clientKey != "" {
+		if err := checkClientLogin(c.Account, client.name); err != nil { // only now, because other sources may add to the file
 			return Config{}, err
 		}
 	}
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
-	c.Warnings = append(c.Warnings, rest.warnings...)
+	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		k, _ := findKey(key)
 		c.Warnings = append(c.Warnings, settings[key].warnings(k)...)
@@ -200,36 +204,39 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.
-func (sources Sources) settings() ([]Setting, error) {
+func (sources Sources) settings() (all []Setting, client clientFile, _ error) {
 	env := fromEnv(sources.Env)
 	byEnv, env := take(env, "config")
 	yaml, err := readFirst(readYAML, Setting{Key: "config", Value: sources.YAML, Source: "as --config"}, byEnv)
 	if err != nil {
-		return nil, err
+		return nil, client, err
 	}
 	byYAML, yaml := take(yaml, "properties")
 	byEnv, env = take(env, "properties")
 	read := func(file string) ([]Setting, error) { return readProperties(file, sources.Env, isReadFromProperties) }
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
 	if err != nil {
-		return nil, err
+		return nil, client, err
 	}
-	client, err := readFirst(readCommandConfig, Setting{Key: "command-config", Value: sources.CommandConfig, Source: "as --command-config"})
-	if err != nil {
-		return nil, err
+	if sources.CommandConfig != "" {
+		client, err = readClientFile(sources.CommandConfig, accountKeysIn(slices.Concat(properties, yaml, env, sources.Flags)))
+		if err != nil {
+			return nil, client, err
+		}
+	} else if isClientFile(properties) {
+		client.warnings = []string{misplacedClientFile(cmp.Or(sources.Properties, byEnv.Value, byYAML.Value), "--properties")}
 	}
 	defaults := sources.Defaults
 	if sources.WatchesOnly { // no client waits for a new topic
 		defaults = append([]Setting{{Key: "topics.refresh.interval.ms", Value: "5000"}}, defaults...)
 	}
-	var all []Setting
-	for precedence, source := range [][]Setting{defaults, properties, yaml, env, client, sources.Flags} {
+	for precedence, source := range [][]Setting{defaults, properties, yaml, env, client.used, sources.Flags} {
 		for _, s := range source {
 			s.precedence = precedence
 			all = append(all, expandHome(s))
 		}
 	}
-	return all, nil
+	return all, client, nil
 }
 
 // readFirst reads the first file that one of the settings names.

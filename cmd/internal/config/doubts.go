@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -61,6 +62,7 @@ func (k *Key) doubt(value string) string {
 // warnings describes a placeholder that stays in the value, or a value that is probably a mistake. They do not show the
 // value, which may be a secret.
 func (s Setting) warnings(k *Key) []string {
+	s.Key = cmp.Or(s.clientKey, s.Key)
 	if s.unresolved != "" {
 		return []string{fmt.Sprintf("%s %s keeps a placeholder as text, because %s", s.Key, s.Source, s.unresolved)}
 	}

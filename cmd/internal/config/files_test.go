@@ -94,14 +94,14 @@ func TestFilesOfClients(t *testing.T) {
 		jaas + "${env:NOT_SET}${a:b}":          "${env:NOT_SET}${a:b} 1",
 		jaas + "gr\xfcn":                       "grün 0",
 		jaas + "grün\n# gr\xfcn":               "grün 0",
-		jaas + "a\nbootstrap.servers=SASL_PLAINTEXT://b:1,\nacks=all\nssl.keystore.type=PKCS11\nssl.key.password=${vault:a:b}\nsasl.login.callback.handler.class=x": "a 0",
+		jaas + "a\nbootstrap.servers=SASL_PLAINTEXT://b:1,\nacks=all\nssl.keystore.type=PKCS11\nssl.key.password=${vault:a:b}\nsasl.login.callback.handler.class=x": "a 1",
 	} {
-		up, warnings, err := ReadClientProperties(withProviders(t, lines))
+		up, warnings, err := ReadClientProperties(withProviders(t, lines), false)
 		if got := fmt.Sprint(up.SASL.JAASConfig, " ", len(warnings)); err != nil || got != want || up.Protocol != SASLPlaintext {
 			t.Errorf("%q: got %s, want %s: %v", lines, got, want, err)
 		}
 	}
-	up, _, err := ReadClientProperties(withProviders(t, "ssl.endpoint.identification.algorithm=\nsecurity.protocol=SSL"))
+	up, _, err := ReadClientProperties(withProviders(t, "ssl.endpoint.identification.algorithm=\nsecurity.protocol=SSL"), false)
 	if err != nil || !up.SSL.SkipEndpointIdentification {
 		t.Errorf("%+v, %v", up, err)
 	}

@@ -66,70 +66,19 @@ func isReadFromProperties(key string) bool {
 	return k != nil && !isBrokerKey(key)
 }
 
-// ReadClientProperties reads the security settings from the properties file of a Kafka client. Like Kafka's tools, it
-// ignores unknown keys, and those that the security protocol does not use. It also returns warnings.
-func ReadClientProperties(file string) (_ Upstream, warnings []string, _ error) {
-	account, used, err := readClientProperties(file)
-	for _, s := range used {
-		warnings = append(warnings, s.warnings(byName["upstream."+s.Key])...)
-	}
-	if err == nil {
-		err = checkClientLogin(account, file)
-	}
-	return account, warnings, err
-}
-
 // checkClientLogin fails if the properties file of a Kafka client chooses SASL, but lacks the mechanism or the password.
 func checkClientLogin(u Upstream, file string) error {
 	switch s, mechanism := u.SASL, u.SASL.MechanismName(); {
 	case !u.Protocol.HasSASL():
 	case mechanism == "":
-		return fmt.Errorf("sasl.mechanism is missing in %s: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM; "+
-			"in a file for librdkafka, rename sasl.mechanisms, and keep sasl.username and sasl.password", file)
-	case (mechanism == "PLAIN" || strings.HasPrefix(mechanism, "SCRAM-")) && s.JAASConfig == "" && (s.Username == "" || s.Password == ""):
+		return fmt.Errorf("sasl.mechanism is missing in %s: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM", file)
+	case mechanism != "PLAIN" && !strings.HasPrefix(mechanism, "SCRAM-"), s.JAASConfig != "":
+	case s.Username != "" && s.Password == "":
+		return fmt.Errorf("sasl.password is missing in %s: set it to the password of sasl.username", file)
+	case s.Username == "" && s.Password != "":
+		return fmt.Errorf("sasl.username is missing in %s: set it to the user of sasl.password", file)
+	case s.Username == "":
 		return fmt.Errorf("sasl.jaas.config is missing in %s: set it, or set sasl.username and sasl.password as for librdkafka", file)
 	}
 	return nil
-}
-
-// readCommandConfig returns the security settings of a Kafka client as those of kcoord's account.
-func readCommandConfig(file string) ([]Setting, error) {
-	_, used, err := readClientProperties(file)
-	for i := range used {
-		used[i].Key, used[i].properties = "upstream."+used[i].Key, false
-	}
-	return used, err
-}
-
-func readClientProperties(file string) (_ Upstream, used []Setting, _ error) {
-	isKnown := func(key string) bool { return byName["upstream."+key] != nil }
-	settings, err := readProperties(file, os.Environ(), isKnown)
-	if err != nil {
-		return Upstream{}, nil, err
-	}
-	c := Config{Account: Upstream{Protocol: Plaintext}}
-	up := &c.Account
-	isOAuth := func(key string) bool {
-		return strings.HasPrefix(key, "sasl.oauthbearer.") || strings.HasPrefix(key, "sasl.login.")
-	}
-	// Each step depends on the values of the previous ones.
-	for _, isUsed := range []func(key string) bool{
-		func(key string) bool { return key == "security.protocol" },
-		func(key string) bool { return up.Protocol.HasTLS() && strings.HasPrefix(key, "ssl.") },
-		func(key string) bool {
-			return up.Protocol.HasSASL() && strings.HasPrefix(key, "sasl.") && !isOAuth(key)
-		},
-		func(key string) bool { return strings.EqualFold(up.SASL.Mechanism, "OAUTHBEARER") && isOAuth(key) },
-	} {
-		for _, s := range settings {
-			if !isKnown(s.Key) || !isUsed(s.Key) {
-				continue
-			}
-			if err := byName["upstream."+s.Key].apply(&c, expandHome(s)); err != nil {
-				return Upstream{}, nil, err
-			}
-			used = append(used, s)
-		}
-	}
-	return c.Account, used, nil
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -50,7 +51,7 @@ func (c Config) Reload(next Config) (Config, []Change) {
 		was, is := c.setting(key), next.setting(key)
 		adapted, adapts := k.canFollow() && c.IsDefault(key), k.canFollow() && next.IsDefault(key)
 		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && adapted != adapts {
-			changes = append(changes, Change{key, k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, adapted, adapts})
+			changes = append(changes, Change{cmp.Or(is.clientKey, was.clientKey, key), k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, adapted, adapts})
 		}
 		from := c.settings
 		if k.Reloads {

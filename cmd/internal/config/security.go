@@ -37,6 +37,7 @@ type Upstream struct {
 	Issuer         ssl.Settings // the certificate authority that signs certificates for clients
 	IssuedValidity time.Duration
 	SASL           login.Settings
+	Spelling       Spelling // for errors
 }
 
 func securityKeys() []Key {

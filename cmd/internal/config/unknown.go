@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kcoord/kcoord/internal/suggest"
 )
 
 // brokerKeys lists those settings of Apache Kafka 4.4.0 and older versions that kcoord ignores in a properties file.
@@ -107,8 +109,8 @@ func advice(key string) string {
 	if own := strings.TrimPrefix(key, "controller."); byName[own] != nil {
 		return fmt.Sprintf("only concerns the broker: did you mean %s?", own)
 	}
-	if own := "upstream." + key; byName[own] != nil {
-		return "is not a setting of kcoord: for kcoord's own connections to the broker, set " + own
+	if byName[accountPrefix+key] != nil {
+		return adviceOnAccount(key)
 	}
 	for _, r := range refusals {
 		if r.keys.MatchString(key) {
@@ -118,11 +120,20 @@ func advice(key string) string {
 	return ""
 }
 
+// adviceOnAccount says where the key of a Kafka client belongs.
+func adviceOnAccount(key string) string {
+	return "is not a setting of kcoord: for kcoord's own connections to the broker, set " + accountPrefix + key +
+		", or give kcoord watch a client's file as --command-config"
+}
+
 // unknownKeyError explains why a key is not accepted, and suggests a similar one.
 func unknownKeyError(s Setting) error {
 	key := ShownKey(s.Key)
 	if text := advice(s.Key); text != "" {
 		return fmt.Errorf("config: %s %s %s", key, s.Source, text)
+	}
+	if a := meaningOf(strings.TrimPrefix(s.Key, accountPrefix)); a.key != "" && a.options == nil {
+		return fmt.Errorf("config: %s %s %s", key, s.Source, adviceOnAccount(a.key))
 	}
 	near, hint := nearest(s.Key), "`kcoord config explain` lists the keys"
 	if near != "" {
@@ -146,34 +157,10 @@ func nearest(name string) string {
 	best, at := "", max(min(len(name)/3, 2), len(name)/4)+1
 	for _, key := range append(Config{}.Keys(), "upstream", "config", "properties") {
 		if k, _ := findKey(prefix + key); k != nil || prefix == "" {
-			if d := editDistance(strings.ToLower(name), key); d < at && key != name {
+			if d := suggest.Distance(strings.ToLower(name), key, at); d < at && key != name {
 				best, at = prefix+key, d
 			}
 		}
 	}
 	return best
-}
-
-// editDistance returns the Damerau-Levenshtein distance of two words: how many characters must be inserted, deleted,
-// replaced or swapped with their neighbor to turn a into b.
-func editDistance(a, b string) int {
-	previous2, previous, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range previous {
-		previous[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			change := 1
-			if a[i-1] == b[j-1] {
-				change = 0
-			}
-			row[j] = min(previous[j]+1, row[j-1]+1, previous[j-1]+change)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], previous2[j-2]+1)
-			}
-		}
-		previous2, previous, row = previous, row, previous2
-	}
-	return previous[len(b)]
 }

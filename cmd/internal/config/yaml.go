@@ -27,7 +27,20 @@ func readYAML(file string) ([]Setting, error) {
 	if quoted := bareStar.ReplaceAllString(text, "$1'$2'$3"); err != nil && quoted != text {
 		return parseYAML(file, quoted)
 	}
+	if err != nil && isClientText(text) {
+		return nil, errors.New("config: " + misplacedClientFile(file, "--config"))
+	}
 	return settings, err
+}
+
+// isClientText reports whether a text is the properties file of a Kafka client.
+func isClientText(text string) bool {
+	var settings []Setting
+	for line := range strings.Lines(text) {
+		key, _, _ := strings.Cut(line, "=")
+		settings = append(settings, Setting{Key: strings.TrimSpace(key)})
+	}
+	return isClientFile(settings)
 }
 
 // bareStar matches a value such as *=0.0.0.0:9200. YAML refuses it without quotes, although it cannot be an alias.

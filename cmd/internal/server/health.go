@@ -15,9 +15,9 @@ import (
 // checkReady returns why clients cannot be served yet, or nil. It fails as soon as the shutdown begins, so that load
 // balancers stop sending clients.
 func (s *server) checkReady() error {
-	err := s.checkParts(checkBroker)
+	err := s.checkParts(s.checkBroker)
 	switch q := s.quorum; {
-	case err == nil, s.checkParts(checkBrokerUnlessAway) != nil, q != nil && !q.roles.hasLeader():
+	case err == nil, s.checkParts(s.checkBrokerUnlessAway) != nil, q != nil && !q.roles.hasLeader():
 		return err
 	case q != nil && q.isCutOff():
 		return fmt.Errorf("%w, although another node of the quorum reaches a broker", err)
@@ -56,7 +56,7 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 		if err := check(l.brokers); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		if checkBroker(s.upstream) == nil && !l.socket.IsAccepting() {
+		if s.checkBroker(s.upstream) == nil && !l.socket.IsAccepting() {
 			return fmt.Errorf("listener %s has not opened its port again since the broker was down: if this lasts, see the log", l.Name)
 		}
 	}
@@ -71,8 +71,8 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 
 // checkBrokerUnlessAway is like checkBroker, but accepts a broker that has stopped responding. If it has never responded,
 // the settings may be wrong, and a rolling restart must stop.
-func checkBrokerUnlessAway(b *upstream.Broker) error {
-	err := checkBroker(b)
+func (s *server) checkBrokerUnlessAway(b *upstream.Broker) error {
+	err := s.checkBroker(b)
 	select {
 	case <-b.Ready():
 		// A proxy in front of a dead broker closes the connection, which fails a TLS handshake.
@@ -86,9 +86,9 @@ func checkBrokerUnlessAway(b *upstream.Broker) error {
 
 var errBrokerAway = errors.New("the broker does not respond")
 
-func checkBroker(b *upstream.Broker) error {
+func (s *server) checkBroker(b *upstream.Broker) error {
 	if login, ok := errors.AsType[*upstream.LoginError](b.Down()); ok {
-		return fmt.Errorf("kcoord cannot log in to the broker: %w", login)
+		return fmt.Errorf("kcoord cannot log in to the broker: %w", s.config.Account.Spelling.Wrap(login))
 	}
 	select {
 	case <-b.Ready():

@@ -50,7 +50,7 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) e
 			}
 			socket = web.WithHTTPS(socket, stores)
 		}
-		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Health: s.problem, CheckBroker: func() error { return checkBroker(s.upstream) }})
+		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Health: s.problem, CheckBroker: func() error { return s.checkBroker(s.upstream) }})
 		page.Register(mux)
 		s.onClose(func(context.Context) error { page.Close(); return nil })
 	}

@@ -36,7 +36,10 @@ func (s *server) openStores(settings ssl.Settings) (*ssl.Stores, error) {
 		s.stores = map[ssl.Settings]*ssl.Stores{}
 	}
 	s.stores[settings] = stores
-	s.watchFiles(settings.Prefix+"ssl.*", stores.Reload)
+	s.watchFiles(settings.Prefix+"ssl.*", func() (bool, error) {
+		changed, err := stores.Reload()
+		return changed, s.config.Account.Spelling.Wrap(err)
+	})
 	return stores, nil
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -41,25 +40,26 @@ type brokerClient struct {
 }
 
 // connectBroker connects to the broker behind a kcoord.
-func connectBroker(ctx context.Context, address, commandConfig string, kcoord *adminpb.DescribeNodeResponse) (b *brokerClient, err error) {
-	if address = config.WithoutScheme(address); !cli.IsHostPort(address) {
-		return nil, usererror.Errorf("%s: use the form HOST:PORT", address)
-	}
-	b = &brokerClient{address: address, kcoord: kcoord}
-	if b.account, err = cli.ReadAccount(commandConfig); err != nil {
+func connectBroker(ctx context.Context, addresses, commandConfig string, kcoord *adminpb.DescribeNodeResponse) (*brokerClient, error) {
+	brokers, err := cli.ReadBrokers(addresses, commandConfig)
+	if err != nil {
 		return nil, err
 	}
-	if _, err := b.behind(ctx, address); usererror.Is(err) { // Connect explains other errors
+	b := &brokerClient{account: brokers.Account, kcoord: kcoord}
+	for _, b.address = range brokers.Addresses {
+		if _, err := b.behind(ctx, b.address); usererror.Is(err) { // Connect explains other errors
+			return nil, err
+		}
+	}
+	if b.conn, err = brokers.Connect(ctx); err != nil {
 		return nil, err
 	}
-	if b.conn, err = cli.ConnectBroker(ctx, address, b.account); err != nil {
-		return nil, err
-	}
+	b.address = b.conn.Addr
 	b.singleBroker = len(b.conn.Metadata.Brokers) == 1
-	options := append(b.account.ClientOptions(address, b.dial), kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(3))
+	options := append(b.account.ClientOptions(b.address, b.dial), kgo.ClientID("kcoord"), kgo.RetryTimeout(5*time.Second), kgo.RequestRetries(3))
 	if b.raw, err = kgo.NewClient(options...); err != nil {
 		b.conn.Close()
-		return nil, usererror.Errorf("%s: %w", address, err)
+		return nil, usererror.Errorf("%s: %w", b.address, err)
 	}
 	b.Client, b.cluster = kadm.NewClient(b.raw), cluster.New(sender{b.raw})
 	return b, nil

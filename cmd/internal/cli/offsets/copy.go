@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
@@ -24,7 +25,7 @@ import (
 type copyFlags struct {
 	Group         []string `sep:"none" placeholder:"GROUP" help:"Copy only this group. May be repeated."`
 	Overwrite     bool     `help:"Also copy offsets that are lower than the target's."`
-	CommandConfig string   `placeholder:"FILE" help:"Properties file with the settings for a secured broker, as for Kafka's tools."`
+	CommandConfig string   `placeholder:"FILE" help:"Properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
 	cli.ChangeFlags
 }
 
@@ -34,7 +35,7 @@ func (f *copyFlags) selected(id string) bool {
 }
 
 type importCommand struct {
-	From []string `required:"" sep:"none" placeholder:"HOST:PORT|DIR" help:"The broker's own listener, not kcoord's. Or the log folders of all brokers of a stopped cluster."`
+	From []string `sep:"none" placeholder:"HOST:PORT|DIR" help:"The broker's own listener, not kcoord's. Or the log folders of all brokers of a stopped cluster."`
 	More []string `arg:"" optional:"" name:"dir" sep:"none" help:"More folders for --from."`
 	copyFlags
 	SkipCorrupt bool `help:"With folders: pass over damaged places that no other replica can replace."`
@@ -47,11 +48,14 @@ var errImportToWatch = status.Error(codes.FailedPrecondition, "kcoord watch coor
 // Run copies offsets from the broker's own coordinator to kcoord.
 func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	sources := slices.Concat(i.From, i.More)
-	address, err := cli.BrokerAmong(sources)
+	if len(i.From) == 0 && i.CommandConfig == "" {
+		return usererror.Errorf("name a broker or its log folders with --from HOST:PORT or --from DIR")
+	}
+	areFolders, err := cli.AreFolders(sources)
 	if err != nil {
 		return err
 	}
-	if address == "" {
+	if areFolders {
 		return i.importFolders(ctx, a, sources)
 	}
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
@@ -64,7 +68,7 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err != nil {
 		return err
 	}
-	return copyOffsets(ctx, a, address, i.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
+	return copyOffsets(ctx, a, strings.Join(sources, ","), i.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
 		if err := i.checkVisible(b); err != nil {
 			return nil, err
 		}
@@ -132,12 +136,15 @@ func (i *importCommand) checkVisible(b *brokerClient) error {
 }
 
 type exportCommand struct {
-	To string `required:"" placeholder:"HOST:PORT" help:"The broker's own listener, not kcoord's."`
+	To string `placeholder:"HOST:PORT" help:"The broker's own listener, not kcoord's."`
 	copyFlags
 }
 
 // Run copies offsets from kcoord to the broker's own coordinator.
 func (e *exportCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if e.To == "" && e.CommandConfig == "" {
+		return usererror.Errorf("name a broker with --to HOST:PORT")
+	}
 	return copyOffsets(ctx, a, e.To, e.copyFlags, func(ctx context.Context, api cli.API, b *brokerClient) ([]groupCopy, error) {
 		if err := refuseOpenTransactions(ctx, api); err != nil {
 			return nil, err
@@ -167,7 +174,7 @@ func (e *exportCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 }
 
 // copyOffsets connects to kcoord and the broker, makes the plan, and executes it.
-func copyOffsets(ctx context.Context, a *cli.AdminFlags, broker string, f copyFlags,
+func copyOffsets(ctx context.Context, a *cli.AdminFlags, brokers string, f copyFlags,
 	plan func(context.Context, cli.API, *brokerClient) ([]groupCopy, error),
 	target func(cli.API, *brokerClient) copyTarget,
 ) error {
@@ -176,7 +183,7 @@ func copyOffsets(ctx context.Context, a *cli.AdminFlags, broker string, f copyFl
 		if err != nil {
 			return err
 		}
-		b, err := connectBroker(ctx, broker, f.CommandConfig, node)
+		b, err := connectBroker(ctx, brokers, f.CommandConfig, node)
 		if err != nil {
 			return err
 		}

@@ -18,16 +18,17 @@ import (
 )
 
 // readCluster replays one replica of each partition of a running cluster.
-func readCluster(ctx context.Context, s *rollback.Survey, address, commandConfig string) error {
-	account, err := cli.ReadAccount(commandConfig)
+func readCluster(ctx context.Context, s *rollback.Survey, addresses, commandConfig string) error {
+	brokers, err := cli.ReadBrokers(addresses, commandConfig)
 	if err != nil {
 		return err
 	}
-	conn, err := cli.ConnectBroker(ctx, address, account)
+	conn, err := brokers.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	conn.Close()
+	address, account := conn.Addr, brokers.Account
 	s.CommandConfig = commandConfig
 	switch instance, err := account.InstanceAt(ctx, address); {
 	case err != nil:

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -28,11 +29,11 @@ func (c Check) Run(ctx context.Context) error {
 		return usererror.Mark(err)
 	}
 	s := rollback.NewSurvey(to)
-	switch address, sourceErr := cli.BrokerAmong(c.Sources); {
+	switch areFolders, sourceErr := cli.AreFolders(c.Sources); {
 	case sourceErr != nil:
 		err = sourceErr
-	case address != "":
-		err = readCluster(ctx, s, address, c.CommandConfig)
+	case !areFolders:
+		err = readCluster(ctx, s, strings.Join(c.Sources, ","), c.CommandConfig)
 	default:
 		err = readFolders(ctx, s, c.Sources)
 	}

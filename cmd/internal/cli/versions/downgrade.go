@@ -35,8 +35,8 @@ type downgradeToCommand struct {
 	cli.ChangeFlags
 	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if it is not backward compatible or loses data. In these cases kcoord takes a checkpoint first. --unsafe does the same."`
 
-	Source        []string `sep:"none" placeholder:"DIR|HOST:PORT" help:"Change nothing, and report what an older release would lose of a Kafka cluster's own records. Name a broker, or the log folders of brokers. May be repeated."`
-	CommandConfig string   `placeholder:"FILE" help:"With --source: properties file with the settings for a secured broker, as for Kafka's tools."`
+	Source        []string `sep:"none" placeholder:"DIR|HOST:PORT" help:"Change nothing, and report what an older release would lose of a Kafka cluster's own records. Name brokers, or their log folders. May be repeated."`
+	CommandConfig string   `placeholder:"FILE" help:"For --source: properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
 }
 
 // Help names the other commands for downgrades.
@@ -55,10 +55,10 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 	switch {
 	case len(d.Source) > 0 && (d.Force || d.Yes):
 		return usererror.Errorf("--source only reports, because kcoord cannot downgrade a Kafka cluster: leave out --force and --yes")
-	case len(d.Source) > 0:
+	case len(d.Source) > 0, d.CommandConfig != "" && !d.Force && !d.Yes:
 		return rollback.Check{To: d.To, Sources: d.Source, CommandConfig: d.CommandConfig, Output: d.Output}.Run(ctx)
 	case d.CommandConfig != "":
-		return usererror.Errorf("--command-config is for a broker: add --source HOST:PORT, or leave it out to downgrade kcoord")
+		return usererror.Errorf("--command-config is for a broker: leave it out to downgrade kcoord, or leave out --force and --yes for a report on the cluster")
 	}
 	return d.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		now, err := api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})

@@ -1,0 +1,192 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/internal/suggest"
+)
+
+// accountPrefix turns the key of a Kafka client into the key of kcoord's account.
+const accountPrefix = "upstream."
+
+// clientFile is the properties file of a Kafka client, for Java or for librdkafka. The zero value stands for no file.
+type clientFile struct {
+	name     string
+	entries  []Setting       // with the file's keys
+	isSet    map[string]bool // Java's keys that have a value, here or in another source
+	used     []Setting       // with kcoord's keys
+	account  Upstream
+	warnings []string
+}
+
+// ReadClientProperties reads the account in the properties file of a Kafka client. It reads the addresses of the brokers
+// only if needsServers is set. The warnings name the ignored keys.
+func ReadClientProperties(file string, needsServers bool) (_ Upstream, warnings []string, _ error) {
+	f, err := readClientFile(file, map[string]bool{serversKey: !needsServers})
+	if err != nil {
+		return Upstream{}, nil, err
+	}
+	settings := map[string]Setting{}
+	for _, s := range f.used {
+		settings[s.Key] = s
+		warnings = append(warnings, s.warnings(byName[s.Key])...)
+	}
+	f.spellKeys(&f.account, settings)
+	return f.account, append(warnings, f.warnings...), checkClientLogin(f.account, file)
+}
+
+// accountKeysIn returns the keys of the account that have a value, without their prefix.
+func accountKeysIn(settings []Setting) map[string]bool {
+	isSet := map[string]bool{}
+	for _, s := range settings {
+		_, name := findKey(s.Key)
+		if key, ok := strings.CutPrefix(name, accountPrefix); ok {
+			isSet[key] = s.Value != ""
+		}
+	}
+	return isSet
+}
+
+// readClientFile reads a file. Like Kafka's tools, it does not check the keys that the security protocol does not use.
+// The file's aliases and addresses are only defaults for the keys that are set elsewhere.
+func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, err error) {
+	f = clientFile{name: name, isSet: maps.Clone(isSetElsewhere), account: Upstream{Protocol: Plaintext}}
+	f.entries, err = readProperties(name, os.Environ(), func(key string) bool { return meaningOf(key).key != "" })
+	if err != nil {
+		return f, err
+	}
+	for _, s := range f.entries {
+		f.isSet[s.Key] = f.isSet[s.Key] || s.Value != ""
+	}
+	var ignored []string
+	for _, s := range slices.SortedStableFunc(slices.Values(f.entries), func(a, b Setting) int { return readingOrder(a) - readingOrder(b) }) {
+		a := meaningOf(s.Key)
+		s.Value = a.javaValue(s.Value)
+		s = expandHome(s)
+		switch reason := f.whyUnused(a, s); {
+		case a.key == "":
+			ignored = append(ignored, nameUnknown(s))
+		case a.key == serversKey && isSetElsewhere[serversKey]:
+		case reason != "":
+			ignored = append(ignored, s.Key+" ("+reason+")")
+		default:
+			if err := f.use(a, s); err != nil {
+				return f, err
+			}
+		}
+	}
+	if ignored != nil {
+		f.warnings = []string{fmt.Sprintf("ignoring these keys in %s: %s", name, strings.Join(ignored, ", "))}
+	}
+	return f, nil
+}
+
+// readingOrder puts those keys first that decide which others are used. An alias follows an empty value of its key.
+func readingOrder(s Setting) int {
+	switch key := meaningOf(s.Key).key; {
+	case key == protocolKey:
+		return 0
+	case key == "sasl.mechanism":
+		return 1
+	case key == s.Key:
+		return 2
+	}
+	return 3
+}
+
+// whyUnused returns why a known key has no effect, or "".
+func (f *clientFile) whyUnused(a clientAlias, s Setting) string {
+	isTLS := strings.HasPrefix(a.key, "ssl.")
+	isOAuth := a.options != nil || strings.HasPrefix(a.key, "sasl.oauthbearer.") || strings.HasPrefix(a.key, "sasl.login.")
+	switch protocol := f.account.Protocol; {
+	case f.rivalOf(a) != "":
+		return f.rivalOf(a) + " is set"
+	case a.key == protocolKey, a.key == serversKey:
+	case isTLS && !protocol.HasTLS(), !isTLS && !protocol.HasSASL():
+		return "the file's " + protocolKey + " is " + string(protocol)
+	case isOAuth && !strings.EqualFold(f.account.SASL.Mechanism, "OAUTHBEARER"):
+		return "only for OAUTHBEARER"
+	case a.name == authorityAlias && s.Value != "":
+		// Templates name the system's authorities on another machine, and earlier releases accepted them.
+		if _, err := os.Stat(strings.TrimSpace(s.Value)); errors.Is(err, os.ErrNotExist) {
+			return "there is no such file"
+		}
+	}
+	return ""
+}
+
+// rivalOf returns the key that takes the place of an alias, or "".
+func (f *clientFile) rivalOf(a clientAlias) string {
+	for _, key := range append([]string{a.key}, a.rivals...) {
+		if key != a.name && f.isSet[key] {
+			return key
+		}
+	}
+	return ""
+}
+
+// use checks a setting, and adds it to the account.
+func (f *clientFile) use(a clientAlias, s Setting) error {
+	if a.options != nil {
+		const module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
+		earlier := strings.TrimSuffix(strings.TrimPrefix(f.account.SASL.JAASConfig, module), ";")
+		s.Value = module + earlier + a.options(s.Value) + ";"
+	}
+	c := Config{Account: f.account}
+	if err := byName[accountPrefix+a.key].apply(&c, s); err != nil {
+		return err
+	}
+	s.Key, s.clientKey, s.properties = accountPrefix+a.key, s.Key, false
+	f.account, f.used = c.Account, append(f.used, s)
+	return nil
+}
+
+// plausibleKey matches keys, but no line of a PEM text.
+var plausibleKey = regexp.MustCompile(`^([a-z_]+|[A-Z_]+|.*\..*)$`)
+
+// nameUnknown names an unknown key. It names only the line if the key may be a part of a secret.
+func nameUnknown(s Setting) string {
+	if s.isFragment() || !plausibleKey.MatchString(s.Key) {
+		return "the one in " + s.Source[strings.LastIndex(s.Source, "line "):]
+	}
+	known := clientKeys()
+	for _, a := range clientAliases {
+		known = append(known, a.name)
+	}
+	return ShownKey(s.Key) + suggest.Hint(s.Key, slices.Values(known))
+}
+
+// clientKeys returns the keys of the account, without their prefix.
+func clientKeys() (keys []string) {
+	for i := range table {
+		if key, ok := strings.CutPrefix(table[i].Name, accountPrefix); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// isClientFile reports whether the keys of a file are those of a Kafka client, and not of a broker.
+func isClientFile(settings []Setting) (isClient bool) {
+	for _, s := range settings {
+		switch s.Key {
+		case "log.dirs", "listeners", "node.id", "broker.id":
+			return false
+		case protocolKey, serversKey, "metadata.broker.list", "sasl.mechanism", "sasl.mechanisms":
+			isClient = true
+		}
+	}
+	return isClient
+}
+
+// misplacedClientFile says what to do with a client's file that was named with another flag.
+func misplacedClientFile(file, flag string) string {
+	return fmt.Sprintf("%s has the settings of a Kafka client, which %s does not read: name it with --command-config, "+
+		"or for kcoord serve, set them as upstream.* settings", file, flag)
+}

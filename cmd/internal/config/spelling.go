@@ -1,0 +1,81 @@
+package config
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+)
+
+// Spelling maps the keys of the account, as packages ssl, login and upstream name them, to the keys that the user has
+// written, or would have to add. A nil Spelling changes nothing.
+type Spelling map[string]string
+
+// keyOrPath matches a whole word, so that a key within a longer key or a path stays as it is. A TLS option of a JAAS entry
+// counts as one word with the entry's key.
+var keyOrPath = regexp.MustCompile(`(?:[\w.]*jaas\.config: ssl)?[\w./-]*[\w*]`)
+
+// Text returns a message with the user's keys.
+func (s Spelling) Text(message string) string {
+	return keyOrPath.ReplaceAllStringFunc(message, func(word string) string { return cmp.Or(s[word], word) })
+}
+
+// Wrap returns an error whose message has the user's keys. It returns nil for nil.
+func (s Spelling) Wrap(err error) error {
+	if err == nil || s == nil {
+		return err
+	}
+	return spelledError{err, s.Text(err.Error())}
+}
+
+type spelledError struct {
+	cause error
+	text  string
+}
+
+func (e spelledError) Error() string { return e.text }
+func (e spelledError) Unwrap() error { return e.cause }
+
+// spellKeys sets the spelling of an account from the settings in effect. A missing key belongs next to the security protocol.
+func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
+	protocol, hasProtocol := settings[accountPrefix+protocolKey]
+	isInFile := protocol.clientKey != ""
+	if !hasProtocol { // a user without any file will write one for --command-config
+		isInFile = f.name != "" || !settings[accountPrefix+serversKey].isFromFile
+	}
+	spelling := Spelling{}
+	for _, key := range clientKeys() {
+		name := accountPrefix + key
+		if s, isSet := settings[name]; isSet {
+			name = cmp.Or(s.clientKey, name)
+		} else if isInFile {
+			name = f.keyToAdd(key)
+		}
+		spelling[key], spelling[accountPrefix+key] = name, name
+	}
+	if meaningOf(spelling[jaasKey]).options != nil { // several aliases make up the entry
+		spelling[jaasKey] = jaasKey
+		spelling[jaasKey+": ssl.truststore.location"] = "https.ca.location"
+		spelling[jaasKey+": ssl.truststore.certificates"] = "https.ca.pem"
+	}
+	if isInFile {
+		spelling[accountPrefix+"*"] = "--command-config"
+		account.SSL.Prefix, account.SASL.Prefix = "", ""
+	}
+	if name := spelling["ssl.keystore.location"]; f.isSet[name] {
+		spelling["ssl.keystore"] = name
+	}
+	account.Spelling = spelling
+}
+
+// keyToAdd returns librdkafka's name for a key if the file is for librdkafka, which refuses Java's keys.
+func (f *clientFile) keyToAdd(key string) string {
+	if !slices.ContainsFunc(clientAliases, func(a clientAlias) bool { return f.isSet[a.name] }) {
+		return key
+	}
+	for _, a := range clientAliases {
+		if a.key == key && a.options == nil && f.rivalOf(a) == "" {
+			return a.name
+		}
+	}
+	return key
+}
