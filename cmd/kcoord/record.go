@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/groupmeta/recordjson"
 	"github.com/kcoord/kcoord/internal/table"
@@ -43,6 +44,7 @@ func (d *recordDecodeCommand) Run() error {
 func decodeLines(in io.Reader, out io.Writer) error {
 	r, w := textfile.NewReader(in), bufio.NewWriter(out)
 	lines := table.JSON(w)
+	var total, failed int
 	for {
 		text, err := r.ReadBytes('\n')
 		text = bytes.TrimPrefix(text, []byte(textfile.BOM)) // files may have been concatenated
@@ -50,15 +52,32 @@ func decodeLines(in io.Reader, out io.Writer) error {
 			if len(bytes.TrimSpace(line)) == 0 {
 				continue
 			}
-			if _, err := lines.Write(append(recordjson.DescribeLine(line), '\n')); err != nil {
+			described := recordjson.DescribeLine(line)
+			total++
+			if bytes.HasPrefix(described, []byte(`{"error":`)) {
+				failed++
+			}
+			if _, err := lines.Write(append(described, '\n')); err != nil {
 				return fmt.Errorf("writing: %w", err)
 			}
 		}
 		if errors.Is(err, io.EOF) {
-			return w.Flush()
+			return errors.Join(w.Flush(), reportUndecoded(failed, total))
 		}
 		if err != nil {
 			return errors.Join(fmt.Errorf("reading: %w", err), w.Flush())
 		}
 	}
+}
+
+// reportUndecoded fails if no line was a record. Damaged records among others only cause a warning.
+func reportUndecoded(failed, total int) error {
+	if failed == 0 {
+		return nil
+	}
+	if failed == total {
+		return usererror.Errorf(`no line of the input is a record: write lines like {"type":"OffsetCommitValue","key":HEX,"hex":HEX}, as kcoord record list does`)
+	}
+	cli.PrintWarnings([]string{fmt.Sprintf("%d of %d lines cannot be decoded: see their errors in the output", failed, total)})
+	return nil
 }
