@@ -2,6 +2,7 @@ package moves
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -53,10 +54,13 @@ func (s *Selector) ListPattern() string {
 	return union
 }
 
+// allNames matches the patterns that select all names. They have no typo, even if there is no name.
+var allNames = regexp.MustCompile(`^\^?\.[*+]\$?$`)
+
 // Select returns the selected names. It fails if a pattern matches none, because that is probably a typo.
 func (s *Selector) Select(noun string, listed []string) (names []string, _ error) {
 	for i, re := range s.compiled {
-		if !slices.ContainsFunc(listed, re.Match) {
+		if !slices.ContainsFunc(listed, re.Match) && !allNames.MatchString(s.patterns[i]) {
 			return nil, usererror.Errorf("no %s matches %q: the pattern is a regular expression, and must match the whole name", noun, s.patterns[i])
 		}
 	}
