@@ -165,7 +165,8 @@ func allFlags(node *kong.Node) []*kong.Flag {
 
 func findFlag(node *kong.Node, word string) *kong.Flag {
 	for _, f := range allFlags(node) {
-		if word == "--"+f.Name || f.Short != 0 && word == "-"+string(f.Short) {
+		isAlias := slices.ContainsFunc(f.Aliases, func(alias string) bool { return word == "--"+alias })
+		if word == "--"+f.Name || isAlias || f.Short != 0 && word == "-"+string(f.Short) {
 			return f
 		}
 	}

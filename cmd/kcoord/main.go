@@ -3,11 +3,9 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
-	"regexp"
 	"slices"
 	"syscall"
 	"time"
@@ -61,7 +59,7 @@ type commands struct {
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
-	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"),
+	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"), kong.PostBuild(addAliases),
 		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()})
 	parser := kong.Must(&commands{}, options...)
 	if line, ok := os.LookupEnv("COMP_LINE"); ok { // set by the scripts of kcoord completion
@@ -83,32 +81,17 @@ func run(args []string) int {
 	if command := call.Command(); err != nil && (command == "serve" || command == "dev" || command == "watch") {
 		return printServerError(err)
 	}
+	if err != nil {
+		_, _ = call.Call(func(a *cli.AdminFlags) { err = a.SuggestGroups(ctx, err) }) // fails if the command lacks these flags
+	}
 	return cli.PrintError(err)
-}
-
-var versionArgument = regexp.MustCompile(`^\d[\w.-]*$`)
-
-// parse parses a command line. Its error points to the help of the command.
-func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
-	call, err := parser.Parse(args)
-	if err == nil {
-		return call, nil
-	}
-	if len(args) > 1 && (args[0] == "downgrade" || args[0] == "upgrade") && versionArgument.MatchString(args[1]) {
-		return nil, usererror.Errorf("%w: write kcoord %s --to %s", err, args[0], args[1])
-	}
-	command := "kcoord"
-	if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {
-		command += " " + pe.Context.Selected().Path()
-	}
-	return nil, usererror.Errorf("%w (see %s --help)", err, command)
 }
 
 // printServerError is like cli.PrintError, but a stalled reader of the log cannot keep the server from exiting.
 func printServerError(err error) int {
 	logqueue.PrintLast(func() { cli.PrintError(err) })
 	if usererror.Is(err) {
-		return 2
+		return cli.ExitUserError
 	}
 	return cli.ExitFailure
 }

@@ -13,7 +13,7 @@ import (
 // ChangeFlags are the flags of all commands that change something. Such a command first prints its plan, and makes the
 // change only if Confirm returns true.
 type ChangeFlags struct {
-	Yes    bool `xor:"change" aliases:"execute" help:"Make the change without asking. Scripts need this flag. --execute does the same."`
+	Yes    bool `xor:"change" help:"Make the change without asking. Scripts need this flag."`
 	DryRun bool `xor:"change" help:"Only show the plan."`
 }
 

@@ -14,7 +14,7 @@ import (
 // Exit codes.
 const (
 	ExitFailure   = 1 // something went wrong
-	exitUserError = 2 // see package usererror
+	ExitUserError = 2 // see package usererror
 	exitRefused   = 3 // the error is a refusal
 )
 
@@ -34,7 +34,7 @@ func PrintError(err error) int {
 	}
 	fmt.Fprintf(os.Stderr, "kcoord: %s\n", usererror.OneLine(err))
 	if usererror.Is(err) {
-		return exitUserError
+		return ExitUserError
 	}
 	if errors.As(err, &refusal{}) {
 		return exitRefused
@@ -53,16 +53,16 @@ func JoinErrors(errs []error) error {
 	if texts == nil {
 		return nil
 	}
-	return joinedErrors{errors.Join(errs...), strings.Join(texts, "; ")}
+	return rewordedError{errors.Join(errs...), strings.Join(texts, "; ")}
 }
 
-type joinedErrors struct {
+type rewordedError struct {
 	error
 	text string
 }
 
-func (j joinedErrors) Error() string { return j.text }
-func (j joinedErrors) Unwrap() error { return j.error }
+func (r rewordedError) Error() string { return r.text }
+func (r rewordedError) Unwrap() error { return r.error }
 
 // IsHostPort reports whether an address has both a host and a port.
 func IsHostPort(s string) bool {

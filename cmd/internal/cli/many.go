@@ -71,5 +71,5 @@ func JoinMany(errs []error, summary string) error {
 	if len(errs) <= mostJoined {
 		return JoinErrors(errs)
 	}
-	return joinedErrors{errors.Join(errs...), fmt.Sprintf("%d groups %s, the first one for this reason: %v", len(errs), summary, errs[0])}
+	return rewordedError{errors.Join(errs...), fmt.Sprintf("%d groups %s, the first one for this reason: %v", len(errs), summary, errs[0])}
 }

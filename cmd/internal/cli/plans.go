@@ -52,7 +52,7 @@ func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 		}, func(plan *adminpb.OffsetsPlan, resp *adminpb.CheckOffsetsResponse, err error) error {
 			if err == nil {
 				warnings.Add(plan.GetGroup(), resp.GetWarnings()...)
-				warnings.Add(plan.GetGroup(), newGroupWarning(plan)...)
+				warnings.Add(plan.GetGroup(), newGroupWarning(ctx, a, plan, len(plans))...)
 			}
 			return err
 		})
@@ -86,7 +86,7 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 		return err
 	}
 	PrintWarnings(warnings)
-	PrintWarnings(newGroupWarning(plan))
+	PrintWarnings(newGroupWarning(ctx, a, plan, 1))
 	return applyChecked(ctx, a, f, plan)
 }
 
@@ -108,11 +108,16 @@ func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns 
 	return resp, nil
 }
 
-func newGroupWarning(plan *adminpb.OffsetsPlan) []string {
+// newGroupWarning warns if a plan creates its group. If the command has few plans, it suggests a similar name.
+func newGroupWarning(ctx context.Context, a *AdminFlags, plan *adminpb.OffsetsPlan, plans int) []string {
 	if !plan.GetCreatesGroup() {
 		return nil
 	}
-	return []string{fmt.Sprintf("group %q does not exist, so the plan creates a new group: check its name", plan.GetGroup())}
+	warning := fmt.Sprintf("group %q does not exist, so the plan creates a new group: check its name", plan.GetGroup())
+	if plans <= maxSuggestions {
+		warning += a.groupHint(ctx, plan.GetGroup())
+	}
+	return []string{warning}
 }
 
 func applyChecked(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans ...*adminpb.OffsetsPlan) error {

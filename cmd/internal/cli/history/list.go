@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -44,6 +45,11 @@ func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.L
 		resp, err := api.ListGroupEvents(ctx, req)
 		if err == nil && len(resp.GetEvents())+len(resp.GetWarnings()) == 0 && !resp.GetHistoryOff() {
 			err = checkKnown(ctx, api, f.Group)
+		} else if err == nil && len(resp.GetEvents()) == 0 {
+			a.WarnIfMisspelt(ctx, f.Group)
+		}
+		if err == nil && !slices.ContainsFunc(resp.GetEvents(), func(e *adminpb.GroupEvent) bool { return len(e.GetChanges()) > 0 }) {
+			api.SuggestTopics(ctx, f.Group, req.GetPartitions())
 		}
 		switch {
 		case err != nil:

@@ -70,6 +70,7 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		empty := "no offsets are committed"
 		if missing := withoutOffsets(partitions, resp.GetOffsets()); missing != nil {
+			api.SuggestTopics(ctx, l.Group, partitions)
 			empty += " for " + table.Plain(firstOf(missing))
 			if len(resp.GetOffsets()) > 0 || a.IsData() {
 				cli.PrintWarnings([]string{empty})

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// flagAlias is a flag that users know from other tools, such as Kafka's.
+type flagAlias struct {
+	name        string
+	flags       []string // the flags that it stands for
+	placeholder string   // only those flags whose placeholder contains this
+	argument    string   // the first argument that it stands for
+	patternsOf  []string // the families of commands in which it stands for a pattern that matches one name
+}
+
+var flagAliases = []flagAlias{
+	{name: "bootstrap-server", flags: []string{"upstream", "source", "from", "to"}, placeholder: "HOST:PORT"},
+	{name: "y", flags: []string{"yes"}},
+	{name: "execute", flags: []string{"yes"}},
+	{name: "group", argument: "group", patternsOf: []string{"groups", "offsets"}},
+	{name: "transactional-id", argument: "id", patternsOf: []string{"txns"}},
+}
+
+// addAliases gives the flags of all commands their aliases, and names them in the help.
+func addAliases(k *kong.Kong) error {
+	for _, command := range k.Model.Leaves(false) {
+		for _, a := range flagAliases {
+			a.addTo(command)
+		}
+	}
+	return nil
+}
+
+func (a flagAlias) addTo(command *kong.Node) {
+	help := " --" + a.name + " does the same."
+	for _, f := range command.Flags {
+		switch {
+		case !slices.Contains(a.flags, f.Name) || !strings.Contains(f.PlaceHolder, a.placeholder):
+		case len(a.name) == 1:
+			f.Short = rune(a.name[0])
+		default:
+			f.Aliases = append(f.Aliases, a.name)
+			f.Help += help
+		}
+	}
+	if len(command.Positional) > 0 && command.Positional[0].Name == a.argument {
+		command.Positional[0].Help += help
+	}
+}
+
+// asArgument returns the argument that a flag with its value stands for in a command.
+func asArgument(command *kong.Node, flag, value string) (argument string, ok bool) {
+	if len(command.Positional) == 0 || findFlag(command, flag) != nil {
+		return "", false
+	}
+	first := command.Positional[0].Name
+	for _, a := range flagAliases {
+		switch {
+		case flag != "--"+a.name:
+		case first == a.argument:
+			return value, true
+		case first == "pattern" && slices.Contains(a.patternsOf, command.Parent.Name):
+			return regexp.QuoteMeta(value), true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/suggest"
+)
+
+var versionArgument = regexp.MustCompile(`^\d[\w.-]*$`)
+
+// parse parses a command line. Its error shows the right command, or points to the help.
+func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
+	line := splitCommandLine(parser.Model.Node, args)
+	if line.lacksCommand() && len(line.flags)+len(line.arguments) == 0 {
+		parser.Exit = func(int) { os.Exit(cli.ExitUserError) }
+		return parser.Parse(append(line.path, "--help"))
+	}
+	if rewritten, ok := line.withAliasesAsArguments(); ok {
+		args = rewritten
+	}
+	call, err := parser.Parse(args)
+	if err == nil {
+		return call, nil
+	}
+	if len(args) > 1 && (args[0] == "downgrade" || args[0] == "upgrade") && versionArgument.MatchString(args[1]) {
+		return nil, usererror.Errorf("%w: write kcoord %s --to %s", err, args[0], args[1])
+	}
+	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags()); err != nil {
+		return nil, err
+	}
+	command := "kcoord"
+	if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context.Selected() != nil {
+		command += " " + pe.Context.Selected().Path()
+	}
+	return nil, usererror.Errorf("%w (see %s --help)", err, command)
+}
+
+// commandLine has the words of a command line by their roles. Unlike kong, it goes on after an unknown flag.
+type commandLine struct {
+	command   *kong.Node
+	path      []string // the words that name the command
+	flags     []string // NAME or NAME=VALUE, with the dashes
+	arguments []string
+}
+
+func splitCommandLine(app *kong.Node, words []string) commandLine {
+	l := commandLine{command: app}
+	for i := 0; i < len(words); i++ {
+		word := words[i]
+		child := slices.IndexFunc(l.command.Children, func(n *kong.Node) bool { return n.Name == word || slices.Contains(n.Aliases, word) })
+		switch {
+		case word == "--":
+			l.arguments = append(l.arguments, words[i+1:]...)
+			return l
+		case len(word) > 1 && word[0] == '-':
+			name, takesValue := l.longFlag(word)
+			if takesValue && i+1 < len(words) && !flagStart.MatchString(words[i+1]) {
+				i++
+				word = name + "=" + words[i]
+			}
+			l.flags = append(l.flags, word)
+		case child >= 0 && l.arguments == nil:
+			l.command, l.path = l.command.Children[child], append(l.path, word)
+		default:
+			l.arguments = append(l.arguments, word)
+		}
+	}
+	return l
+}
+
+// flagStart matches flags, but no negative numbers.
+var flagStart = regexp.MustCompile(`^-\D`)
+
+// longFlag returns the long form of a flag, and whether its value follows. It assumes that for an unknown long flag.
+func (l commandLine) longFlag(word string) (name string, takesValue bool) {
+	if f := findFlag(l.command, word); f != nil {
+		return "--" + f.Name, !f.IsBool()
+	}
+	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // which is hidden
+}
+
+func (l commandLine) lacksCommand() bool {
+	return len(l.command.Children) > 0 && l.command.DefaultCmd == nil
+}
+
+// withAliasesAsArguments returns the command line with arguments in place of flags such as --group, if it has any.
+func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
+	var flags, first []string
+	for _, flag := range l.flags {
+		name, value, hasValue := strings.Cut(flag, "=")
+		if argument, ok := asArgument(l.command, name, value); ok && hasValue {
+			first = append(first, argument)
+		} else {
+			flags = append(flags, flag)
+		}
+	}
+	return slices.Concat(l.path, flags, []string{"--"}, first, l.arguments), first != nil
+}
+
+// checkAliasValues fails if a flag such as --group lacks its value. kong would call the flag unknown.
+func (l commandLine) checkAliasValues() error {
+	for _, flag := range l.flags {
+		if _, ok := asArgument(l.command, flag, ""); ok {
+			return usererror.Errorf("%s needs a value: write %[1]s=NAME", flag)
+		}
+	}
+	return nil
+}
+
+// checkFamily fails if an unknown command resembles commands of other families. kong suggests those of the same family.
+func (l commandLine) checkFamily(app *kong.Node) error {
+	if !l.lacksCommand() || len(l.arguments) == 0 {
+		return nil
+	}
+	elsewhere := map[string][]string{}
+	for _, c := range app.Leaves(true) {
+		elsewhere[c.Name] = append(elsewhere[c.Name], strconv.Quote("kcoord "+c.Path()))
+	}
+	delete(elsewhere, "") // see helpOptions
+	for _, c := range l.command.Children {
+		elsewhere[c.Name] = nil
+	}
+	meant := elsewhere[suggest.Nearest(l.arguments[0], maps.Keys(elsewhere))]
+	if meant == nil {
+		return nil
+	}
+	return usererror.Errorf("unexpected argument %s, did you mean %s?", l.arguments[0], strings.Join(meant, " or "))
+}
+
+// checkBrokerFlags fails if a command does not take the flags with which Kafka's tools reach a broker.
+func (l commandLine) checkBrokerFlags() error {
+	hasClientFile := slices.ContainsFunc(l.flags, func(flag string) bool { return strings.HasPrefix(flag, "--command-config") })
+	if l.command.Path() == "serve" && hasClientFile {
+		return usererror.Errorf("kcoord serve has no --command-config: set the file's keys as upstream.* settings, such as upstream.security.protocol")
+	}
+	callsAPI := findFlag(l.command, "--tls-ca") != nil
+	if !callsAPI || findFlag(l.command, "--bootstrap-server") != nil {
+		return nil
+	}
+	var names []string
+	var values []any
+	for _, flag := range l.flags {
+		name, value, _ := strings.Cut(flag, "=")
+		if name == "--bootstrap-server" || name == "--command-config" {
+			names, values = append(names, name), append(values, value)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	watch := shell.Command("kcoord watch "+strings.Join(names, " %s ")+" %s --data kcoord-data", values...)
+	return usererror.Errorf("%s asks a running kcoord at --admin, not a broker: leave out %s; if no kcoord runs yet, start `%s`",
+		l.command.Path(), strings.Join(names, " and "), watch)
+}
