@@ -48,6 +48,9 @@
 //
 // docs/differences.md lists those that applications notice. These are intended too:
 //
+//   - The group with the empty name can be described and reset.
+//   - The deletion of a group may take several record batches, up to 64 MiB. In Kafka it fails.
+//   - While a large assignment of a consumer group is computed, heartbeats get the previous one and an interval of 250 ms.
 //   - A group exists only if it has records, so a first commit whose offsets are all refused creates none.
 //   - The deletion of a group without a group record writes no tombstone for that record.
 //   - An offset whose retention time overflows never expires. In Kafka it expires at once.

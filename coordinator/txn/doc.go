@@ -36,6 +36,9 @@
 //
 // docs/differences.md lists those that applications notice. These are intended too:
 //
+//   - A transaction that begins before the previous one has its markers waits up to 100 ms before it gets CONCURRENT_TRANSACTIONS.
+//   - An overdue transaction can be aborted right after a restart or an election. Kafka waits for its next check.
+//   - A marker for a partition without a known leader is retried until it is written. Kafka gives it up.
 //   - An abort ends the epoch if the transaction has used Produce 12 or later and EndTxn 4 or earlier, because the next
 //     transaction could commit its late records. That is impossible if the first such Produce arrives after the abort.
 //   - If an abort ends the epoch, versions 0 and 1 of EndTxn get UNKNOWN_PRODUCER_ID themselves. At transaction.version 0,

@@ -80,24 +80,19 @@ func (r *recordingRegistry) MustRegister(cs ...prometheus.Collector) {
 	r.collectors = append(r.collectors, cs...)
 }
 
-// TestMetricsAreDocumented checks that docs/metrics.md lists all metrics. With -update it rewrites the table, but keeps
-// the column with Kafka's names.
+// TestMetricsAreDocumented checks that docs/metrics.md lists all metrics. With -update it rewrites the table.
 func TestMetricsAreDocumented(t *testing.T) {
 	file := filepath.Join("..", "..", "..", "docs", "metrics.md")
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	head, kafkaNames := "", map[string]string{}
+	want := ""
 	for line := range strings.Lines(string(raw)) {
-		cells := strings.Split(line, "|")
 		if !strings.HasPrefix(line, "| `kcoord_") && !strings.HasPrefix(line, "| `kafka_") {
-			head += line
-			continue
+			want += line
 		}
-		kafkaNames[strings.Trim(cells[1], " `")] = strings.TrimSpace(cells[3])
 	}
-	want := head
 	for _, line := range describeMetrics(t) {
 		cells := strings.Split(line, "|")
 		labels := ""
@@ -106,7 +101,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 				labels += fmt.Sprintf(" `%s`", l)
 			}
 		}
-		want += fmt.Sprintf("| `%s` |%s | %s | %s |\n", cells[0], labels, kafkaNames[cells[0]], cells[2])
+		want += fmt.Sprintf("| `%s` |%s | %s |\n", cells[0], labels, cells[2])
 	}
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {

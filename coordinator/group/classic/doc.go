@@ -13,6 +13,7 @@
 //
 // docs/differences.md lists those that applications notice. These are intended too:
 //
+//   - The member with the lowest id becomes the new leader. Kafka chooses a random one.
 //   - The retention check keeps an empty group that has just given out a member id, because the member is about to join.
 //   - A static member that replaces one that has not synced yet syncs in its place, without another rebalance.
 //   - A replaced static member's new subscription counts at once, so the result is the same with and without a restart.

@@ -21,6 +21,7 @@
 //
 // # Differences from Kafka
 //
+//   - The first heartbeat of a new streams or share group may get NOT_COORDINATOR, so the client looks again.
 //   - A name stays with the broker for 15 s after a streams or share group has used it, even for a classic group.
 //   - An empty streams group that becomes classic again stays at the broker until it is taken.
 //   - A long ShareFetch response through a gateway may lack a new leader's address, because it keeps its length.
