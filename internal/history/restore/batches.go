@@ -2,7 +2,6 @@ package restore
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -104,8 +103,16 @@ func (b *Batch) First() time.Time { return b.Changes[0].At }
 // Last returns the time of the last change.
 func (b *Batch) Last() time.Time { return b.Changes[len(b.Changes)-1].At }
 
-// Groups returns the sorted ids of the groups.
-func (b *Batch) Groups() []string { return slices.Sorted(maps.Keys(b.groups)) }
+// Groups returns the sorted ids of the selected groups.
+func (b *Batch) Groups() (ids []string) {
+	for _, c := range b.Changes {
+		if c.IsSelected {
+			ids = append(ids, c.Group)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
 
 // IsExact reports whether the changes are known to belong together.
 func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
@@ -122,6 +129,11 @@ func (b *Batch) has(is func(GroupChange) bool) bool { return slices.ContainsFunc
 func (b *Batch) cause() cause                       { return b.Changes[0].cause() }
 func (b *Batch) isExpiry() bool                     { return b.cause().isExpiry }
 func (b *Batch) isSelected() bool                   { return b.has(func(c GroupChange) bool { return c.IsSelected }) }
+
+// mayBeUndo finds an undo of kcoord that has lost its author, because kcoord crashed before it had read the broker's records.
+func (b *Batch) mayBeUndo() bool {
+	return b.cause().by == history.Actor{} && !b.has(func(c GroupChange) bool { return !c.looksLikeUndo })
+}
 
 // mayContinue reports whether two batches may be parts of one slow command.
 func (b *Batch) mayContinue(other *Batch) bool {

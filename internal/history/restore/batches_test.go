@@ -17,6 +17,7 @@ func parseChanges(text string) (changes []GroupChange) {
 		"back":   {Kind: history.Reset, Source: history.BrokerLog},
 		"poll":   {Kind: history.Reset, Source: history.BrokerPoll},
 		"maybe":  {Kind: history.SingleCommit, Doubt: history.Possible},
+		"repair": {Kind: history.Reset, Detail: history.RestoredTo + "noon", By: history.Actor{Command: history.Command{ID: 3, Groups: 2}}},
 		"expiry": {Kind: history.GroupExpired},
 		"many":   {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 1, Groups: 9}}},
 		"one":    {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 2, Groups: 1}}},
@@ -35,6 +36,8 @@ func TestChooseLatest(t *testing.T) {
 	for text, want := range map[string]string{
 		"a@0:many x@1:one y@2:log b@60000:many":     "[a b], 0 nearby",
 		"a@0:many x@1000:one":                       "[a], 0 nearby",
+		"a@0:many b@1:many a@5000:repair":           "was a restore",
+		"a@0:many b@1:many a@5000:back":             "[a b], 0 nearby, 0 later",
 		"a@0:one":                                   "[a], 0 nearby",
 		"x@0:log a@1000:log b@1100:log y@2100:log":  "[a b], 2 nearby",
 		"a@0:log x@10:log a@20:log b@30:log":        "[a b], 0 nearby",
@@ -50,7 +53,7 @@ func TestChooseLatest(t *testing.T) {
 		c := ChooseLatest(Batches(parseChanges(text)))
 		got := c.Unclear
 		for _, b := range c.Batches {
-			got += fmt.Sprintf("%v, %d nearby", b.Groups(), len(c.Nearby))
+			got += fmt.Sprintf("%v, %d nearby, %d later", b.Groups(), len(c.Nearby), len(c.Later))
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", text, got, want)

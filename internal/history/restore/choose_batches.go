@@ -2,6 +2,7 @@ package restore
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/history"
@@ -43,7 +44,9 @@ func ChooseLatest(all []*Batch) Choice {
 	latest := many[len(many)-1]
 	c := Choice{Batches: []*Batch{latest}}
 	c.Nearby = filter(selected, latest.mayContinue)
-	c.Later = filter(accidents, func(b *Batch) bool { return b.First().After(latest.First()) && !latest.mayContinue(b) })
+	c.Later = filter(accidents, func(b *Batch) bool {
+		return b.First().After(latest.First()) && !latest.mayContinue(b) && !b.mayBeUndo()
+	})
 	if reason := c.doubt(); reason != "" {
 		if len(accidents)-slices.Index(accidents, latest) > maxCandidates {
 			return unclear(reason, many)
@@ -61,6 +64,8 @@ func (c *Choice) doubt() string {
 		return "the latest change of several groups is much older than the latest change of a single group"
 	case len(c.Later) > 1 && c.Later[len(c.Later)-1].mayContinue(c.Later[len(c.Later)-2]):
 		return hasPauses
+	case strings.HasPrefix(b.Changes[0].Detail, history.RestoredTo):
+		return "the latest command was a restore, so its undo may repeat an accident"
 	case b.IsExact():
 	case b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll }):
 		return "kcoord polls the broker, so it cannot tell which changes belong to one command"
@@ -70,8 +75,7 @@ func (c *Choice) doubt() string {
 		return "the latest changes may be ordinary commits"
 	case b.has(func(c GroupChange) bool { return c.Detail == history.MayHaveExpired }):
 		return "the latest deletions may be expiries"
-	// kcoord loses the author of its own undo if it crashes before it has read the broker's records.
-	case b.cause().by == history.Actor{} && !b.has(func(c GroupChange) bool { return !c.looksLikeUndo }):
+	case b.mayBeUndo():
 		return "the latest changes may themselves be an undo"
 	}
 	return ""

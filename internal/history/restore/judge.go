@@ -215,7 +215,7 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 		e.Kind = history.Committed
 	case isFar:
 		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Likely, cameOnce
-	case e.Kind != history.Reset && v.any(func(m *move) bool { return m.followsTool && (e.Sender().IsMember() || m.step()/2 <= m.expected) }):
+	case e.Kind != history.Reset && v.any((*move).resumesAfterTool):
 		e.Kind = history.Committed
 	default:
 		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, cameOnce
@@ -277,6 +277,11 @@ func (v verdict) pastDeleted(e history.Event) history.Event {
 		e.Doubt, e.Detail = history.Possible, mayBeDeleted
 	}
 	return e
+}
+
+// resumesAfterTool reports whether a move looks like a consumer's first commit after a reset or an undo.
+func (m *move) resumesAfterTool() bool {
+	return m.followsTool && (m.event.Sender().IsMember() || m.step()/2 <= m.expected && !m.dropsEpoch())
 }
 
 // isFarBack is false for the two ways in which consumers go back by themselves. A late commit follows a rebalance, and a job

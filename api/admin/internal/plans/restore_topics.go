@@ -154,7 +154,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 		return status.Errorf(codes.Unavailable, "the start of %s is unknown, because its leader does not answer: try again later", partitionNames(startless))
 	case usable == nil && missing != nil:
 		return status.Errorf(codes.NotFound, "the broker no longer has %s, so group %q has nothing to restore", partitionNames(missing), p.group)
-	case !differs && p.isOneOfMany:
+	case !differs && p.isOneOfMany && before == nil:
 		return errUnchanged
 	case !differs && before != nil:
 		return status.Errorf(codes.NotFound, "the old offsets of %s are no longer in the log, and group %q is already at its start: nothing was changed", partitionNames(before), p.group)

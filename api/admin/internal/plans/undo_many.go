@@ -21,7 +21,7 @@ import (
 // chosenChanges are the changes of one group that an undo of many groups reverses.
 type chosenChanges struct {
 	times []time.Time
-	// isDoubtful means that one of them may be an ordinary commit, and that no other group has changed with it.
+	// isDoubtful means that one of them may be an ordinary commit, like all others of its batch.
 	isDoubtful bool
 }
 
@@ -53,7 +53,7 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	}
 	chosen := map[string]chosenChanges{}
 	for _, b := range choice.Batches {
-		isDoubtful := !req.Since.IsZero() && b.IsDoubtful() && !b.IsForMany()
+		isDoubtful := !req.Since.IsZero() && b.IsDoubtful()
 		for _, c := range b.Changes {
 			if c.IsSelected {
 				earlier := chosen[c.Group]
@@ -90,11 +90,15 @@ func choiceWarnings(req *RestoreMany, c restore.Choice) (warnings []string) {
 	if req.Since.IsZero() && len(c.Batches) == 1 && !c.Batches[0].IsExact() {
 		warnings = append(warnings, "only their times suggest that these changes belong to one command: check the groups, or choose the changes with --since and --until")
 	}
+	if i := slices.IndexFunc(c.Batches, func(b *restore.Batch) bool { return !b.IsExact() && b.Changes[0].IsCommit }); i >= 0 {
+		warnings = append(warnings, fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress: compare it with `%s`",
+			shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(c.Batches[i].First().Add(-time.Second)))))
+	}
 	if len(c.Nearby) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the plan leaves out changes that may belong to the same command (%s): to include them, use --since", name(c.Nearby)))
 	}
 	if len(c.Later) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the plan does not reverse the later changes of single groups (%s): to include them, use --since", name(c.Later)))
+		warnings = append(warnings, fmt.Sprintf("other commands have changed single groups since (%s): to reverse those too, use --since", name(c.Later)))
 	}
 	return warnings
 }

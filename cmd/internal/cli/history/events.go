@@ -108,7 +108,7 @@ func formatSeries(s *adminpb.EventSeries) string {
 		what += ": " + FormatCause(e.GetRebalance().GetRebalance())
 	}
 	if len(groups) == 1 && len(e.GetChanges()) > 0 {
-		details = append(details, table.Plain(formatPartitions(e.GetChanges())))
+		details = append(details, "partitions: "+table.Plain(formatPartitions(e.GetChanges())))
 	}
 	headline := fmt.Sprintf("%s  %s  %s", cli.FormatTime(e.GetAtMs()), table.Plain(subject), what)
 	return strings.Join(append([]string{headline}, details...), "\n  ") + "\n"

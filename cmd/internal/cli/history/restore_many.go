@@ -66,9 +66,12 @@ func (f *restoreFlags) restoreMany(ctx context.Context, a *cli.AdminFlags, req *
 	}
 	var refusal error
 	if len(m.failures) > 0 {
-		refusal = cli.Refuse(fmt.Errorf("the plan leaves out %s: see the warnings above, and then repeat the command", countGroups(len(m.failures))))
+		refusal = cli.Refuse(fmt.Errorf("the plan leaves out %s: see the warnings above", countGroups(len(m.failures))))
 	}
 	if len(m.plans) == 0 {
+		if len(m.reverses) > 0 && refusal == nil {
+			cli.PrintWarnings([]string{"this command reverses no earlier change: find one with `kcoord groups events`, and choose it with --event or --since"})
+		}
 		return cmp.Or(a.PrintNote("Nothing was changed."), refusal)
 	}
 	if ok, err := f.Confirm(ctx, a, "change "+countGroups(len(m.plans))); !ok {
@@ -181,7 +184,7 @@ func batchTable(batches []*adminpb.ChangeBatch) *table.Table {
 	for _, b := range batches {
 		e := b.GetFirst()
 		groups := table.List(b.GetGroups(), int(b.GetTotal()), len(b.GetGroups()), func(id string) string { return id })
-		t.Row(cli.FormatTime(e.GetAtMs()), cli.FormatTime(b.GetLastMs()), e.GetKind(), groups, formatAuthor(e))
+		t.Row(cli.FormatTime(e.GetAtMs()), cli.FormatTime(b.GetLastMs()), formatKind(e), groups, formatAuthor(e))
 	}
 	return t
 }
