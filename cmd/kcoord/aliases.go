@@ -36,7 +36,7 @@ func addAliases(k *kong.Kong) error {
 }
 
 func (a flagAlias) addTo(command *kong.Node) {
-	help := " --" + a.name + " does the same."
+	help := " Alias: --" + a.name + "."
 	for _, f := range command.Flags {
 		switch {
 		case !slices.Contains(a.flags, f.Name) || !strings.Contains(f.PlaceHolder, a.placeholder):
@@ -68,4 +68,9 @@ func asArgument(command *kong.Node, flag, value string) (argument string, ok boo
 		}
 	}
 	return "", false
+}
+
+// takesGroupsAsPattern reports whether --group stands for the flag --pattern in a command.
+func takesGroupsAsPattern(command *kong.Node) bool {
+	return strings.HasPrefix(command.Path(), "groups ") && findFlag(command, "--pattern") != nil && findFlag(command, "--group") == nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"regexp"
@@ -97,16 +98,21 @@ func (l commandLine) lacksCommand() bool {
 
 // withAliasesAsArguments returns the command line with arguments in place of flags such as --group, if it has any.
 func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
-	var flags, first []string
+	var flags, first, patterns []string
 	for _, flag := range l.flags {
 		name, value, hasValue := strings.Cut(flag, "=")
-		if argument, ok := asArgument(l.command, name, value); ok && hasValue {
+		if argument, isAlias := asArgument(l.command, name, value); isAlias && hasValue {
 			first = append(first, argument)
+		} else if name == "--group" && hasValue && takesGroupsAsPattern(l.command) {
+			patterns = append(patterns, regexp.QuoteMeta(value))
 		} else {
 			flags = append(flags, flag)
 		}
 	}
-	return slices.Concat(l.path, flags, []string{"--"}, first, l.arguments), first != nil
+	if patterns != nil {
+		flags = append(flags, "--pattern="+strings.Join(patterns, "|"))
+	}
+	return slices.Concat(l.path, flags, []string{"--"}, first, l.arguments), first != nil || patterns != nil
 }
 
 // checkAliasValues fails if a flag such as --group lacks its value. kong would call the flag unknown.
@@ -121,7 +127,15 @@ func (l commandLine) checkAliasValues() error {
 
 // checkFamily fails if an unknown command resembles commands of other families. kong suggests those of the same family.
 func (l commandLine) checkFamily(app *kong.Node) error {
-	if !l.lacksCommand() || len(l.arguments) == 0 {
+	if !l.lacksCommand() {
+		return nil
+	}
+	for _, c := range l.command.Children { // Kafka's tools have flags such as --list
+		if slices.ContainsFunc(l.flags, func(flag string) bool { return flag == "--"+c.Name && findFlag(l.command, flag) == nil }) {
+			return usererror.Errorf("unknown flag --%s, did you mean %q?", c.Name, "kcoord "+c.Path())
+		}
+	}
+	if len(l.arguments) == 0 {
 		return nil
 	}
 	elsewhere := map[string][]string{}
@@ -160,7 +174,22 @@ func (l commandLine) checkBrokerFlags() error {
 	if names == nil {
 		return nil
 	}
+	problem := fmt.Sprintf("%s asks a running kcoord at --admin, not a broker: leave out %s", l.command.Path(), strings.Join(names, " and "))
+	if !worksAtWatch(l.command) {
+		return usererror.Errorf("%s", problem)
+	}
 	watch := shell.Command("kcoord watch "+strings.Join(names, " %s ")+" %s --data kcoord-data", values...)
-	return usererror.Errorf("%s asks a running kcoord at --admin, not a broker: leave out %s; if no kcoord runs yet, start `%s`",
-		l.command.Path(), strings.Join(names, " and "), watch)
+	return usererror.Errorf("%s; if no kcoord runs yet, start `%s`", problem, watch)
+}
+
+// worksAtWatch reports whether a command of the admin API is useful without a coordinator.
+func worksAtWatch(command *kong.Node) bool {
+	switch family, name, _ := strings.Cut(command.Path(), " "); family {
+	case "groups":
+		return !slices.Contains([]string{"take", "give-back", "resume-mirror", "quarantined"}, name)
+	case "txns":
+		return name == "list" || name == "find-hanging"
+	default:
+		return family == "offsets"
+	}
 }

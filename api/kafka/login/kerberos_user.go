@@ -31,7 +31,7 @@ func newKerberosUser(s Settings, options map[string]string) (kerberosUser, error
 		file:      cmp.Or(s.KerberosKeytab, options["keyTab"]),
 	}
 	allowsCache := strings.EqualFold(options["useTicketCache"], "true")
-	if allowsCache && u.file == "" {
+	if _, err := os.Stat(strings.TrimPrefix(u.file, "FILE:")); allowsCache && errors.Is(err, os.ErrNotExist) {
 		u.hasKeytab = false
 	}
 	switch {
@@ -157,7 +157,7 @@ func readKerberosFile(name string, parse func([]byte) error) (err error) {
 }
 
 // kdcReason finds the cause at the end of the library's long errors.
-var kdcReason = regexp.MustCompile(`\b(KDC_ERR|KRB_AP_ERR|KRB_ERR)_\w+|no valid existing session|error sending to [^ ]+:\d+[^;]*`)
+var kdcReason = regexp.MustCompile(`\b(KDC_ERR|KRB_AP_ERR|KRB_ERR)_\w+|no valid existing session|error s\w+ to [^ ]+:\d+[^;]*`)
 
 // explain returns the error for a failed request to the KDC.
 func (u kerberosUser) explain(err error) error {

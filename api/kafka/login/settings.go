@@ -30,7 +30,8 @@ type Settings struct {
 // because that is the default of Kafka's clients.
 func (s Settings) MechanismName() string {
 	hasKerberosKeys := s.KerberosServiceName != "" || s.KerberosPrincipal != "" || s.KerberosKeytab != ""
-	if s.Mechanism == "" && (hasKerberosKeys || strings.Contains(s.JAASConfig, "Krb5LoginModule")) {
+	hasOtherLogin := s.Username != "" || s.JAASConfig != ""
+	if s.Mechanism == "" && (hasKerberosKeys && !hasOtherLogin || strings.Contains(s.JAASConfig, "Krb5LoginModule")) {
 		return "GSSAPI"
 	}
 	return strings.ToUpper(s.Mechanism)

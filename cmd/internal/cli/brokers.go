@@ -19,6 +19,8 @@ import (
 type Brokers struct {
 	Addresses []string
 	Account   upstream.Account
+
+	hasFile bool
 }
 
 // ReadBrokers combines a comma-separated list of addresses with the properties file of a Kafka client. Without a list,
@@ -30,6 +32,7 @@ func ReadBrokers(list, commandConfig string) (b Brokers, err error) {
 	}
 	var settings config.Upstream
 	if commandConfig != "" {
+		b.hasFile = true
 		var warnings []string
 		settings, warnings, err = config.ReadClientProperties(commandConfig, list == "")
 		PrintWarnings(warnings)
@@ -59,6 +62,10 @@ func (b Brokers) Connect(ctx context.Context) (*upstream.Conn, error) {
 	if len(b.Addresses) == 0 {
 		return nil, usererror.Errorf("the file of --command-config has no bootstrap.servers: name a broker with --bootstrap-server HOST:PORT")
 	}
+	advice := " (use --command-config FILE)"
+	if b.hasFile {
+		advice = ""
+	}
 	var errs []error
 	for _, address := range b.Addresses {
 		conn, err := upstream.Connect(ctx, address, b.Account)
@@ -66,7 +73,7 @@ func (b Brokers) Connect(ctx context.Context) (*upstream.Conn, error) {
 			return conn, nil
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			errs = append(errs, usererror.Errorf("cannot log in on %s: %s (use --command-config FILE)", address, b.Account.SpellKeys(login.Error())))
+			errs = append(errs, usererror.Errorf("cannot log in on %s: %s%s", address, b.Account.SpellKeys(login.Error()), advice))
 		} else {
 			errs = append(errs, usererror.Errorf("no broker responds on %s: %s", address, check.ShortError(err)))
 		}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -71,7 +72,7 @@ func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, 
 		s = expandHome(s)
 		switch reason := f.whyUnused(a, s); {
 		case a.key == "":
-			ignored = append(ignored, nameUnknown(s))
+			ignored = append(ignored, f.nameUnknown(s))
 		case a.key == serversKey && isSetElsewhere[serversKey]:
 		case reason != "":
 			ignored = append(ignored, s.Key+" ("+reason+")")
@@ -109,13 +110,18 @@ func (f *clientFile) whyUnused(a clientAlias, s Setting) string {
 		return f.rivalOf(a) + " is set"
 	case a.key == protocolKey, a.key == serversKey:
 	case isTLS && !protocol.HasTLS(), !isTLS && !protocol.HasSASL():
+		if !slices.ContainsFunc(f.entries, func(e Setting) bool { return meaningOf(e.Key).key == protocolKey }) {
+			return "the file has no " + protocolKey
+		}
 		return "the file's " + protocolKey + " is " + string(protocol)
 	case isOAuth && !strings.EqualFold(f.account.SASL.Mechanism, "OAUTHBEARER"):
 		return "only for OAUTHBEARER"
+	case strings.HasPrefix(a.key, "sasl.kerberos.") && !strings.EqualFold(cmp.Or(f.account.SASL.Mechanism, "GSSAPI"), "GSSAPI"):
+		return "only for GSSAPI"
 	case a.name == authorityAlias && s.Value != "":
 		// Templates name the system's authorities on another machine, and earlier releases accepted them.
 		if _, err := os.Stat(strings.TrimSpace(s.Value)); errors.Is(err, os.ErrNotExist) {
-			return "there is no such file"
+			return "there is no such file, so kcoord trusts the system's authorities: correct the path"
 		}
 	}
 	return ""
@@ -151,15 +157,49 @@ func (f *clientFile) use(a clientAlias, s Setting) error {
 var plausibleKey = regexp.MustCompile(`^([a-z_]+|[A-Z_]+|.*\..*)$`)
 
 // nameUnknown names an unknown key. It names only the line if the key may be a part of a secret.
-func nameUnknown(s Setting) string {
-	if s.isFragment() || !plausibleKey.MatchString(s.Key) {
+func (f *clientFile) nameUnknown(s Setting) string {
+	if f.followsEmptySecret(s) || s.isFragment() || !plausibleKey.MatchString(s.Key) {
 		return "the one in " + s.Source[strings.LastIndex(s.Source, "line "):]
+	}
+	if s.Key == "ssl.crl.location" { // librdkafka has this key, so it is no typo
+		return s.Key
 	}
 	known := clientKeys()
 	for _, a := range clientAliases {
 		known = append(known, a.name)
 	}
 	return ShownKey(s.Key) + suggest.Hint(s.Key, slices.Values(known))
+}
+
+// followsEmptySecret reports whether an entry may be a password that was wrapped to the next line.
+func (f *clientFile) followsEmptySecret(s Setting) bool {
+	i := slices.IndexFunc(f.entries, func(e Setting) bool { return e.Source == s.Source })
+	if i <= 0 {
+		return false
+	}
+	previous := f.entries[i-1]
+	k := byName[accountPrefix+meaningOf(previous.Key).key]
+	return k != nil && k.Secret && previous.Value == ""
+}
+
+// explainError adds the ignored keys to an error, because a misspelt one may be its cause.
+func (f *clientFile) explainError(err error) error {
+	if len(f.warnings) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, strings.Join(f.warnings, "; "))
+}
+
+// warnOfOtherServers warns if the environment or another file overrides the file's addresses. A flag does that on purpose.
+func (f *clientFile) warnOfOtherServers(effective Setting) {
+	if effective.clientKey != "" || effective.Value == "" || strings.HasPrefix(effective.Source, "as --") {
+		return
+	}
+	for _, s := range f.entries {
+		if meaningOf(s.Key).key == serversKey && s.Value != effective.Value {
+			f.warnings = append(f.warnings, fmt.Sprintf("ignoring %s in %s, because the brokers are set %s", s.Key, f.name, effective.Source))
+		}
+	}
 }
 
 // clientKeys returns the keys of the account, without their prefix.

@@ -57,10 +57,24 @@ func TestKeysOfLibrdkafka(t *testing.T) {
 
 func TestIgnoredKeysOfClients(t *testing.T) {
 	c := loadClient(t, "acks=hunter2|hunter2|Hunter2+a== b|ssl.ca.locaton=hunter2|sasl.password=hunter2")
-	const want = `[ignoring these keys in c: sasl.password (the file's security.protocol is PLAINTEXT), acks, the one in line 2, the one in line 3, ` +
+	const want = `[ignoring these keys in c: sasl.password (the file has no security.protocol), acks, the one in line 2, the one in line 3, ` +
 		`ssl.ca.locaton (did you mean "ssl.ca.location"?)]`
 	if got := fmt.Sprint(c.Warnings); got != want {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestWarningsOfClientFiles(t *testing.T) {
+	const plain = "|security.protocol=SASL_SSL|sasl.mechanism=PLAIN|sasl.username=a|sasl.password=b"
+	for _, tc := range []struct{ lines, env, want string }{
+		{"sasl.password=|my.secret:x", "", "the one in line 2"},
+		{"sasl.kerberos.keytab=${env:NONE}" + plain, "", "only for GSSAPI"},
+		{"ssl.ca.location=none" + plain, "", "trusts the system's authorities"},
+		{"bootstrap.servers=a:1", "KCOORD_UPSTREAM=b:1", "ignoring bootstrap.servers"},
+	} {
+		if got := fmt.Sprint(loadClient(t, tc.lines, tc.env).Warnings); !strings.Contains(got, tc.want) {
+			t.Errorf("%+v: got %s", tc, got)
+		}
 	}
 }
 

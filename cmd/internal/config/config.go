@@ -166,10 +166,11 @@ func Load(sources Sources) (Config, error) {
 	}
 	if sources.WatchesOnly {
 		client.spellKeys(&c.Account, settings)
+		client.warnOfOtherServers(settings[accountPrefix+serversKey])
 	}
 	if settings[accountPrefix+protocolKey].clientKey != "" {
 		if err := checkClientLogin(c.Account, client.name); err != nil { // only now, because other sources may add to the file
-			return Config{}, err
+			return Config{}, client.explainError(err)
 		}
 	}
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))

@@ -101,7 +101,7 @@ func accountKeys() []Key {
 		path(sasl+"kerberos.keytab", func(c *Config) *string { return &c.Account.SASL.KerberosKeytab },
 			"The account's keytab, instead of a JAAS entry."),
 		text(sasl+"client.callback.handler.class", "a class or empty", func(c *Config) *string { return &c.Account.SASL.ClientCallbackHandler },
-			"Has no effect. `AWS_MSK_IAM` and `GSSAPI` refuse custom classes."),
+			"For `AWS_MSK_IAM` and `GSSAPI`, it must be empty or the mechanism's standard class."),
 		text(oauth+"token.endpoint.url", "a URL or empty", func(c *Config) *string { return &c.Account.SASL.TokenEndpointURL },
 			"Where the account gets its OAuth tokens."),
 		text(oauth+"client.credentials.client.id", "an id or empty", func(c *Config) *string { return &c.Account.SASL.ClientID },
@@ -113,7 +113,7 @@ func accountKeys() []Key {
 		boolean(oauth+"header.urlencode", false, func(c *Config) *bool { return &c.Account.SASL.URLEncodeHeader },
 			"Whether kcoord URL-encodes the client id and the secret for the token endpoint."),
 		{
-			Name: sasl + "login.callback.handler.class", Allowed: "Kafka's OAuthBearerLoginCallbackHandler or empty",
+			Name: sasl + "login.callback.handler.class", Allowed: "Kafka's OAuthBearerLoginCallbackHandler or empty; for Amazon MSK, use the mechanism AWS_MSK_IAM",
 			Doc: "Has no effect. kcoord accepts it so that you can copy the OAuth settings of a Java client.",
 			parse: func(_ *Config, s string) error {
 				if s != "" && s != unsecuredHandler && strings.Replace(s, ".secured.", ".", 1) != oauthHandler {

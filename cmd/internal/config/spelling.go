@@ -69,7 +69,8 @@ func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 
 // keyToAdd returns librdkafka's name for a key if the file is for librdkafka, which refuses Java's keys.
 func (f *clientFile) keyToAdd(key string) string {
-	if !slices.ContainsFunc(clientAliases, func(a clientAlias) bool { return f.isSet[a.name] }) {
+	hasUsername := slices.ContainsFunc(f.entries, func(s Setting) bool { return s.Key == "sasl.username" }) // Java lacks this key
+	if !hasUsername && !slices.ContainsFunc(clientAliases, func(a clientAlias) bool { return f.isSet[a.name] }) {
 		return key
 	}
 	for _, a := range clientAliases {

@@ -35,7 +35,7 @@ func (f *copyFlags) selected(id string) bool {
 }
 
 type importCommand struct {
-	From []string `sep:"none" placeholder:"HOST:PORT|DIR" help:"The broker's own listener, not kcoord's. Or the log folders of all brokers of a stopped cluster."`
+	From []string `sep:"none" placeholder:"HOST:PORT|DIR" help:"The brokers' own addresses, not kcoord's. Or the log folders of all brokers of a stopped cluster."`
 	More []string `arg:"" optional:"" name:"dir" sep:"none" help:"More folders for --from."`
 	copyFlags
 	SkipCorrupt bool `help:"With folders: pass over damaged places that no other replica can replace."`
@@ -136,7 +136,7 @@ func (i *importCommand) checkVisible(b *brokerClient) error {
 }
 
 type exportCommand struct {
-	To string `placeholder:"HOST:PORT" help:"The broker's own listener, not kcoord's."`
+	To string `placeholder:"HOST:PORT" help:"The brokers' own addresses, not kcoord's."`
 	copyFlags
 }
 

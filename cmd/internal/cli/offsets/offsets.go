@@ -24,7 +24,7 @@ type Command struct {
 	Set     setCommand             `cmd:"" help:"Set the offsets of single partitions."`
 	Delete  deleteCommand          `cmd:"" help:"Delete committed offsets."`
 	History history.Offsets        `cmd:"" help:"Show how the offsets of a group have moved, and who has reset or deleted them."`
-	Undo    history.Undo           `cmd:"" help:"Undo the latest reset, rewind, deletion or expiry of a group's offsets."`
+	Undo    history.Undo           `cmd:"" help:"Undo the latest reset, rewind, deletion or expiry of offsets."`
 	Restore history.RestoreOffsets `cmd:"" help:"Restore the offsets that a group had at an earlier time."`
 	Apply   applyCommand           `cmd:"" help:"Apply a plan that another offsets command printed with -o json or yaml."`
 	Import  importCommand          `cmd:"" help:"Copy offsets to kcoord, from the broker's own coordinator or from the folders of a stopped cluster."`
