@@ -90,12 +90,12 @@ func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, 
 
 // readingOrder puts those keys first that decide which others are used. An alias follows an empty value of its key.
 func readingOrder(s Setting) int {
-	switch key := meaningOf(s.Key).key; {
-	case key == protocolKey:
+	switch meaningOf(s.Key).key {
+	case protocolKey:
 		return 0
-	case key == "sasl.mechanism":
+	case "sasl.mechanism":
 		return 1
-	case key == s.Key:
+	case s.Key:
 		return 2
 	}
 	return 3
