@@ -52,7 +52,7 @@ func TestWatch(t *testing.T) {
 
 	b.open("/group?id=billing")
 	b.see("#partitions", "orders .* 0 7 ")
-	b.see("#summary", `Coordinator broker \d`)
+	b.see("#summary", `Coordinator ?broker \d`)
 	_, err := kadm.NewClient(d.client).DeleteGroup(t.Context(), "billing")
 	rig.Check(t, err)
 	b.see("#undo", `^The group was deleted \d+ s ago by an unknown client\..* kcoord groups restore billing `)
