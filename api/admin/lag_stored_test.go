@@ -3,10 +3,12 @@ package admin
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/internal/lag"
 )
@@ -44,6 +46,50 @@ func TestPastLagOutlivesRecords(t *testing.T) {
 					w.t.Fatalf("%T: %v, want a lag of %d", brokers, p, want)
 				}
 			}
+		}
+	})
+}
+
+// countedLogs counts the requests for ranges.
+type countedLogs struct {
+	tickingLogs
+	requests *atomic.Int32
+}
+
+func (l countedLogs) Ranges(ctx context.Context, topics []string) (lag.Ranges, error) {
+	l.requests.Add(1)
+	return l.tickingLogs.Ranges(ctx, topics)
+}
+
+func TestFormerLeaderSamplesNoLogs(t *testing.T) {
+	withFakeTime(t, func(w *harness, s *lagService) {
+		var requests atomic.Int32
+		s.lags.Logs.Brokers = countedLogs{tickingLogs{began: time.Now()}, &requests}
+		w.commit("g", 0, 5)
+		go s.lags.SampleLogs(w.t.Context())
+		time.Sleep(5 * time.Minute)
+		w.node.Close()
+		before := requests.Swap(0)
+		time.Sleep(5 * time.Minute)
+		if after := requests.Load(); before < 5 || after > 0 {
+			w.t.Errorf("%d requests as the leader, and %d afterwards", before, after)
+		}
+	})
+}
+
+// TestLossWithoutScrapes has a commit at the start of the log. Only an earlier start tells it from a purge after the commit.
+func TestLossWithoutScrapes(t *testing.T) {
+	withFakeTime(t, func(w *harness, s *lagService) {
+		logs := emptiedLogs{tickingLogs{began: time.Now()}}
+		tracker := accidents.New(logs)
+		s.lags.Logs.Brokers, s.lags.Logs.Accidents = logs, tracker
+		w.commit("g", 0, 5)
+		go s.lags.SampleLogs(w.t.Context())
+		time.Sleep(90 * time.Second)
+		w.commit("g", 0, logs.end())
+		found, err := tracker.Report(w.t.Context(), w.node, nil)
+		if a := found["g"]; err != nil || a == nil || a.Reset.Kind() != "went-past-lost-records" {
+			w.t.Errorf("%+v, %v", a, err)
 		}
 	})
 }

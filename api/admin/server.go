@@ -106,7 +106,6 @@ func New(o Options) *Server {
 		if o.Metrics != nil {
 			o.Metrics.MustRegister(tracker.Counter)
 			go tracker.Run(running)
-			go tracker.FollowStarts(running, broker.info.TopicNames)
 			go groupLags.SampleLogs(running)
 		}
 	}

@@ -63,12 +63,6 @@ func (c *Client) Ranges(ctx context.Context, topics []string) (lag.Ranges, error
 	return ranges, failed
 }
 
-// TopicNames returns the topics that the account may describe, without Kafka's internal ones.
-func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
-	topics, err := c.client.ListTopics(ctx)
-	return topics.Names(), Explain(err)
-}
-
 // SharedRanges is like Ranges, but concurrent calls share their requests. The result may have more topics, and must not be changed.
 func (c *Client) SharedRanges(ctx context.Context, topics []string) (lag.Ranges, error) {
 	return c.sharedRanges.do(ctx, topics, c.Ranges)

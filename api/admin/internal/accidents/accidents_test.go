@@ -57,8 +57,8 @@ func TestPassedStarts(t *testing.T) {
 		"a purge between two polls":    {now: 900, source: history.BrokerPoll},
 		"seen before the earlier poll": {earlier: 200, now: 200, source: history.BrokerPoll, want: "200 true"},
 	} {
-		tracker := New(fixedLogs{ranges: lag.Ranges{"t": {0: {Start: c.earlier}}}})
-		tracker.refreshStarts(t.Context(), func(context.Context) ([]string, error) { return []string{"t"}, nil })
+		tracker := New(nil)
+		tracker.RememberStarts(lag.Ranges{"t": {0: {Start: c.earlier}}})
 		e := history.Event{Source: c.source, Since: time.Now().Add(time.Minute), At: time.Now().Add(time.Hour), Changes: []history.Change{
 			{Topic: "t", Before: history.Position{Offset: 50}, After: history.Position{Offset: 1000}},
 		}}

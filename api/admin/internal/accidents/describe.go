@@ -23,7 +23,7 @@ type past struct {
 	logs     lag.Ranges        // of their topics, as far as they are known
 }
 
-func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rules, logs *logCache) (*past, error) {
+func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rules, logs inspect.LogRanges) (*past, error) {
 	events, err := n.GroupHistory(ctx, id, history.Query{Kinds: restore.Evidence, WithCurrent: true})
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 		p.offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
 	}
 	p.events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
-		ranges, _ := logs.get(ctx, topics) // they only lead to suspicions
+		ranges, _ := logs.SharedRanges(ctx, topics) // they only lead to suspicions
 		return inspect.LogStarts(ranges, topics)
 	})
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
@@ -45,18 +45,18 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 	for _, m := range p.mistakes {
 		topics = append(topics, topicsOf(&m.Reverses)...)
 	}
-	p.logs, _ = logs.get(ctx, topics)
+	p.logs, _ = logs.SharedRanges(ctx, topics)
 	return p, nil
 }
 
 // isHarmless reports whether a change concerns only records that are gone anyway. Either their topics were deleted, or an undo
 // has moved the offsets up to the starts of their logs.
-func isHarmless(ctx context.Context, e *history.Event, logs *logCache) bool {
-	ranges, isComplete := logs.get(ctx, topicsOf(e))
+func isHarmless(ctx context.Context, e *history.Event, logs inspect.LogRanges) bool {
+	ranges, err := logs.SharedRanges(ctx, topicsOf(e))
 	return !slices.ContainsFunc(e.Changes, func(c history.Change) bool {
 		log, isKnown := ranges[c.Topic][c.Partition]
 		if !isKnown {
-			return !isComplete || ranges[c.Topic] != nil
+			return err != nil || ranges[c.Topic] != nil
 		}
 		isClamped := e.Detail == history.Undone && c.After.Offset <= log.Start
 		return !isClamped && !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)

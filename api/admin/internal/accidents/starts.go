@@ -10,8 +10,6 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
-	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // seenStart is the start of a log, and the time at which kcoord first saw it.
@@ -21,30 +19,11 @@ type seenStart struct {
 	since   time.Time
 }
 
-// startsInterval is the time between two questions for the starts of all logs.
-const startsInterval = time.Minute
-
-// FollowStarts remembers the starts of all logs until the context ends. So a loss is known even without scrapes.
-func (t *Tracker) FollowStarts(ctx context.Context, topics func(context.Context) ([]string, error)) {
-	for wait.Sleep(ctx, startsInterval) == nil {
-		if n := t.Node(); n != nil && n.HasHistory() {
-			_ = panics.Catch(func() { t.refreshStarts(ctx, topics) }) // the next round tries again
-		}
-	}
-}
-
-func (t *Tracker) refreshStarts(ctx context.Context, list func(context.Context) ([]string, error)) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
-	topics, err := list(ctx)
-	if err != nil {
-		return
-	}
-	logs, err := t.brokers.Ranges(ctx, topics)
-	t.RememberStarts(logs)
+// ForgetOtherStarts forgets the starts of all topics but these.
+func (t *Tracker) ForgetOtherStarts(logs lag.Ranges) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.starts, func(p entity.TopicPartition, _ seenStart) bool { return err == nil && logs[p.Topic] == nil })
+	maps.DeleteFunc(t.starts, func(p entity.TopicPartition, _ seenStart) bool { return logs[p.Topic] == nil })
 }
 
 // RememberStarts stores the current starts of some logs.
@@ -81,10 +60,10 @@ func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 			}
 		}
 	}
-	logs, isComplete := newLogCache(t.brokers, nil).get(ctx, slices.Collect(maps.Keys(topics)))
+	logs, err := newLogCache(t.brokers, nil).SharedRanges(ctx, slices.Collect(maps.Keys(topics)))
 	isUnknown := func(c history.Change) bool {
 		_, isKnown := logs[c.Topic][c.Partition]
-		return !isComplete && !isKnown && mayPassStart(c)
+		return err != nil && !isKnown && mayPassStart(c)
 	}
 	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool {
 		e, _ := history.DecodeEvent([]byte(w.Commit))

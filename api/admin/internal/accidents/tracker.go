@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
@@ -44,7 +45,7 @@ var errUnlisted = errors.New("kcoord has not read the recent resets yet")
 
 // Tracker follows the accidents of all groups. It is safe for concurrent use.
 type Tracker struct {
-	// Set Log, Node and Rules before the first use. Node returns the latest node, or nil. Only the loops require it.
+	// Set Log, Node and Rules before the first use. Node returns the latest node, or nil. Only Run requires it.
 	Log   zerolog.Logger
 	Node  func() *coordinator.Node
 	Rules func() lag.Rules
@@ -251,7 +252,7 @@ func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (ha
 	return err == nil
 }
 
-func (t *Tracker) read(ctx context.Context, m *term, g *group, logs *logCache) error {
+func (t *Tracker) read(ctx context.Context, m *term, g *group, logs inspect.LogRanges) error {
 	rules := t.Rules()
 	p, err := readPast(ctx, m.node, g.id, rules, logs)
 	if err != nil {

@@ -150,7 +150,7 @@ func (w *window) enqueueRechecks() {
 }
 
 func (w *window) readQueued(ctx context.Context, q Query) error {
-	logs := &rangeCache{brokers: w.brokers, answers: map[string]rangeAnswer{}}
+	logs := &inspect.RangeCache{Ask: w.brokers.SharedRanges}
 	for began := time.Now(); len(w.queue) > 0 && time.Since(began) < readTime; {
 		batch := w.queue[:min(len(w.queue), batchSize)]
 		results := make([]reading, len(batch))
@@ -179,7 +179,7 @@ func (w *window) readQueued(ctx context.Context, q Query) error {
 }
 
 // read turns a failure into a warning, so that one unreadable group does not hide the others.
-func (w *window) read(ctx context.Context, id string, q Query, logs *rangeCache) reading {
+func (w *window) read(ctx context.Context, id string, q Query, logs inspect.LogRanges) reading {
 	asked := history.Query{Since: q.Since, Until: q.Until, Last: maxRebalances}
 	for kind, name := range inspect.EventKindNames {
 		if name != "" && history.Kind(kind) != history.Progress {

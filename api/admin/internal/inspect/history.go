@@ -67,11 +67,6 @@ func Around(at time.Time, q history.Query) []history.Query {
 // ListPatience is how long a list of events waits for the brokers. The history must stay readable while they are down.
 const ListPatience = time.Second
 
-// LogRanges finds the ranges of logs. After an error, the returned ranges count nevertheless. They must not be changed.
-type LogRanges interface {
-	SharedRanges(ctx context.Context, topics []string) (lag.Ranges, error)
-}
-
 // Events returns the events of a group as users see them.
 func (in *Inspector) Events(ctx context.Context, topics LogRanges, id string, q history.Query) (events []history.Event, warnings []string, err error) {
 	asked := q

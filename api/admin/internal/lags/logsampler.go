@@ -3,6 +3,7 @@ package lags
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -18,6 +19,8 @@ const (
 	// A round lasts at least minLogInterval, and pausePerLog for each partition. That limits the work of the brokers.
 	minLogInterval = time.Second
 	pausePerLog    = time.Millisecond
+	// maxLogInterval applies if samples are rarer. A loss of records is certain only if kcoord saw the log's start before.
+	maxLogInterval = time.Minute
 	// scanRest is how many times longer than a scan of all groups the time until the next scan is.
 	scanRest = 200
 	// maxIdleTopics is the number of unchanged topics that get a sample in one round. They take turns.
@@ -29,10 +32,11 @@ const (
 
 // logSampler stores the ranges of the topics in which groups have offsets. It belongs to one node.
 type logSampler struct {
-	node     *coordinator.Node
-	logs     *Logs
-	topics   map[string]*sampledTopic
-	nextScan time.Time
+	node       *coordinator.Node
+	logs       *Logs
+	topics     map[string]*sampledTopic
+	nextScan   time.Time
+	nextSample time.Time
 }
 
 type sampledTopic struct {
@@ -40,7 +44,8 @@ type sampledTopic struct {
 	storedAt int64 // the time of the latest stored sample
 }
 
-// SampleLogs adds the ranges of logs to the history until the context ends.
+// SampleLogs adds the ranges of logs to the history, and gives their starts to the tracker of accidents. It runs until the
+// context ends.
 func (s *Service) SampleLogs(ctx context.Context) {
 	var sampler logSampler
 	for pause := minLogInterval; wait.Sleep(ctx, pause) == nil; {
@@ -53,18 +58,19 @@ func (s *Service) SampleLogs(ctx context.Context) {
 			sampler = logSampler{node: node, logs: s.Logs}
 		}
 		began, partitions := time.Now(), 0
-		_ = panics.Catch(func() { partitions = sampler.round(ctx) }) // the next round tries again
-		if len(sampler.topics) == 0 {                                // the watcher may still be loading
+		_ = panics.Catch(func() { partitions = sampler.round(ctx, began) }) // the next round tries again
+		if len(sampler.topics) == 0 {                                       // the watcher may still be loading
 			continue
 		}
-		interval := max(node.SampleSpacing(0), time.Duration(partitions)*pausePerLog)
+		interval := min(node.SampleSpacing(0), maxLogInterval)
+		interval = max(interval, time.Duration(partitions)*pausePerLog)
 		pause = max(interval-time.Since(began), minLogInterval)
 	}
 }
 
 // round returns the number of partitions that it has found. It logs no failure, because the chart names the missing ends.
-func (s *logSampler) round(ctx context.Context) (partitions int) {
-	if !time.Now().Before(s.nextScan) {
+func (s *logSampler) round(ctx context.Context, began time.Time) (partitions int) {
+	if !began.Before(s.nextScan) {
 		s.findTopics()
 	}
 	if len(s.topics) == 0 {
@@ -72,13 +78,28 @@ func (s *logSampler) round(ctx context.Context) (partitions int) {
 	}
 	names := slices.SortedFunc(maps.Keys(s.topics), func(a, b string) int { return cmp.Compare(s.topics[a].storedAt, s.topics[b].storedAt) })
 	at := time.Now().UnixMilli()
-	logs, _ := s.logs.Ranges(ctx, names)
+	logs, err := s.logs.Ranges(ctx, names)
+	s.logs.Accidents.RememberStarts(logs)
+	if err == nil {
+		s.logs.Accidents.ForgetOtherStarts(logs)
+	}
+	if !began.Before(s.nextSample) {
+		s.nextSample = began.Add(s.node.SampleSpacing(0))
+		s.store(ctx, s.dueSamples(names, at, logs))
+	}
+	for _, topic := range logs {
+		partitions += len(topic)
+	}
+	return partitions
+}
+
+// dueSamples updates the latest samples, and returns those that must be stored. Among idle topics, it prefers the first names.
+func (s *logSampler) dueSamples(names []string, at int64, logs lag.Ranges) map[string][]history.LogSample {
 	due, idle := map[string][]history.LogSample{}, 0
 	for _, name := range names {
 		if len(logs[name]) == 0 {
 			continue
 		}
-		partitions += len(logs[name])
 		t, next := s.topics[name], logSampleOf(at, logs[name])
 		isIdle := next.TopicID == t.latest.TopicID && slices.Equal(next.Ends, t.latest.Ends) && slices.Equal(next.Starts, t.latest.Starts)
 		switch {
@@ -92,8 +113,7 @@ func (s *logSampler) round(ctx context.Context) (partitions int) {
 		}
 		t.latest = next
 	}
-	s.store(ctx, due)
-	return partitions
+	return due
 }
 
 func (s *logSampler) store(ctx context.Context, due map[string][]history.LogSample) {
@@ -126,6 +146,10 @@ func (s *logSampler) findTopics() {
 				}
 			}
 		})
+		if errors.Is(err, coordinator.ErrNotCoordinator) { // another node leads, and asks the brokers
+			s.topics = nil
+			return
+		}
 		isComplete = isComplete && err == nil
 	}
 	if !isComplete {
