@@ -225,6 +225,16 @@ func TestPolls(t *testing.T) {
 	g.expectChanges(n, want...)
 	g.reset(5)
 	g.expectChanges(n, append(want, "reset 10>5")...)
+
+	// A deletion would remove such offsets for good.
+	secured().Revoke(t, user)
+	secured().Grant(t, user, rig.OnGroup("*", read), rig.OnGroup("*", kmsg.ACLOperationDelete), rig.OnTopic(g.id, read))
+	rig.Expect(t, refusal(t, n, "groups", "delete", g.id, "--yes"), "was not deleted, .*Describe on all topics")
+	g.expectOffset(5)
+	secured().Grant(t, user, rig.OnTopic("*", describe))
+	run(t, n, "groups", "delete", g.id, "--yes")
+	g.restore(n)
+	g.expectOffset(5)
 }
 
 // awaitLog waits until kcoord has stopped polling.

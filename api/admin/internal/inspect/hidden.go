@@ -57,6 +57,13 @@ func (in *Inspector) CheckNoHiddenOffsets(ctx context.Context, g *Group) {
 	}
 }
 
+// CheckNoHiddenTopics fails with kerr.TopicAuthorizationFailed unless the account may see a group's offsets in a topic that has
+// no ACLs of its own.
+func CheckNoHiddenTopics(ctx context.Context, b cluster.Brokers, id string) error {
+	unknown := []cluster.Offset{{Topic: rand.Text() + "-kcoord-check"}}
+	return cluster.CheckNoneHidden(ctx, cluster.CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, cluster.IgnorePending)
+}
+
 // ErrHiddenTxns contains Kafka's name for the error, because kcoord txns take looks for that name.
 var ErrHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional ids (%s): give it the right Describe on all transactional ids",
 	kerr.TransactionalIDAuthorizationFailed.Message)

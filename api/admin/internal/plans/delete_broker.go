@@ -71,6 +71,13 @@ func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, planPatience)
 	defer cancel()
 	err := pl.verify(ctx, g.ID, planPatience)
+	if err == nil && n.Watcher().Status().Sampled != nil { // only the log shows the offsets in hidden topics
+		err = inspect.CheckNoHiddenTopics(ctx, pl.Inspector.Brokers(), g.ID)
+	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return status.Errorf(codes.FailedPrecondition,
+			"group %q was not deleted, because it may have offsets that kcoord cannot see or restore: give kcoord's account the right Describe on all topics, or delete it with kafka-consumer-groups", g.ID)
+	}
 	var saved []history.Change
 	if err == nil {
 		saved, err = n.Watcher().Save(ctx, g.ID)
