@@ -3,9 +3,35 @@
 package watchtest
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
+
+// TestUnnoticedReset has a group without members whose reset is one more ordinary step.
+func TestUnnoticedReset(t *testing.T) {
+	t.Parallel()
+	b := sharedBroker(t)
+	n := startWatch(b)
+	subscribed, assigned := newGroup(t, b, "unnoticed"), newGroup(t, b, "unnoticed")
+	subscribed.consume(100)
+	assigned.reset(10, 20, 30, 40, 50, 60)
+	offset := int64(60)
+	rig.Retry(t, "two resets at the same time", func() error {
+		since := time.Now().Format(time.RFC3339Nano)
+		offset++
+		subscribed.reset(100 - offset%100)
+		assigned.reset(offset)
+		out := run(t, n, "offsets", "undo", "--group", subscribed.id, "--group", assigned.id, "--since", since, "--force", "--dry-run")
+		if !strings.Contains(out, `these committed at the same time: "`+assigned.id) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
 
 func TestAccidentsOfManyGroups(t *testing.T) {
 	t.Parallel()
@@ -31,5 +57,9 @@ func TestAccidentsOfManyGroups(t *testing.T) {
 
 	before := time.Now().Format(time.RFC3339Nano)
 	run(t, n, "offsets", "reset", first.id, second.id, "--all-topics", "--to-earliest", "--yes")
+	newer := newGroup(t, b, "many")
+	newer.consume(100)
+	out := run(t, n, "offsets", "restore", "--at", before, "--group", first.id, "--group", newer.id, "--dry-run")
+	rig.Expect(t, out, `first offsets after that time, so the plan does not change them: "`+newer.id)
 	repair("offsets", "restore", "--at", before)
 }

@@ -128,6 +128,25 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 	return next, c.IsDated && next.Committed.Before(at) && e.Source != history.BrokerPoll
 }
 
+// IsNewer reports whether a consumer has committed the group's first offsets after a time, and the history has no reset or
+// deletion since. A history that merely begins later starts with a sample, or with a change of an existing offset.
+func IsNewer(events []history.Event, at time.Time) bool {
+	known := map[Partition]bool{}
+	for _, e := range events {
+		if len(e.Changes) > 0 && e.At.Before(at) || slices.Contains(Changes, e.Kind) || e.Kind == history.Gap && e.At.After(at) {
+			return false
+		}
+		for _, c := range e.Changes {
+			isFirstCommit := e.Kind == history.Committed && c.Before.Offset < 0
+			if !isFirstCommit && !known[partitionOf(c)] {
+				return false
+			}
+			known[partitionOf(c)] = true
+		}
+	}
+	return len(known) > 0
+}
+
 // WasUnwatched reports whether the broker owned the group at a time, and kcoord has recorded nothing there until then.
 func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 	for _, e := range events {

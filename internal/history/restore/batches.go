@@ -103,6 +103,11 @@ func (b *Batch) First() time.Time { return b.Changes[0].At }
 // Last returns the time of the last change.
 func (b *Batch) Last() time.Time { return b.Changes[len(b.Changes)-1].At }
 
+// IsAround reports whether a time is so close to the batch that a change could belong to it.
+func (b *Batch) IsAround(at time.Time) bool {
+	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
+}
+
 // Groups returns the sorted ids of the selected groups.
 func (b *Batch) Groups() (ids []string) {
 	for _, c := range b.Changes {

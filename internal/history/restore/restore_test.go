@@ -15,7 +15,7 @@ import (
 )
 
 var kinds = map[string]history.Kind{
-	"sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
+	"commit": history.Committed, "sample": history.Progress, "reset": history.Reset, "rewind": history.Rewind, "delete": history.OffsetsDeleted, "drop": history.OffsetsDeleted,
 	"undo": history.Reset, "newer": history.Reset, "restore": history.Reset, "jump": history.Jump, "single": history.SingleCommit, "expire": history.OffsetsExpired, "deleted": history.GroupDeleted, "expired": history.GroupExpired, "taken": history.Taken, "given": history.GivenBack,
 }
 
@@ -214,4 +214,20 @@ func TestAtSkipsNothing(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestIsNewer(t *testing.T) {
+	for events, want := range map[string]bool{
+		"60 commit a:->5; 70 commit b:->1; 90 sample a:>9 b:>1": true,
+		"40 commit a:->5":                      false,
+		"60 commit a:3>5":                      false,
+		"60 sample a:>5":                       false,
+		"60 taken a:->5":                       false,
+		"60 commit a:->5; 90 sample a:>9 b:>1": false,
+		"60 commit a:->5; 70 reset a:5>90":     false,
+	} {
+		if got := IsNewer(parse(events), time.Unix(50, 0)); got != want {
+			t.Errorf("%s: %t", events, got)
+		}
+	}
 }

@@ -251,6 +251,8 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", inspect.FormatEventTime(at), inspect.FormatEventTime(now))
 	case p.isOneOfMany && len(r.Targets) == 0 && len(unknown) == 0 && !isInHole:
 		return r, errUnconcerned
+	case p.isOneOfMany && !isInHole && restore.IsNewer(p.Events, at):
+		return r, errNewer
 	case isInHole && len(r.Targets) == 0: // there is no plan that could be forced
 		return r, status.Error(codes.FailedPrecondition, hole.String())
 	case isInHole:

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // RestoreMany asks for the plans of many groups.
@@ -73,20 +75,38 @@ func (pl *Planner) PlanMany(ctx context.Context, req *RestoreMany, report func(R
 		ids = slices.Sorted(maps.Keys(chosen))
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return !req.selects(id) })
+	return pl.planEach(ctx, req, ids, chosen, report)
+}
+
+func (pl *Planner) planEach(ctx context.Context, req *RestoreMany, ids []string, chosen map[string]chosenChanges, report func(Report) error) error {
+	var newer []string
 	progress := Report{Step: "planning", Total: len(ids)}
 	for some := range slices.Chunk(ids, groupsAtOnce) {
-		progress.Groups, err = concurrently(some, func(id string) (GroupPlan, error) { return pl.planOne(ctx, req.Each, id, chosen[id]), nil })
+		results, err := concurrently(some, func(id string) (GroupPlan, error) { return pl.planOne(ctx, req.Each, id, chosen[id]), nil })
 		if err != nil {
 			return err
 		}
 		progress.Done += len(some)
-		progress.Groups = slices.DeleteFunc(progress.Groups, func(g GroupPlan) bool { return errors.Is(g.Refusal, errUnconcerned) })
+		progress.Groups = nil
+		for _, g := range results {
+			if errors.Is(g.Refusal, errNewer) {
+				newer = append(newer, g.Group)
+			} else if !errors.Is(g.Refusal, errUnconcerned) {
+				progress.Groups = append(progress.Groups, g)
+			}
+		}
 		if err := report(progress); err != nil {
 			return err
 		}
 	}
-	return nil
+	if len(newer) == 0 {
+		return nil
+	}
+	return report(Report{Warnings: []string{"these groups got their first offsets after that time, so the plan does not change them: " + groupNames(newer)}})
 }
+
+// groupNames names the first groups, and says how many more there are.
+func groupNames(ids []string) string { return table.List(ids, len(ids), 5, strconv.Quote) }
 
 // checkMany finds the mistakes that would otherwise refuse each group, or select none.
 func (pl *Planner) checkMany(ctx context.Context, req *RestoreMany) error {
@@ -177,6 +197,7 @@ func verifyAll(ctx context.Context, n *coordinator.Node, req *RestoreMany, repor
 // These errors end the planning for one of many groups.
 var (
 	errUnconcerned = errors.New("the group has none of the selected offsets, and had none")
+	errNewer       = errors.New("the group got its first offsets after the time")
 	errUnchanged   = errors.New("the group needs no change")
 )
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -61,7 +62,40 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 			}
 		}
 	}
-	return chosen, nil
+	return chosen, report(Report{Warnings: pl.warnOfUnnoticed(req, choice.Batches, chosen)})
+}
+
+// warnOfUnnoticed warns if another tool has reset groups of the broker. Kafka's log names no senders, so a short step forward
+// in a group without members may have no event.
+func (pl *Planner) warnOfUnnoticed(req *RestoreMany, batches []*restore.Batch, chosen map[string]chosenChanges) []string {
+	resets := slices.DeleteFunc(slices.Clone(batches), func(b *restore.Batch) bool { return b.IsExact() || !b.Changes[0].IsCommit })
+	n := pl.Inspector.Node()
+	if len(resets) == 0 || !inspect.IsWatching(n) {
+		return nil
+	}
+	before := resets[0].First()
+	var suspects []string
+	visit := func(g lag.Scanned) {
+		if _, isChosen := chosen[g.ID]; isChosen || g.Members > 0 || !req.selects(g.ID) {
+			return
+		}
+		if slices.ContainsFunc(resets, func(b *restore.Batch) bool { return b.IsAround(g.Committed) }) {
+			suspects = append(suspects, g.ID)
+			if g.Committed.Before(before) {
+				before = g.Committed
+			}
+		}
+	}
+	for shard := range int(n.Partitions()) {
+		_ = n.Watcher().Scan(shard, visit) // the suspects are only examples
+	}
+	var examples string
+	if len(suspects) > 0 {
+		slices.Sort(suspects)
+		examples = fmt.Sprintf(" (these committed at the same time: %s)", groupNames(suspects))
+	}
+	compare := shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(before.Add(-time.Second)))
+	return []string{fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress%s: compare it with `%s`", examples, compare)}
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (all []restore.GroupChange, _ error) {
@@ -89,10 +123,6 @@ func choiceWarnings(req *RestoreMany, c restore.Choice) (warnings []string) {
 	}
 	if req.Since.IsZero() && len(c.Batches) == 1 && !c.Batches[0].IsExact() {
 		warnings = append(warnings, "only their times suggest that these changes belong to one command: check the groups, or choose the changes with --since and --until")
-	}
-	if i := slices.IndexFunc(c.Batches, func(b *restore.Batch) bool { return !b.IsExact() && b.Changes[0].IsCommit }); i >= 0 {
-		warnings = append(warnings, fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress: compare it with `%s`",
-			shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(c.Batches[i].First().Add(-time.Second)))))
 	}
 	if len(c.Nearby) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the plan leaves out changes that may belong to the same command (%s): to include them, use --since", name(c.Nearby)))
