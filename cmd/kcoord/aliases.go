@@ -13,6 +13,7 @@ type flagAlias struct {
 	name        string
 	flags       []string // the flags that it stands for
 	placeholder string   // only those flags whose placeholder contains this
+	command     string   // only in this command
 	argument    string   // the first argument that it stands for
 	patternsOf  []string // the families of commands in which it stands for a pattern that matches one name
 }
@@ -21,6 +22,7 @@ var flagAliases = []flagAlias{
 	{name: "bootstrap-server", flags: []string{"upstream", "source", "from", "to"}, placeholder: "HOST:PORT"},
 	{name: "y", flags: []string{"yes"}},
 	{name: "execute", flags: []string{"yes"}},
+	{name: "all-groups", flags: []string{"all"}, command: "groups describe"},
 	{name: "group", argument: "group", patternsOf: []string{"groups", "offsets"}},
 	{name: "transactional-id", argument: "id", patternsOf: []string{"txns"}},
 }
@@ -36,6 +38,9 @@ func addAliases(k *kong.Kong) error {
 }
 
 func (a flagAlias) addTo(command *kong.Node) {
+	if a.command != "" && a.command != command.Path() {
+		return
+	}
 	help := " Alias: --" + a.name + "."
 	for _, f := range command.Flags {
 		switch {
@@ -70,7 +75,17 @@ func asArgument(command *kong.Node, flag, value string) (argument string, ok boo
 	return "", false
 }
 
-// takesGroupsAsPattern reports whether --group stands for the flag --pattern in a command.
-func takesGroupsAsPattern(command *kong.Node) bool {
-	return strings.HasPrefix(command.Path(), "groups ") && findFlag(command, "--pattern") != nil && findFlag(command, "--group") == nil
+// takesGroupsAsPattern reports whether some flags --group stand for the flag --pattern in a command.
+func takesGroupsAsPattern(command *kong.Node, groups int) bool {
+	if findFlag(command, "--pattern") == nil || findFlag(command, "--group") != nil {
+		return false
+	}
+	if len(command.Positional) == 0 {
+		return strings.HasPrefix(command.Path(), "groups ")
+	}
+	first := command.Positional[0]
+	return groups > 1 && first.Name == "group" && !first.IsCumulative()
 }
+
+// describeParts are the flags with which kafka-consumer-groups selects a part of a description.
+var describeParts = []string{"--members", "--offsets", "--state", "--verbose"}

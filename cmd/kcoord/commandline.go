@@ -38,7 +38,7 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	if len(args) > 1 && (args[0] == "downgrade" || args[0] == "upgrade") && versionArgument.MatchString(args[1]) {
 		return nil, usererror.Errorf("%w: write kcoord %s --to %s", err, args[0], args[1])
 	}
-	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags()); err != nil {
+	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags(), line.checkDescribeParts()); err != nil {
 		return nil, err
 	}
 	command := "kcoord"
@@ -98,19 +98,26 @@ func (l commandLine) lacksCommand() bool {
 
 // withAliasesAsArguments returns the command line with arguments in place of flags such as --group, if it has any.
 func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
+	isGroup := func(flag string) bool { return strings.HasPrefix(flag, "--group=") }
+	groups := len(l.flags) - len(slices.DeleteFunc(slices.Clone(l.flags), isGroup))
 	var flags, first, patterns []string
 	for _, flag := range l.flags {
 		name, value, hasValue := strings.Cut(flag, "=")
-		if argument, isAlias := asArgument(l.command, name, value); isAlias && hasValue {
-			first = append(first, argument)
-		} else if name == "--group" && hasValue && takesGroupsAsPattern(l.command) {
+		argument, isAlias := asArgument(l.command, name, value)
+		switch {
+		case isGroup(flag) && takesGroupsAsPattern(l.command, groups):
 			patterns = append(patterns, regexp.QuoteMeta(value))
-		} else {
+		case isAlias && hasValue:
+			first = append(first, argument)
+		default:
 			flags = append(flags, flag)
 		}
 	}
-	if patterns != nil {
-		flags = append(flags, "--pattern="+strings.Join(patterns, "|"))
+	if patterns != nil && !findFlag(l.command, "--pattern").IsCumulative() {
+		patterns = []string{strings.Join(patterns, "|")}
+	}
+	for _, pattern := range patterns {
+		flags = append(flags, "--pattern="+pattern)
 	}
 	return slices.Concat(l.path, flags, []string{"--"}, first, l.arguments), first != nil || patterns != nil
 }
@@ -120,6 +127,16 @@ func (l commandLine) checkAliasValues() error {
 	for _, flag := range l.flags {
 		if _, ok := asArgument(l.command, flag, ""); ok {
 			return usererror.Errorf("%s needs a value: write %[1]s=NAME", flag)
+		}
+	}
+	return nil
+}
+
+func (l commandLine) checkDescribeParts() error {
+	for _, flag := range l.flags {
+		name, _, _ := strings.Cut(flag, "=")
+		if l.command.Path() == "groups describe" && slices.Contains(describeParts, name) {
+			return usererror.Errorf("groups describe always shows the state, members and offsets: leave out %s, and add -o wide for more columns", name)
 		}
 	}
 	return nil

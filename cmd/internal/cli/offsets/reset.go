@@ -120,6 +120,9 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 		return nil, err
 	}
 	if r.ToCurrent {
+		if len(groups) == 1 {
+			api.SuggestTopics(ctx, groups[0], req.GetPartitions())
+		}
 		return r.keepCurrent(plans)
 	}
 	if at, ok := req.GetTarget().(*adminpb.PlanOffsetsRequest_Timestamp); ok {
