@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Rule says what is normal for a group. The zero value is the default.
+// Rule adjusts the findings and metrics of a group. The zero value is the default.
 type Rule struct {
 	// IsIgnored means that the group has neither findings nor metrics. Lists still show its lag.
 	IsIgnored bool

@@ -16,7 +16,7 @@ const maxChangeLogBytes = 2 << 20
 // changeLog has the groups of the latest events. Events are numbered from 1 on, once somebody has asked for them.
 type changeLog struct {
 	mu    sync.Mutex
-	first int64 // the number of ids[0]; 0: nobody has asked yet
+	first int64 // the number of ids[0]; 0 until the first query
 	ids   []string
 	bytes int
 }
