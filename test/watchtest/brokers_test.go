@@ -56,6 +56,28 @@ func TestKilledBrokers(t *testing.T) {
 	}
 }
 
+// TestMassDeletionOnKafka3 has brokers that answer a deletion before they have replicated it.
+func TestMassDeletionOnKafka3(t *testing.T) {
+	t.Parallel()
+	brokers := rig.NewBrokers(t, 3, rig.Settings{"offsets.topic.num.partitions": "10", "offsets.topic.replication.factor": "3"})
+	for _, b := range brokers {
+		b.ClassPath = rig.Jars(t, "3.9.1")
+	}
+	brokers.Start()
+	g := newGroup(t, brokers[0], "dead")
+	var offsets kadm.Offsets
+	offsets.AddOffset(g.id, 0, 100, -1)
+	var ids []string
+	for i := range 40 {
+		ids = append(ids, fmt.Sprint("dead-", i))
+		g.admin("a commit", func(c *kadm.Client) error { return c.CommitAllOffsets(t.Context(), ids[i], offsets) })
+	}
+	n := startWatch(brokers[0])
+	run(t, n, append([]string{"groups", "delete", "--yes"}, ids...)...)
+	rig.Await(t, "the deletions in the history", func() bool { return strings.Count(run(t, n, "groups", "deleted"), "dead-") == len(ids) })
+	rig.Expect(t, run(t, n, "offsets", "undo", "--all-groups", "--yes"), "Applied to 40 groups")
+}
+
 const offsetsTopic = "__consumer_offsets"
 
 func TestOlderBrokers(t *testing.T) {

@@ -24,6 +24,18 @@ const (
 type note struct {
 	history.Passage
 	at, answered time.Time
+	// isOverdue means that the watcher has reached the end of the log since the answer. Only a deletion is kept then, because
+	// Kafka 3 answers before it has replicated the tombstones.
+	isOverdue bool
+}
+
+// mayHaveWritten reports whether the time of a record fits the request.
+func (n *note) mayHaveWritten(at time.Time) bool {
+	const clockSkew = time.Second
+	if n.isOverdue && at.Sub(n.answered) > clockSkew { // the request may have had nothing to delete
+		return false
+	}
+	return at.Sub(n.at).Abs() < maxNoteAge
 }
 
 // weight is 1 for a small request, and grows with its memory.
@@ -87,7 +99,7 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 			_, has := slices.BinarySearch(n.Marks, history.Mark(e.partition, e.offset.offset))
 			return !has
 		}
-		isMatch := (len(n.Marks) == 0) == (len(entries) == 0) && at.time().Sub(n.at).Abs() < maxNoteAge && !slices.ContainsFunc(entries, lacks)
+		isMatch := (len(n.Marks) == 0) == (len(entries) == 0) && n.mayHaveWritten(at.time()) && !slices.ContainsFunc(entries, lacks)
 		if isMatch && (found == nil || found.Outcome == history.InFlight && n.Outcome == history.Accepted) {
 			found = n
 			if n.Outcome == history.Accepted {
@@ -101,14 +113,15 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	return found
 }
 
-// prune removes the requests that were answered before the watcher was last current, and those that are too old.
+// prune removes the commits that were answered before the watcher was last current, and all requests that are too old.
 func (a *authors) prune(current time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	oldest := time.Now().Add(-maxNoteAge)
 	for group := range a.byGroup {
 		a.remove(group, func(n *note) bool {
-			return n.at.Before(oldest) || n.Outcome != history.InFlight && n.answered.Before(current)
+			n.isOverdue = n.Outcome != history.InFlight && n.answered.Before(current)
+			return n.at.Before(oldest) || n.isOverdue && len(n.Marks) > 0
 		})
 	}
 	for id, n := range a.open {
