@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -117,6 +118,7 @@ func TestBackup(t *testing.T) {
 	own.awaitMirror(20)
 	backup := filepath.Join(t.TempDir(), "backup")
 	run(t, n, "backup", "save", backup)
+	savedAt := time.Now().Format(time.RFC3339Nano)
 	g.reset(10)
 	g.expectChanges(n, "reset 100>20", "reset 20>10")
 
@@ -125,6 +127,8 @@ func TestBackup(t *testing.T) {
 	rig.MustRun(t, "backup", "restore", backup, "--data", n.Data())
 	n.Start()
 	g.expectChanges(n, "reset 100>20", "reset 20>10")
+	out := run(t, n, "offsets", "undo", "--group", g.id, "--group", own.id, "--since", savedAt, "--dry-run")
+	rig.Expect(t, out, `whose history has a gap .*"`+own.id)
 	g.undoLatest(n, 20)
 	own.expectChanges(n, "reset 100>20"+byTool, "restored")
 }

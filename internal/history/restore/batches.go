@@ -30,7 +30,7 @@ var repairs = []string{history.Undone, history.GroupRestored, history.NewerAtBro
 func ChangesOf(group string, events []history.Event, isSelected func(Partition) bool) (found []GroupChange) {
 	all := changesIn(events)
 	for i, c := range all {
-		if slices.Contains(repairs, c.Detail) || c.Standing == history.Ordinary {
+		if slices.Contains(repairs, c.Detail) || c.Standing == history.Ordinary || c.Detail == madeUp {
 			continue
 		}
 		g := GroupChange{Group: group, Event: c.Event}
@@ -140,8 +140,22 @@ func (b *Batch) mayBeUndo() bool {
 	return b.cause().by == history.Actor{} && !b.has(func(c GroupChange) bool { return !c.looksLikeUndo })
 }
 
-// mayContinue reports whether two batches may be parts of one slow command.
+// mayContinue reports whether two batches may be parts of one command. It may be slow, or some changes may have lost their author.
 func (b *Batch) mayContinue(other *Batch) bool {
-	isClose := b.First().Sub(other.Last()) <= maxPause && other.First().Sub(b.Last()) <= maxPause
-	return isClose && b.cause() == other.cause() && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
+	pause := max(b.First().Sub(other.Last()), other.First().Sub(b.Last()))
+	isSlow := pause <= maxPause && b.cause() == other.cause()
+	isSplit := pause <= maxBatchPause && (b.mayHaveLost(other) || other.mayHaveLost(b))
+	return (isSlow || isSplit) && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
+}
+
+// mayHaveLost reports whether one of kcoord's commands may have made changes that have no author. A failover or a timeout of the
+// broker loses the authors of the requests in flight.
+func (b *Batch) mayHaveLost(other *Batch) bool {
+	own, first := b.Changes[0], other.Changes[0]
+	isAnonymous := first.Source != history.Coordinated && first.By == history.Actor{} && !first.Presumed.IsMember()
+	return b.IsExact() && len(b.groups) < int(own.By.Command.Groups) && isAnonymous && own.isRemoval() == first.isRemoval()
+}
+
+func (g *GroupChange) isRemoval() bool {
+	return slices.Contains([]history.Kind{history.OffsetsDeleted, history.GroupDeleted, history.OffsetsExpired, history.GroupExpired}, g.Kind)
 }

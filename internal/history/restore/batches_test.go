@@ -34,7 +34,10 @@ func parseChanges(text string) (changes []GroupChange) {
 
 func TestChooseLatest(t *testing.T) {
 	for text, want := range map[string]string{
-		"a@0:many x@1:one y@2:log b@60000:many":     "[a b], 0 nearby",
+		"a@0:many x@1:one y@2:log b@60000:many":     "[a b], 1 nearby",
+		"y@0:log a@1:many b@2:many":                 "[a b], 1 nearby",
+		"y@0:log a@1:many z@2:log":                  "no author",
+		"a@0:many y@1:log z@2:log":                  "no author",
 		"a@0:many x@1000:one":                       "[a], 0 nearby",
 		"a@0:many b@1:many a@5000:repair":           "was a restore",
 		"a@0:many b@1:many a@5000:back":             "[a b], 0 nearby, 0 later",
@@ -82,9 +85,13 @@ func TestUndoChosenDoesOnlyTheRest(t *testing.T) {
 		"; 60 undo@op a:90>8":                    "done",
 		"; 60 undo@op a:90>50":                   "5",
 		"; 60 undo@op a:90>5; 80 undo@op a:5>90": "5",
-		"; 60 undo@op a:90>5; 80 reset@op a:5>70":   "done",
-		"; 60 reset@op a:90>70":                     "5, changed again",
-		"; 60 reset@op a:90>70; 80 undo@op a:70>90": "5",
+		"; 60 undo@op a:90>5; 80 reset@op a:5>70":         "done",
+		"; 60 reset@broker a:90>5":                        "done",
+		"; 60 reset@broker a:90>5; 80 sample a:>90":       "5, changed again",
+		"; 60 reset@broker a:90>5; 80 reset@check a:5>90": "5",
+		"; 60 undo@op a:90>5; 80 reset@check a:5>90":      "done",
+		"; 60 reset@op a:90>70":                           "5, changed again",
+		"; 60 reset@op a:90>70; 80 undo@op a:70>90":       "5",
 	} {
 		events := parse(chosen + later)
 		current := map[Partition]int64{a: events[len(events)-1].Changes[0].After.Offset}
@@ -98,6 +105,20 @@ func TestUndoChosenDoesOnlyTheRest(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %q, want %q", later, got, want)
+		}
+	}
+}
+
+func TestUndoChosenSkipsRewindsThatWereMadeUp(t *testing.T) {
+	for text, want := range map[string]string{
+		"20 rewind a:50>40; 40 rewind a:90>80":   "kept:a",
+		"20 rewind a:50>40; 40 reset@op a:60>99": "a=60",
+		"20 rewind a:50>40; 40 reset@op a:45>99": "a=50",
+	} {
+		events := parse(text)
+		r, _ := UndoChosen(events, []time.Time{events[0].At, events[1].At}, func(Partition) bool { return true }, map[Partition]int64{{Topic: "a"}: 99})
+		if got := format(r); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 }

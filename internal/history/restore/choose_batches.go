@@ -66,6 +66,8 @@ func (c *Choice) doubt() string {
 		return hasPauses
 	case strings.HasPrefix(b.Changes[0].Detail, history.RestoredTo):
 		return "the latest command was a restore, so its undo may repeat an accident"
+	case slices.ContainsFunc(c.Nearby, func(other *Batch) bool { return other.IsForMany() && other.IsExact() != b.IsExact() }):
+		return "kcoord cannot tell whether the latest changes belong to one command, because some have no author"
 	case b.IsExact():
 	case b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll }):
 		return "kcoord polls the broker, so it cannot tell which changes belong to one command"

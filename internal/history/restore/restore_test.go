@@ -42,6 +42,8 @@ func parse(text string) (events []history.Event) {
 			e.By = history.Actor{User: user}
 		case user == "broker":
 			e.By, e.Source = history.Actor{}, history.BrokerLog
+		case user == "check": // the coordinator differs from the log
+			e.By, e.Source, e.Since = history.Actor{}, history.BrokerPoll, e.At.Add(-time.Second)
 		case isLikely:
 			e.Doubt, e.Standing = history.Likely, history.Suspicion
 		case kind == "single":

@@ -22,7 +22,7 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 		for p, m := range c.moves {
 			switch f := fates[p]; {
 			case !isSelected(p):
-			case isChosen && (f == nil || f.isUndone):
+			case isChosen && (f == nil || f.isUndone || f.hasCaughtUp(m.Before.Offset)):
 				fates[p] = &fate{Change: m}
 			case isChosen:
 				f.After, f.between, f.isChangedAgain = m.After, append(f.between, m.Before.Offset), false
@@ -35,7 +35,12 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 		return Result{}, nil
 	}
 	for p, f := range fates {
-		if !f.isUndone {
+		now, has := current[p]
+		if !has {
+			now = history.None
+		}
+		isBack := f.isChangedAgain && now == f.Before.Offset
+		if !f.isUndone && !isBack {
 			merged.moves[p] = f.Change
 		}
 	}
@@ -55,13 +60,24 @@ type fate struct {
 	isUndone, isChangedAgain bool
 }
 
+// hasCaughtUp reports whether the change went back, and consumers at an offset have read those records again.
+func (f *fate) hasCaughtUp(offset int64) bool {
+	return !f.isChangedAgain && 0 <= f.After.Offset && f.After.Offset < f.Before.Offset && f.Before.Offset <= offset
+}
+
 // follow applies the partition's move in a later change.
 func (f *fate) follow(later *change, m history.Change) {
 	isUndo := later.Detail == history.Undone
+	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. Such a commit has no author.
+	isConfirmed := later.Source == history.Coordinated || later.By != history.Actor{} || later.Sender().IsMember()
 	switch {
+	case m.After.Offset == f.Before.Offset && !isConfirmed:
+		f.isChangedAgain = true
 	case m.After.Offset == f.Before.Offset:
 		f.isUndone, f.isChangedAgain = true, false
 	case later.Standing == history.Ordinary, later.Sender().IsMember():
+	case !later.Since.IsZero() && !isConfirmed && m.After.Offset == f.After.Offset: // the coordinator has kept the chosen change
+		f.isChangedAgain = false
 	case isUndo && m.After.Offset == f.After.Offset: // it has reversed a later change, or the first undo
 		f.isUndone, f.isChangedAgain = false, false
 	case isUndo && slices.Contains(f.between, m.After.Offset):

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -29,7 +30,7 @@ type chosenChanges struct {
 // chooseChanges decides which changes an undo means. It also reads the groups that are not selected, because a batch would have
 // pauses without them.
 func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (map[string]chosenChanges, error) {
-	changes, err := pl.readChanges(ctx, req, ids, report)
+	changes, gapEnds, err := pl.readChanges(ctx, req, ids, report)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +63,27 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 			}
 		}
 	}
-	return chosen, report(Report{Warnings: pl.warnOfUnnoticed(req, choice.Batches, chosen)})
+	return chosen, report(Report{Warnings: slices.Concat(pl.warnOfUnnoticed(req, choice.Batches, chosen), warnOfGaps(gapEnds, choice.Batches[0], chosen))})
+}
+
+// warnOfGaps names the groups that the plan lacks, although their history may have lost a change since the first batch.
+func warnOfGaps(gapEnds map[string]time.Time, first *restore.Batch, chosen map[string]chosenChanges) []string {
+	var ids []string
+	for id, end := range gapEnds {
+		if _, isChosen := chosen[id]; !isChosen && end.After(first.First()) {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	slices.Sort(ids)
+	return []string{fmt.Sprintf("the plan may lack groups whose history has a gap since, for example from a restored backup (%s): %s", groupNames(ids), compareAdvice(first.First()))}
+}
+
+// compareAdvice has the command that shows the offsets just before a time.
+func compareAdvice(at time.Time) string {
+	return fmt.Sprintf("compare it with `%s`", shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(at.Add(-time.Second))))
 }
 
 // warnOfUnnoticed warns if another tool has reset groups of the broker. Kafka's log names no senders, so a short step forward
@@ -94,25 +115,34 @@ func (pl *Planner) warnOfUnnoticed(req *RestoreMany, batches []*restore.Batch, c
 		slices.Sort(suspects)
 		examples = fmt.Sprintf(" (these committed at the same time: %s)", groupNames(suspects))
 	}
-	compare := shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(before.Add(-time.Second)))
-	return []string{fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress%s: compare it with `%s`", examples, compare)}
+	return []string{fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress%s: %s", examples, compareAdvice(before))}
 }
 
-func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (all []restore.GroupChange, _ error) {
+// readChanges also returns the end of the latest gap in the history of each selected group that has one.
+func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (all []restore.GroupChange, gapEnds map[string]time.Time, _ error) {
+	var mu sync.Mutex
+	gapEnds = map[string]time.Time{}
 	progress := Report{Step: "reading the history", Total: len(ids)}
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
 			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // the plans have the warnings
 			isSelected := req.selects(id)
+			for _, e := range events {
+				if isSelected && e.EndsLostTime() {
+					mu.Lock()
+					gapEnds[id] = e.At
+					mu.Unlock()
+				}
+			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), err
 		})
 		progress.Done += len(some)
 		if err := cmp.Or(err, report(progress)); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		all = append(all, slices.Concat(changes...)...)
 	}
-	return all, nil
+	return all, gapEnds, nil
 }
 
 func choiceWarnings(req *RestoreMany, c restore.Choice) (warnings []string) {
@@ -128,7 +158,7 @@ func choiceWarnings(req *RestoreMany, c restore.Choice) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("the plan leaves out changes that may belong to the same command (%s): to include them, use --since", name(c.Nearby)))
 	}
 	if len(c.Later) > 0 {
-		warnings = append(warnings, fmt.Sprintf("other commands have changed single groups since (%s): to reverse those too, use --since", name(c.Later)))
+		warnings = append(warnings, fmt.Sprintf("single groups have had other changes since (%s): to reverse those too, use --since", name(c.Later)))
 	}
 	return warnings
 }

@@ -70,7 +70,7 @@ func (f *restoreFlags) restoreMany(ctx context.Context, a *cli.AdminFlags, req *
 	}
 	if len(m.plans) == 0 {
 		if len(m.reverses) > 0 && refusal == nil {
-			cli.PrintWarnings([]string{"this command reverses no earlier change: find one with `kcoord groups events`, and choose it with --event or --since"})
+			cli.PrintWarnings([]string{"to undo an earlier change, find it with `kcoord groups events`, and choose it with --event or --since"})
 		}
 		return cmp.Or(a.PrintNote("Nothing was changed."), refusal)
 	}
