@@ -110,13 +110,16 @@ func TestLostSince(t *testing.T) {
 
 // TestCatchUp has a consumer that begins 3000 seconds behind.
 func TestCatchUp(t *testing.T) {
-	for _, tc := range []struct{ speed, commitsEvery, doneAt int64 }{{3, 5, 1500}, {1, 7, 0}, {1, 100, 0}} {
+	for _, tc := range []struct{ speed, otherSpeed, commitsEvery, doneAt int64 }{
+		{3, 3, 5, 1500}, {1, 1, 7, 0}, {1, 1, 100, 0}, {3, 2, 5, 3000}, {8, 1, 5, 0}, {8, 0, 5, 0},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := &Cache{}, &steadySource{began: time.Now()}
 			for now := int64(0); now < 300; now += 15 {
 				at := now - now%tc.commitsEvery
 				committed, offset := s.began.Add(time.Duration(at)*time.Second), 600+at*tc.speed
-				s.group = Scanned{ID: "g", Members: 1, Committed: committed, Offsets: []Offset{{"t", 0, offset, committed.UnixMilli()}, {"t", 1, offset, committed.UnixMilli()}}}
+				other := 600 + at*tc.otherSpeed
+				s.group = Scanned{ID: "g", Members: 1, Committed: committed, Offsets: []Offset{{"t", 0, offset, committed.UnixMilli()}, {"t", 1, other, committed.UnixMilli()}}}
 				snapshot := c.Fresh(t.Context(), s)
 				g, _ := snapshot.Find(0, "g")
 				left, isKnown := diagnosis.CatchUp(new(snapshot.Facts(&g)), g.At())

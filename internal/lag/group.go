@@ -60,16 +60,19 @@ func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEn
 type slowest struct {
 	topic, partition, offset, record, records, age, committed int64
 	role                                                      role
+	pace                                                      pace
 }
 
 // appendTo appends the numbers that readSlowest reads. The commit time is relative to base.
 func (p *slowest) appendTo(v *varints, base int64) {
 	v.add(p.topic, p.partition, p.offset, p.record-p.offset, p.records, p.age, base-p.committed, int64(p.role))
+	p.pace.appendTo(v, base, p.records)
 }
 
 func readSlowest(v *varints, base int64) slowest {
-	p := slowest{v.next(), v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next())}
+	p := slowest{v.next(), v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next()), pace{}}
 	p.record += p.offset
+	p.pace = readPace(v, base, p.records)
 	return p
 }
 

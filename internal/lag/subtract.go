@@ -11,10 +11,10 @@ import (
 type subtraction struct {
 	*computation
 	group        Group
-	wasLate      []Offset // the late partitions in the previous computation, sorted
-	isLossUnsure bool     // the group's offsets could not be read again
-	hasLeftLoss  bool     // the group has lost records in a topic that it has left
-	partitions   varints  // of the current topic
+	wasLate      []lateOffset // the late partitions in the previous computation, sorted
+	isLossUnsure bool         // the group's offsets could not be read again
+	hasLeftLoss  bool         // the group has lost records in a topic that it has left
+	partitions   varints      // of the current topic
 
 	hasUnassigned bool // in any group so far
 }
@@ -66,13 +66,21 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	c.HasUnassigned = c.HasUnassigned || work.hasUnassigned
 }
 
+// lateOffset is a late partition of the previous computation.
+type lateOffset struct {
+	Offset
+	pace pace
+}
+
+func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset) }
+
 // recall notes the earliest known commit of each late offset. A consumer may commit the same offset again and again.
 func (s *subtraction) recall(previous *Group) {
 	s.wasLate = s.wasLate[:0]
 	for p := range previous.latePartitions {
-		s.wasLate = append(s.wasLate, Offset{previous.names[p.topic], int32(p.partition), p.offset, p.committed})
+		s.wasLate = append(s.wasLate, lateOffset{Offset{previous.names[p.topic], int32(p.partition), p.offset, p.committed}, p.pace})
 	}
-	slices.SortFunc(s.wasLate, compareOffsets)
+	slices.SortFunc(s.wasLate, compareLate)
 }
 
 // addTopic adds the entries of one topic to the group.
@@ -196,10 +204,16 @@ func (s *subtraction) noteWait(e entry, l *log, one Total) (recordAge int64) {
 	if !s.HasAges { // without reads, aborted records would make the group look stuck
 		return 0
 	}
-	waiting := slowest{e.topic, e.partition, e.offset, w.record, one.records, max(w.likely, 1), e.committed, e.role}
-	if was := findOffset(s.wasLate, s.topics[e.topic], int32(e.partition)); was.Offset == e.offset {
-		waiting.committed = min(e.committed, was.Committed)
+	waiting := slowest{e.topic, e.partition, e.offset, w.record, one.records, max(w.likely, 1), e.committed, e.role, pace{}}
+	wanted := lateOffset{Offset: Offset{Topic: s.topics[e.topic], Partition: int32(e.partition)}}
+	if i, wasLate := slices.BinarySearchFunc(s.wasLate, wanted, compareLate); wasLate {
+		was := s.wasLate[i]
+		waiting.pace = was.pace
+		if was.Offset.Offset == e.offset {
+			waiting.committed = min(e.committed, was.Committed)
+		}
 	}
+	waiting.pace = waiting.pace.follow(s.now, one.records)
 	g.consider(waiting)
 	return waiting.age
 }

@@ -66,5 +66,11 @@ func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	if gain <= tolerance*arriving || float64(f.Records) > gain*longest.Minutes() {
 		return 0, false
 	}
-	return time.Duration(float64(f.Records) / gain * float64(time.Minute)), true
+	// If one partition needs much longer, the result depends on whether its consumer gets faster when the others are done.
+	const maxSkew = 3
+	minutes := float64(f.Records) / gain
+	if f.MinutesOfLastPartition > maxSkew*minutes {
+		return 0, false
+	}
+	return time.Duration(max(minutes, f.MinutesOfLastPartition) * float64(time.Minute)), true
 }

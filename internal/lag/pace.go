@@ -1,0 +1,43 @@
+package lag
+
+import "math"
+
+// pace has two earlier lags of a late partition, like Group.old and Group.older. A group's sum can fall while one of its partitions
+// never catches up.
+type pace struct{ old, older earlierLag }
+
+type earlierLag struct{ at, records int64 }
+
+// follow returns the pace after a computation. The zero value begins a new one.
+func (p pace) follow(now, records int64) pace {
+	switch current := (earlierLag{now, records}); {
+	case p.old.at == 0:
+		return pace{current, current}
+	case now-p.old.at >= trendStep:
+		return pace{current, p.old}
+	}
+	return p
+}
+
+// appendTo appends the numbers that readPace reads. They are relative to a time and a lag.
+func (p pace) appendTo(v *varints, base, records int64) {
+	v.add(base-p.old.at, p.old.records-records, p.old.at-p.older.at, p.older.records-records)
+}
+
+func readPace(v *varints, base, records int64) (p pace) {
+	p.old = earlierLag{base - v.next(), records + v.next()}
+	p.older = earlierLag{p.old.at - v.next(), records + v.next()}
+	return p
+}
+
+// minutesOfLastPartition is described in diagnosis.Facts.
+func (g *Group) minutesOfLastPartition() (longest float64) {
+	for p := range g.latePartitions {
+		gain := p.pace.older.records - p.records
+		if gain <= 0 {
+			return math.Inf(1)
+		}
+		longest = max(longest, duration(g.now-p.pace.older.at).Minutes()*float64(p.records)/float64(gain))
+	}
+	return longest
+}
