@@ -58,5 +58,14 @@ func TestEventsOfAllGroups(t *testing.T) {
 		w.join("b")
 		expect(0, "reset g199 200/200, rebalanced flaps 20/1, rebalanced a 1/1, rebalanced b 1/1")
 		expect(2, "reset g199 200/200, rebalanced b 1/1")
+
+		<-time.After(10 * time.Minute)
+		for _, run := range []string{"x", "y"} {
+			<-time.After(20 * time.Second)
+			for i := range 20 {
+				reset(fmt.Sprintf("%s%02d", run, i))
+			}
+		}
+		expect(0, "reset x19 20/20, reset y19 20/20")
 	})
 }

@@ -15,6 +15,8 @@ const (
 	// Similar events of more than maxGroups groups become one entry, if each follows the previous one within maxPause.
 	maxGroups = 10
 	maxPause  = time.Minute
+	// maxResetPause is shorter, so that two runs of a tool get two entries.
+	maxResetPause = 10 * time.Second
 )
 
 // signature is equal for similar events. It has no client id, because many clients choose a new one at each start.
@@ -24,6 +26,13 @@ type signature struct {
 	detail                string
 	principal, user, host string
 	command               int64 // only of a command for many groups, so that a loop over single groups is a series too
+}
+
+func (s signature) maxPause() time.Duration {
+	if s.kind == history.Reset && s.standing == history.Fact && s.command == 0 {
+		return maxResetPause
+	}
+	return maxPause
 }
 
 func signatureOf(e *history.Event) unique.Handle[signature] {
@@ -140,7 +149,7 @@ func fold(runs []*run, limit int) (entries []Entry, total int) {
 	for _, r := range runs {
 		c := class{r.signature, r.count > maxRepeats}
 		s := open[c]
-		if len(s) > 0 && r.last-s.latest().last > maxPause.Milliseconds() {
+		if len(s) > 0 && r.last-s.latest().last > r.signature.Value().maxPause().Milliseconds() {
 			finish(s)
 			s = nil
 		}

@@ -51,14 +51,22 @@ func (p *plot) choose(events []history.Event) []point {
 			sampled = append(sampled, e.At.UnixMilli())
 		}
 	}
-	jumps := -len(sampled)
+	jumps, commits := -len(sampled), 0
 	for _, e := range events {
 		if !isAboutConsumers(e) {
 			jumps++
+		} else if e.Kind == history.Committed {
+			commits++
 		}
 	}
 	for _, e := range events {
 		at := e.At.UnixMilli()
+		if e.Kind == history.Committed {
+			commits--
+			if commits < maxJumps && p.addFirstStep(e) {
+				continue
+			}
+		}
 		if isAboutConsumers(e) {
 			p.followConsumers(e, jumps < maxJumps)
 			continue
@@ -66,6 +74,9 @@ func (p *plot) choose(events []history.Event) []point {
 		before, after := apply(p.current.offsets, e)
 		if e.Kind == history.GivenBack && e.Detail == "" && p.isWatching { // with a detail, the broker has kept its own offsets
 			after = before
+		}
+		if e.Kind == history.Taken && len(p.current.offsets) > 0 && p.isWatching { // the broker had the same offsets
+			before = after
 		}
 		if spacing := max(p.spacing(p.current.at), nearbyGap(sampled, at)); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
 			p.fill(at)
@@ -91,6 +102,21 @@ func (p *plot) choose(events []history.Event) []point {
 
 func isAboutConsumers(e history.Event) bool {
 	return e.Kind == history.Rebalanced || e.Kind == history.Committed
+}
+
+// addFirstStep draws a commit as a step if it shows that no offset had moved since the previous event. A tool's reset can be
+// stored as such a commit.
+func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
+	before, after := apply(nil, e)
+	if len(before) == 0 || !maps.EqualFunc(before, p.current.offsets, isSameOffset) {
+		return false
+	}
+	at := e.At.UnixMilli()
+	p.fill(at)
+	p.add(point{at - 1, before})
+	p.add(point{at, after})
+	p.current, p.isIdle = point{at, after}, false
+	return true
 }
 
 // followConsumers holds the offsets of a reset until the first consumer joins or commits. Otherwise the chart would show a lag that
