@@ -89,3 +89,6 @@ func takesGroupsAsPattern(command *kong.Node, groups int) bool {
 
 // describeParts are the flags with which kafka-consumer-groups selects a part of a description.
 var describeParts = []string{"--members", "--offsets", "--state", "--verbose"}
+
+// commandFlags are the flags of kafka-consumer-groups whose commands have other names in kcoord.
+var commandFlags = map[string]string{"--reset-offsets": "offsets reset", "--delete-offsets": "offsets delete"}

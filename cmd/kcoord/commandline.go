@@ -107,6 +107,8 @@ func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
 		switch {
 		case isGroup(flag) && takesGroupsAsPattern(l.command, groups):
 			patterns = append(patterns, regexp.QuoteMeta(value))
+		case name == "--pattern" && hasValue && groups > 0 && takesGroupsAsPattern(l.command, groups):
+			patterns = append(patterns, value)
 		case isAlias && hasValue:
 			first = append(first, argument)
 		default:
@@ -146,6 +148,12 @@ func (l commandLine) checkDescribeParts() error {
 func (l commandLine) checkFamily(app *kong.Node) error {
 	if !l.lacksCommand() {
 		return nil
+	}
+	for _, flag := range l.flags {
+		name, _, _ := strings.Cut(flag, "=")
+		if command, has := commandFlags[name]; has {
+			return usererror.Errorf("unknown flag %s, did you mean %q?", name, "kcoord "+command)
+		}
 	}
 	for _, c := range l.command.Children { // Kafka's tools have flags such as --list
 		if slices.ContainsFunc(l.flags, func(flag string) bool { return flag == "--"+c.Name && findFlag(l.command, flag) == nil }) {
