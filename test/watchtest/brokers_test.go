@@ -56,15 +56,15 @@ func TestKilledBrokers(t *testing.T) {
 	}
 }
 
-// TestMassDeletionOnKafka3 has brokers that answer a deletion before they have replicated it.
-func TestMassDeletionOnKafka3(t *testing.T) {
+// TestManyGroupsOnKafka3 has brokers that answer a deletion before they have replicated it, and keep commits that time out.
+func TestManyGroupsOnKafka3(t *testing.T) {
 	t.Parallel()
 	brokers := rig.NewBrokers(t, 3, rig.Settings{"offsets.topic.num.partitions": "10", "offsets.topic.replication.factor": "3"})
 	for _, b := range brokers {
 		b.ClassPath = rig.Jars(t, "3.9.1")
 	}
 	brokers.Start()
-	g := newGroup(t, brokers[0], "dead")
+	g := newGroupOn(t, brokers[0], "dead", rig.OnFirstBroker)
 	var offsets kadm.Offsets
 	offsets.AddOffset(g.id, 0, 100, -1)
 	var ids []string
@@ -76,6 +76,17 @@ func TestMassDeletionOnKafka3(t *testing.T) {
 	run(t, n, append([]string{"groups", "delete", "--yes"}, ids...)...)
 	rig.Await(t, "the deletions in the history", func() bool { return strings.Count(run(t, n, "groups", "deleted"), "dead-") == len(ids) })
 	rig.Expect(t, run(t, n, "offsets", "undo", "--all-groups", "--yes"), "Applied to 40 groups")
+
+	// Commits time out until the controller has fenced the dead replica.
+	var served []string
+	for id, c := range kadm.NewClient(g.client()).FindGroupCoordinators(t.Context(), ids...) {
+		if c.Err == nil && c.NodeID == 1 {
+			served = append(served, id)
+		}
+	}
+	brokers[2].Kill()
+	run(t, n, append([]string{"offsets", "reset", "--all-topics", "--to-latest", "--yes"}, served...)...)
+	rig.Expect(t, run(t, n, "offsets", "undo", "--all-groups", "--yes"), fmt.Sprintf("Applied to %d groups", len(served)))
 }
 
 const offsetsTopic = "__consumer_offsets"

@@ -110,7 +110,7 @@ func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group
 				}
 			}
 			pl.Inspector.Node().Watcher().Announce(r.Group, p)
-			err := send(ctx, b, r.Group, some)
+			err := repeatAfterTimeout(func() error { return send(ctx, b, r.Group, some) })
 			pl.Inspector.Node().Watcher().Announce(r.Group, p.Answered(err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)))
 			if err != nil {
 				return err
@@ -118,6 +118,17 @@ func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group
 		}
 	}
 	return nil
+}
+
+// repeatAfterTimeout repeats a write until the brokers have noticed a dead replica. Kafka 3 keeps a commit that has timed out in
+// its log, and serves it only after the next election. Each attempt takes offsets.commit.timeout.ms, by default five seconds.
+func repeatAfterTimeout(write func() error) error {
+	const attempts = 4
+	err := write()
+	for i := 1; i < attempts && errors.Is(err, kerr.RequestTimedOut); i++ {
+		err = write()
+	}
+	return err
 }
 
 // readBack returns nil only if the broker shows all changes. The argument failure is the result of the writes.
@@ -170,6 +181,8 @@ func refusalAtBroker(err error) (codes.Code, string) {
 	switch {
 	case is(kerr.GroupAuthorizationFailed):
 		return codes.PermissionDenied, "kcoord's account needs the right Read on the group to set offsets, and Delete to delete them"
+	case is(kerr.RequestTimedOut):
+		return codes.FailedPrecondition, "the commit has timed out, and may still take effect until the group commits again"
 	case is(kerr.TopicAuthorizationFailed):
 		return codes.PermissionDenied, "kcoord's account needs the right Read on the group's topics"
 	case is(kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.NonEmptyGroup, kerr.GroupSubscribedToTopic):

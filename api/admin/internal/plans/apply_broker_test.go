@@ -50,6 +50,7 @@ func TestPlanIsReadBack(t *testing.T) {
 		{kerr.UnknownMemberID, []int64{5, 6}, codes.FailedPrecondition, "nothing was changed: a member has joined"},
 		// These commits may still arrive.
 		{context.DeadlineExceeded, []int64{5, 6}, codes.Aborted, "lacks 2 of the 2 changes"},
+		{kerr.RequestTimedOut, []int64{5, 6}, codes.Aborted, "may still take effect"},
 		{kerr.CoordinatorNotAvailable, []int64{5, 6}, codes.Aborted, "lacks 2 of the 2 changes"},
 	} {
 		var b offsetsBroker
