@@ -100,7 +100,7 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 	if f.Trend, f.HasTrend = g.Change(); f.HasTrend {
 		f.TrendSince = timeOf(g.older.at)
 		f.Advance = float64(g.offsets-g.older.offsets) * 60_000 / float64(g.now-g.older.at)
-		f.MinutesOfLastPartition = g.minutesOfLastPartition()
+		f.MinutesOfSlowestPartition = g.minutesOfSlowestPartition()
 		f.TrendPause = float64(g.sample().pause-g.older.pause) / float64(g.now-g.older.at)
 	}
 	offsets, retained := e.OwnRetention, g.retainedSince

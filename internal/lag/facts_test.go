@@ -110,8 +110,8 @@ func TestLostSince(t *testing.T) {
 
 // TestCatchUp has a consumer that begins 3000 seconds behind.
 func TestCatchUp(t *testing.T) {
-	for _, tc := range []struct{ speed, otherSpeed, commitsEvery, doneAt int64 }{
-		{3, 3, 5, 1500}, {1, 1, 7, 0}, {1, 1, 100, 0}, {3, 2, 5, 3000}, {8, 1, 5, 0}, {8, 0, 5, 0},
+	for _, tc := range []struct{ members, speed, otherSpeed, commitsEvery, doneAt int64 }{
+		{1, 3, 3, 5, 1500}, {1, 1, 1, 7, 0}, {1, 1, 1, 100, 0}, {2, 3, 2, 5, 3000}, {1, 8, 2, 5, 750}, {2, 8, 2, 5, 0}, {1, 8, 1, 5, 0}, {1, 8, 0, 5, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := &Cache{}, &steadySource{began: time.Now()}
@@ -119,7 +119,7 @@ func TestCatchUp(t *testing.T) {
 				at := now - now%tc.commitsEvery
 				committed, offset := s.began.Add(time.Duration(at)*time.Second), 600+at*tc.speed
 				other := 600 + at*tc.otherSpeed
-				s.group = Scanned{ID: "g", Members: 1, Committed: committed, Offsets: []Offset{{"t", 0, offset, committed.UnixMilli()}, {"t", 1, other, committed.UnixMilli()}}}
+				s.group = Scanned{ID: "g", Members: int(tc.members), Committed: committed, Offsets: []Offset{{"t", 0, offset, committed.UnixMilli()}, {"t", 1, other, committed.UnixMilli()}}}
 				snapshot := c.Fresh(t.Context(), s)
 				g, _ := snapshot.Find(0, "g")
 				left, isKnown := diagnosis.CatchUp(new(snapshot.Facts(&g)), g.At())

@@ -30,8 +30,8 @@ func readPace(v *varints, base, records int64) (p pace) {
 	return p
 }
 
-// minutesOfLastPartition is described in diagnosis.Facts.
-func (g *Group) minutesOfLastPartition() (longest float64) {
+// minutesOfSlowestPartition is described in diagnosis.Facts.
+func (g *Group) minutesOfSlowestPartition() (longest float64) {
 	for p := range g.latePartitions {
 		gain := p.pace.older.records - p.records
 		if gain <= 0 {

@@ -195,3 +195,14 @@ func TestCatchUpNeedsProgress(t *testing.T) {
 		}
 	}
 }
+
+func TestNoSkipWhileCatchingUp(t *testing.T) {
+	for trend, isGaining := range map[int64]bool{-60: true, -1: false, 60: false} {
+		f := late()
+		f.Trend, f.Advance = trend, 120
+		text, _ := f.explainStuck(now)
+		if strings.Contains(text, "may only be busy") != isGaining || (SkipCommand(f, Stuck, now) == "") != isGaining {
+			t.Errorf("with a trend of %d: %s", trend, text)
+		}
+	}
+}

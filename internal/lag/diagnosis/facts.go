@@ -42,8 +42,8 @@ type Facts struct {
 	TrendSince time.Time
 	Arriving   int64   // records per minute, in the late partitions
 	Advance    float64 // of the committed offsets during the trend, in records per minute
-	// MinutesOfLastPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
-	MinutesOfLastPartition float64
+	// MinutesOfSlowestPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
+	MinutesOfSlowestPartition float64
 	// TrendPause is the growth of the time since the latest commit, as a share of the trend's span.
 	TrendPause float64
 

@@ -1,6 +1,9 @@
 package diagnosis
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // tolerance is the share of the arriving records by which a consumer may seem too slow.
 const tolerance = 0.1
@@ -66,11 +69,21 @@ func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	if gain <= tolerance*arriving || float64(f.Records) > gain*longest.Minutes() {
 		return 0, false
 	}
-	// If one partition needs much longer, the result depends on whether its consumer gets faster when the others are done.
 	const maxSkew = 3
-	minutes := float64(f.Records) / gain
-	if f.MinutesOfLastPartition > maxSkew*minutes {
+	minutes, slowest := float64(f.Records)/gain, f.MinutesOfSlowestPartition
+	switch {
+	case math.IsInf(slowest, 1):
 		return 0, false
+	case f.Members == 1: // it reads the slowest partition faster when the others are done
+	case slowest > maxSkew*minutes: // the result depends on which partitions share a consumer
+		return 0, false
+	default:
+		minutes = max(minutes, slowest)
 	}
-	return time.Duration(max(minutes, f.MinutesOfLastPartition) * float64(time.Minute)), true
+	return time.Duration(minutes * float64(time.Minute)), true
+}
+
+// isGaining reports whether consumers commit clearly more records than arrive.
+func (f *Facts) isGaining() bool {
+	return f.HasTrend && f.Advance > 0 && -float64(f.Trend) > tolerance*f.Advance
 }

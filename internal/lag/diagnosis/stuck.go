@@ -38,6 +38,9 @@ func (f *Facts) explainStuck(now time.Time) (text, command string) {
 	if p.Others > 0 {
 		text += ". The group is also stuck in " + count(int64(p.Others), "other partition")
 	}
+	if f.isGaining() { // librdkafka and Java's consumer read a backlog in large pieces of one partition
+		text += ". The group is catching up in other partitions, so the consumer may only be busy with those"
+	}
 	if p.firstRecord() > p.Offset {
 		text += fmt.Sprintf(". The next readable record has the offset %d", p.firstRecord())
 	}
@@ -51,7 +54,7 @@ func (p *Partition) firstRecord() int64 { return max(p.Offset, p.Record) }
 // The command needs a group without members.
 func SkipCommand(f *Facts, kind Kind, now time.Time) string {
 	p := &f.Slowest
-	if b, _ := f.blocker(now); kind != Stuck || b != nil || p.IsUnassigned || f.IsShare {
+	if b, _ := f.blocker(now); kind != Stuck || b != nil || p.IsUnassigned || f.IsShare || f.isGaining() {
 		return ""
 	}
 	return shell.Command("kcoord offsets reset %s --topic %s:%s --to-offset %s", f.Group, p.Topic, p.Number, p.firstRecord()+1)
