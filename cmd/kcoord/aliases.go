@@ -75,16 +75,9 @@ func asArgument(command *kong.Node, flag, value string) (argument string, ok boo
 	return "", false
 }
 
-// takesGroupsAsPattern reports whether some flags --group stand for the flag --pattern in a command.
-func takesGroupsAsPattern(command *kong.Node, groups int) bool {
-	if findFlag(command, "--pattern") == nil || findFlag(command, "--group") != nil {
-		return false
-	}
-	if len(command.Positional) == 0 {
-		return strings.HasPrefix(command.Path(), "groups ")
-	}
-	first := command.Positional[0]
-	return groups > 1 && first.Name == "group" && !first.IsCumulative()
+// takesGroupsAsPattern reports whether --group stands for the flag --pattern in a command.
+func takesGroupsAsPattern(command *kong.Node) bool {
+	return strings.HasPrefix(command.Path(), "groups ") && findFlag(command, "--pattern") != nil && findFlag(command, "--group") == nil
 }
 
 // describeParts are the flags with which kafka-consumer-groups selects a part of a description.

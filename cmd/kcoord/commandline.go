@@ -38,7 +38,7 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	if len(args) > 1 && (args[0] == "downgrade" || args[0] == "upgrade") && versionArgument.MatchString(args[1]) {
 		return nil, usererror.Errorf("%w: write kcoord %s --to %s", err, args[0], args[1])
 	}
-	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags(), line.checkDescribeParts()); err != nil {
+	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags(), line.checkDescribeParts(), line.checkOneGroup()); err != nil {
 		return nil, err
 	}
 	command := "kcoord"
@@ -98,16 +98,15 @@ func (l commandLine) lacksCommand() bool {
 
 // withAliasesAsArguments returns the command line with arguments in place of flags such as --group, if it has any.
 func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
-	isGroup := func(flag string) bool { return strings.HasPrefix(flag, "--group=") }
-	groups := len(l.flags) - len(slices.DeleteFunc(slices.Clone(l.flags), isGroup))
+	joinsPatterns := l.groupFlags() != nil && takesGroupsAsPattern(l.command)
 	var flags, first, patterns []string
 	for _, flag := range l.flags {
 		name, value, hasValue := strings.Cut(flag, "=")
 		argument, isAlias := asArgument(l.command, name, value)
 		switch {
-		case isGroup(flag) && takesGroupsAsPattern(l.command, groups):
+		case name == "--group" && hasValue && joinsPatterns:
 			patterns = append(patterns, regexp.QuoteMeta(value))
-		case name == "--pattern" && hasValue && groups > 0 && takesGroupsAsPattern(l.command, groups):
+		case name == "--pattern" && hasValue && joinsPatterns:
 			patterns = append(patterns, value)
 		case isAlias && hasValue:
 			first = append(first, argument)
@@ -115,13 +114,33 @@ func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
 			flags = append(flags, flag)
 		}
 	}
-	if patterns != nil && !findFlag(l.command, "--pattern").IsCumulative() {
-		patterns = []string{strings.Join(patterns, "|")}
-	}
-	for _, pattern := range patterns {
-		flags = append(flags, "--pattern="+pattern)
+	if patterns != nil {
+		flags = append(flags, "--pattern="+strings.Join(patterns, "|"))
 	}
 	return slices.Concat(l.path, flags, []string{"--"}, first, l.arguments), first != nil || patterns != nil
+}
+
+// groupFlags returns the values of the flags --group.
+func (l commandLine) groupFlags() (ids []string) {
+	for _, flag := range l.flags {
+		if id, ok := strings.CutPrefix(flag, "--group="); ok {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// checkOneGroup fails if a command that takes one group or patterns has got several groups. Patterns cannot simply replace
+// them, because an undo would then reverse one command, and not the latest change of each group.
+func (l commandLine) checkOneGroup() error {
+	ids := l.groupFlags()
+	if len(ids) < 2 || l.command.Path() != "offsets undo" && l.command.Path() != "offsets restore" {
+		return nil
+	}
+	for i, id := range ids {
+		ids[i] = regexp.QuoteMeta(id)
+	}
+	return usererror.Errorf("%s takes one group: run it for each, or make one plan with `%s`", l.command.Path(), shell.Command("--pattern %s", strings.Join(ids, "|")))
 }
 
 // checkAliasValues fails if a flag such as --group lacks its value. kong would call the flag unknown.

@@ -25,7 +25,7 @@ func TestUnnoticedReset(t *testing.T) {
 		offset++
 		subscribed.reset(100 - offset%100)
 		assigned.reset(offset)
-		out := run(t, n, "offsets", "undo", "--group", subscribed.id, "--group", assigned.id, "--since", since, "--force", "--dry-run")
+		out := run(t, n, "offsets", "undo", "--pattern", subscribed.id, "--pattern", assigned.id, "--since", since, "--force", "--dry-run")
 		if !strings.Contains(out, `these committed at the same time: "`+assigned.id) {
 			return errors.New(out)
 		}
@@ -59,7 +59,7 @@ func TestAccidentsOfManyGroups(t *testing.T) {
 	run(t, n, "offsets", "reset", first.id, second.id, "--all-topics", "--to-earliest", "--yes")
 	newer := newGroup(t, b, "many")
 	newer.consume(100)
-	out := run(t, n, "offsets", "restore", "--at", before, "--group", first.id, "--group", newer.id, "--dry-run")
+	out := run(t, n, "offsets", "restore", "--at", before, "--pattern", first.id, "--pattern", newer.id, "--dry-run")
 	rig.Expect(t, out, `first offsets after that time, so the plan does not change them: "`+newer.id)
 	repair("offsets", "restore", "--at", before)
 }

@@ -127,8 +127,8 @@ func TestBackup(t *testing.T) {
 	rig.MustRun(t, "backup", "restore", backup, "--data", n.Data())
 	n.Start()
 	g.expectChanges(n, "reset 100>20", "reset 20>10")
-	out := run(t, n, "offsets", "undo", "--group", g.id, "--group", own.id, "--since", savedAt, "--dry-run")
-	rig.Expect(t, out, `whose history has a gap .*"`+own.id)
+	out := run(t, n, "offsets", "undo", "--pattern", g.id, "--pattern", own.id, "--since", savedAt, "--dry-run")
+	rig.Expect(t, out, `some groups has a gap .*"`+own.id)
 	g.undoLatest(n, 20)
 	own.expectChanges(n, "reset 100>20"+byTool, "restored")
 }

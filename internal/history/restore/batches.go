@@ -140,17 +140,20 @@ func (b *Batch) mayBeUndo() bool {
 	return b.cause().by == history.Actor{} && !b.has(func(c GroupChange) bool { return !c.looksLikeUndo })
 }
 
-// mayContinue reports whether two batches may be parts of one command. It may be slow, or some changes may have lost their author.
+// mayContinue reports whether two batches may be parts of one command. It may be slow, it may have been repeated after a
+// failure, or some changes may have lost their author.
 func (b *Batch) mayContinue(other *Batch) bool {
 	pause := max(b.First().Sub(other.Last()), other.First().Sub(b.Last()))
 	isSlow := pause <= maxPause && b.cause() == other.cause()
-	isSplit := pause <= maxBatchPause && (b.mayHaveLost(other) || other.mayHaveLost(b))
-	return (isSlow || isSplit) && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
+	isSplit := pause <= maxBatchPause && (b.mayBeAuthorOf(other) || other.mayBeAuthorOf(b))
+	planned := b.Changes[0].By.Command.Groups
+	isRepeated := pause <= maxIncident && planned == other.Changes[0].By.Command.Groups && len(b.groups)+len(other.groups) <= int(planned)
+	return (isSlow || isSplit || isRepeated) && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
 }
 
-// mayHaveLost reports whether one of kcoord's commands may have made changes that have no author. A failover or a timeout of the
+// mayBeAuthorOf reports whether one of kcoord's commands may have made changes that have no author. A failover or a timeout of the
 // broker loses the authors of the requests in flight.
-func (b *Batch) mayHaveLost(other *Batch) bool {
+func (b *Batch) mayBeAuthorOf(other *Batch) bool {
 	own, first := b.Changes[0], other.Changes[0]
 	isAnonymous := first.Source != history.Coordinated && first.By == history.Actor{} && !first.Presumed.IsMember()
 	return b.IsExact() && len(b.groups) < int(own.By.Command.Groups) && isAnonymous && own.isRemoval() == first.isRemoval()

@@ -20,6 +20,7 @@ func parseChanges(text string) (changes []GroupChange) {
 		"repair": {Kind: history.Reset, Detail: history.RestoredTo + "noon", By: history.Actor{Command: history.Command{ID: 3, Groups: 2}}},
 		"expiry": {Kind: history.GroupExpired},
 		"many":   {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 1, Groups: 9}}},
+		"again":  {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 4, Groups: 9}}},
 		"one":    {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 2, Groups: 1}}},
 	}
 	for word := range strings.FieldsSeq(text) {
@@ -41,6 +42,8 @@ func TestChooseLatest(t *testing.T) {
 		"a@0:many x@1000:one":                       "[a], 0 nearby",
 		"a@0:many b@1:many a@5000:repair":           "was a restore",
 		"a@0:many b@1:many a@5000:back":             "[a b], 0 nearby, 0 later",
+		"a@0:many b@360000:again":                   "[b], 1 nearby",
+		"a@0:many a@360000:again":                   "[a], 0 nearby",
 		"a@0:one":                                   "[a], 0 nearby",
 		"x@0:log a@1000:log b@1100:log y@2100:log":  "[a b], 2 nearby",
 		"a@0:log x@10:log a@20:log b@30:log":        "[a b], 0 nearby",
@@ -90,6 +93,7 @@ func TestUndoChosenDoesOnlyTheRest(t *testing.T) {
 		"; 60 reset@broker a:90>5; 80 sample a:>90":       "5, changed again",
 		"; 60 reset@broker a:90>5; 80 reset@check a:5>90": "5",
 		"; 60 undo@op a:90>5; 80 reset@check a:5>90":      "done",
+		"; 60 reset@broker a:90>5; 80 sample a:>30":       "done",
 		"; 60 reset@op a:90>70":                           "5, changed again",
 		"; 60 reset@op a:90>70; 80 undo@op a:70>90":       "5",
 	} {

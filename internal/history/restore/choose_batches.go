@@ -11,7 +11,7 @@ import (
 // Choice says which batches an undo of many groups reverses. It is zero if the history has none. The oldest batches come first.
 type Choice struct {
 	Batches []*Batch
-	// Nearby has single changes that may belong to the chosen batch, and Later has the other batches since. Neither is reversed.
+	// Nearby has changes that may belong to the chosen batch, and Later has the other batches since. Neither is reversed.
 	Nearby, Later []*Batch
 
 	// Unclear says why the operator must choose among Candidates. The other fields are zero then.

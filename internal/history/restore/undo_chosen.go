@@ -22,10 +22,11 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 		for p, m := range c.moves {
 			switch f := fates[p]; {
 			case !isSelected(p):
-			case isChosen && (f == nil || f.isUndone || f.hasCaughtUp(m.Before.Offset)):
+			case isChosen && (f == nil || f.isUndone || f.confirmsReturn(m.Before.Offset) || f.hasCaughtUp(m.Before.Offset)):
 				fates[p] = &fate{Change: m}
 			case isChosen:
 				f.After, f.between, f.isChangedAgain = m.After, append(f.between, m.Before.Offset), false
+				f.mayHaveReturned = false
 			case f != nil:
 				f.follow(c, m)
 			}
@@ -39,8 +40,7 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 		if !has {
 			now = history.None
 		}
-		isBack := f.isChangedAgain && now == f.Before.Offset
-		if !f.isUndone && !isBack {
+		if !f.isUndone && !f.confirmsReturn(now) {
 			merged.moves[p] = f.Change
 		}
 	}
@@ -58,6 +58,12 @@ type fate struct {
 	history.Change
 	between                  []int64 // the offsets between several chosen changes
 	isUndone, isChangedAgain bool
+	mayHaveReturned          bool // the latest change went back to Before, but the coordinator may not serve it
+}
+
+// confirmsReturn reports whether the current offset shows that the coordinator has served the return.
+func (f *fate) confirmsReturn(now int64) bool {
+	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }
 
 // hasCaughtUp reports whether the change went back, and consumers at an offset have read those records again.
@@ -72,7 +78,7 @@ func (f *fate) follow(later *change, m history.Change) {
 	isConfirmed := later.Source == history.Coordinated || later.By != history.Actor{} || later.Sender().IsMember()
 	switch {
 	case m.After.Offset == f.Before.Offset && !isConfirmed:
-		f.isChangedAgain = true
+		f.isChangedAgain, f.mayHaveReturned = true, true
 	case m.After.Offset == f.Before.Offset:
 		f.isUndone, f.isChangedAgain = true, false
 	case later.Standing == history.Ordinary, later.Sender().IsMember():
@@ -85,6 +91,6 @@ func (f *fate) follow(later *change, m history.Change) {
 	case isUndo && !f.isChangedAgain: // the log no longer had the old offset
 		f.isUndone = true
 	default:
-		f.isChangedAgain = true
+		f.isChangedAgain, f.mayHaveReturned = true, false
 	}
 }

@@ -78,7 +78,7 @@ func warnOfGaps(gapEnds map[string]time.Time, first *restore.Batch, chosen map[s
 		return nil
 	}
 	slices.Sort(ids)
-	return []string{fmt.Sprintf("the plan may lack groups whose history has a gap since, for example from a restored backup (%s): %s", groupNames(ids), compareAdvice(first.First()))}
+	return []string{fmt.Sprintf("the history of some groups has a gap (%s), so the plan may lack their changes: %s", groupNames(ids), compareAdvice(first.First()))}
 }
 
 // compareAdvice has the command that shows the offsets just before a time.
@@ -148,17 +148,20 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 func choiceWarnings(req *RestoreMany, c restore.Choice) (warnings []string) {
 	name := func(batches []*restore.Batch) string {
 		return table.List(batches, len(batches), 5, func(b *restore.Batch) string {
-			return fmt.Sprintf("%q at %s", b.Changes[0].Group, inspect.FormatEventTime(b.First()))
+			return fmt.Sprintf("%s at %s", groupNames(b.Groups()), inspect.FormatEventTime(b.First()))
 		})
 	}
 	if req.Since.IsZero() && len(c.Batches) == 1 && !c.Batches[0].IsExact() {
 		warnings = append(warnings, "only their times suggest that these changes belong to one command: check the groups, or choose the changes with --since and --until")
 	}
 	if len(c.Nearby) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the plan leaves out changes that may belong to the same command (%s): to include them, use --since", name(c.Nearby)))
+		since := slices.MinFunc([]time.Time{c.Nearby[0].First(), c.Batches[0].First()}, time.Time.Compare)
+		warnings = append(warnings, fmt.Sprintf("the plan leaves out changes that may belong to the same command (%s): to include them, add --since %s",
+			name(c.Nearby), inspect.FormatEventTime(since)))
 	}
 	if len(c.Later) > 0 {
-		warnings = append(warnings, fmt.Sprintf("single groups have had other changes since (%s): to reverse those too, use --since", name(c.Later)))
+		warnings = append(warnings, fmt.Sprintf("the plan does not reverse later changes of single groups (%s): to include them, add --since %s",
+			name(c.Later), inspect.FormatEventTime(c.Batches[0].First())))
 	}
 	return warnings
 }

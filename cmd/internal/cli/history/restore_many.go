@@ -59,7 +59,8 @@ func (f *restoreFlags) restoreMany(ctx context.Context, a *cli.AdminFlags, req *
 	case err != nil:
 		return err
 	case len(m.plans)+len(m.failures)+m.unchanged == 0:
-		return usererror.Errorf("no group has any of the selected offsets, or had them at that time")
+		cli.PrintWarnings(m.warnings)
+		return usererror.Errorf("no group had any of the selected offsets at that time")
 	}
 	if err := m.print(a, req.GetEach().GetAtMs()); err != nil {
 		return err
@@ -70,7 +71,7 @@ func (f *restoreFlags) restoreMany(ctx context.Context, a *cli.AdminFlags, req *
 	}
 	if len(m.plans) == 0 {
 		if len(m.reverses) > 0 && refusal == nil {
-			cli.PrintWarnings([]string{"to undo an earlier change, find it with `kcoord groups events`, and choose it with --event or --since"})
+			cli.PrintWarnings([]string{"to undo another change, find it with `kcoord groups events`, and choose it with --event or --since"})
 		}
 		return cmp.Or(a.PrintNote("Nothing was changed."), refusal)
 	}
