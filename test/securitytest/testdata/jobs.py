@@ -30,12 +30,13 @@ def consume(name, source, subscription, protocol, settings, process):
 
 
 def commit(consumer, offsets):
-    """Retries after a lost connection, which librdkafka leaves to the application."""
+    """Retries after a lost connection or an election, which librdkafka leaves to the application."""
+    elections = (KafkaError.COORDINATOR_LOAD_IN_PROGRESS, KafkaError.NOT_COORDINATOR)
     while True:
         try:
             return consumer.commit(offsets=offsets, asynchronous=False)
         except KafkaException as e:
-            if e.args[0].code() not in (KafkaError._TRANSPORT, KafkaError._WAIT_COORD):
+            if e.args[0].code() not in (KafkaError._TRANSPORT, KafkaError._WAIT_COORD, *elections):
                 raise
 
 
