@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"cmp"
 	"flag"
 	"slices"
 	"strings"
@@ -11,10 +12,11 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/test/conform/scenario"
 	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // The defaults are the lowest version of all, and the lowest one that Kafka 4.4 can start with.
-var versions = flag.String("versions", "0.8.0,3.3", "values of metadata.version for TestOlderVersions, separated by commas")
+var versions = flag.String("versions", "", "values of metadata.version for TestOlderVersions, separated by commas")
 
 // olderDifferences lists how kcoord differs from the transcripts below a metadata.version. The transcripts are from
 // 4.4-IV2. If several entries apply to a scenario, the last one counts.
@@ -102,7 +104,7 @@ var olderDifferences = []struct {
 
 func TestOlderVersions(t *testing.T) {
 	t.Parallel()
-	for version := range strings.SplitSeq(*versions, ",") {
+	for version := range strings.SplitSeq(cmp.Or(*versions, slow.Pick("3.3", "0.8.0,3.3")), ",") {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			s := devSuite(t, func(t *testing.T) scenario.Target {

@@ -18,6 +18,16 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
+const (
+	groupTool   = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
+	groupsTool  = "org.apache.kafka.tools.GroupsCommand"
+	configTool  = "org.apache.kafka.tools.ConfigCommand"
+	offsetTool  = "org.apache.kafka.tools.GetOffsetShell"
+	versionTool = "org.apache.kafka.tools.BrokerApiVersionsCommand"
+	consoleTool = "org.apache.kafka.tools.consumer.ConsoleConsumer"
+	clusterTool = "org.apache.kafka.tools.ClusterTool"
+)
+
 func TestMain(m *testing.M) { rig.Main(m) }
 
 // sharedBrokers returns the brokers, and a second listener of each one that advertises the address of a sidecar.

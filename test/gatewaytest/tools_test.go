@@ -1,4 +1,4 @@
-//go:build kafka
+//go:build kafka && full
 
 package gatewaytest
 
@@ -13,16 +13,6 @@ import (
 
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 	"github.com/kcoord/kcoord/test/helpers/rig"
-)
-
-const (
-	groupTool   = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
-	groupsTool  = "org.apache.kafka.tools.GroupsCommand"
-	configTool  = "org.apache.kafka.tools.ConfigCommand"
-	offsetTool  = "org.apache.kafka.tools.GetOffsetShell"
-	versionTool = "org.apache.kafka.tools.BrokerApiVersionsCommand"
-	consoleTool = "org.apache.kafka.tools.consumer.ConsoleConsumer"
-	clusterTool = "org.apache.kafka.tools.ClusterTool"
 )
 
 // tool runs one of Kafka's command line tools against kcoord. Its output must not contain a broker's own address.
