@@ -15,7 +15,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/storage/pebblelog"
-	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
 // openDefaultLog returns a log in memory with the sizes that kcoord serve uses.
@@ -29,8 +28,7 @@ func openDefaultLog(t *testing.T, fs vfs.FS, dir string) *pebblelog.Backend {
 // TestRowsOfManyGroups lets each group commit once a second, with the mirror and the history. Few offsets may become rows of
 // the key table, and a crash must lose none.
 func TestRowsOfManyGroups(t *testing.T) {
-	const partitions, rounds, mostRows = 10, 4, 0.2
-	groups := slow.Pick(4000, 20_000)
+	const groups, partitions, rounds, mostRows = 20_000, 10, 4, 0.2
 	synctest.Test(t, func(t *testing.T) {
 		broker := openTest(t, openDefaultLog(t, vfs.NewMem(), "data"))
 		defer broker.Close()
@@ -45,7 +43,7 @@ func TestRowsOfManyGroups(t *testing.T) {
 		n, err := Open(o)
 		noError(t, err)
 		defer n.Close()
-		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: groups / 80})
+		n.ConfigureMirror(MirrorConfig{Enabled: true, Interval: time.Second, Rate: 250})
 
 		rng, round := rand.New(rand.NewPCG(1, 0)), 0
 		offsets := make([][partitions]int64, groups)
@@ -82,7 +80,7 @@ func TestRowsOfManyGroups(t *testing.T) {
 			before := log.Stats()
 			run(rounds, shape.isSent)
 			after := log.Stats()
-			rows := float64(after.Rows-before.Rows) / float64(groups*rounds)
+			rows := float64(after.Rows-before.Rows) / (groups * rounds)
 			t.Logf("%s: %.3f rows for a commit", shape.name, rows)
 			if rows > mostRows || after.Tail > before.Tail*5/4 {
 				t.Errorf("%s: %.2f rows for a commit, while the tail went from %d to %d bytes", shape.name, rows, before.Tail, after.Tail)
