@@ -17,7 +17,7 @@ func init() {
 }
 
 // developmentVersion names the builds of a checkout that lead to the next release.
-const developmentVersion = "0.5.0-dev"
+const developmentVersion = "0.6.0-dev"
 
 // pseudoVersion matches the version that Go gives to a commit without a tag.
 var pseudoVersion = regexp.MustCompile(`\d{14}-[0-9a-f]{12}(\+dirty)?$`)

@@ -5,7 +5,8 @@
 //
 //	go-api.gz      exported Go names, and the fields and methods of the internal types in their signatures
 //	*.txt          flags, settings, protos, metrics, JSON fields and exit codes, one promise per line
-//	*.zip          data folders that the release wrote; moves.zip also has a backup, and watch.zip is from kcoord watch
+//	*.zip          data folders that the release wrote; moves.zip also has a backup, watch.zip is from kcoord watch,
+//	               and samples.zip has samples of logs
 //
 // If a promise is broken, restore the name or leave an alias. Never edit a release's files. Additions pass, but
 // testdata/unreleased.txt must list each exported Go name that no release has. Review that list before a release.

@@ -19,7 +19,7 @@ import (
 // stays open across each change of the release.
 func TestGoBack(t *testing.T) {
 	settings := rig.Settings{"transaction.offset.commit.legacy": "allow"}
-	for _, commit := range []string{latestRelease, releaseWithoutWatch} {
+	for _, commit := range []string{latestRelease, releaseWithoutLogSamples, releaseWithoutWatch} {
 		release := rig.BuildRelease(t, commit)
 		t.Run(commit+"/alone", func(t *testing.T) {
 			b := rig.Kafka(t)

@@ -17,16 +17,17 @@ import (
 
 // These releases are commits in git's history.
 const (
-	latestRelease         = "d29c39da"
-	releaseWithoutWatch   = "e65fcdbe"
-	releaseWithoutHistory = "3e8f25a"
+	latestRelease            = "69387ceb"
+	releaseWithoutLogSamples = "d29c39da"
+	releaseWithoutWatch      = "e65fcdbe"
+	releaseWithoutHistory    = "3e8f25a"
 )
 
 // TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
 // Its offsets go back, so the leader writes history records if its build has them. The other build must keep these.
 func TestMixedQuorum(t *testing.T) {
-	for _, commit := range []string{latestRelease, releaseWithoutWatch, releaseWithoutHistory} {
+	for _, commit := range []string{latestRelease, releaseWithoutLogSamples, releaseWithoutWatch, releaseWithoutHistory} {
 		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, rig.BuildRelease(t, commit), commit != releaseWithoutHistory) })
 	}
 }
