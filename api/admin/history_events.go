@@ -17,14 +17,16 @@ var sourceNames = map[history.Source]string{history.BrokerLog: "log", history.Br
 
 // eventKinds parses the names of kinds. No names stand for all kinds.
 func eventKinds(names, optional []string) (kinds []history.Kind, err error) {
-	known := slices.DeleteFunc(slices.Clone(inspect.EventKindNames), func(name string) bool { return name == "" })
+	var known []string
+	for _, kind := range history.KindsOf() {
+		name := kind.Name()
+		known = append(known, name)
+		if len(names) == 0 || slices.Contains(names, name) || slices.Contains(optional, name) {
+			kinds = append(kinds, kind)
+		}
+	}
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
 		return nil, status.Errorf(codes.InvalidArgument, "%.40q is not a kind of event: use one of %v", names[i], known)
-	}
-	for kind, name := range inspect.EventKindNames {
-		if name != "" && (len(names) == 0 || slices.Contains(names, name) || slices.Contains(optional, name)) {
-			kinds = append(kinds, history.Kind(kind))
-		}
 	}
 	return kinds, nil
 }
@@ -75,10 +77,7 @@ func thinSamples(events []history.Event, samples, keep int) (kept []history.Even
 
 // groupEvent converts an event to its protobuf message.
 func groupEvent(e history.Event) *adminpb.GroupEvent {
-	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: "unknown", By: eventActor(e.By), Detail: validText(e.Detail), Count: int32(max(e.Count, 1))}
-	if int(e.Kind) < len(inspect.EventKindNames) {
-		out.Kind = inspect.EventKindNames[e.Kind]
-	}
+	out := &adminpb.GroupEvent{AtMs: e.At.UnixMilli(), Kind: cmp.Or(e.Kind.Name(), "unknown"), By: eventActor(e.By), Detail: validText(e.Detail), Count: int32(max(e.Count, 1))}
 	if e.EndsLostTime() && !e.Since.IsZero() {
 		out.Detail = "the history lacks the time since " + inspect.FormatEventTime(e.Since)
 	}

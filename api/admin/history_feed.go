@@ -66,7 +66,7 @@ func pauseWarnings(n *coordinator.Node, q history.Query) (warnings []string, _ e
 	pauses, err := n.HistoryPauses()
 	for _, p := range pauses {
 		if q.Overlaps(p.Since, p.At) {
-			warnings = append(warnings, fmt.Sprintf("%s from %s to %s", history.WasOff, inspect.FormatEventTime(p.Since), inspect.FormatEventTime(p.At)))
+			warnings = append(warnings, fmt.Sprintf("%s from %s to %s", history.WasOff.Phrase(), inspect.FormatEventTime(p.Since), inspect.FormatEventTime(p.At)))
 		}
 	}
 	return warnings, err

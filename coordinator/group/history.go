@@ -69,7 +69,7 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	case DeleteOffsets:
 		ev.By, isOfGroup = r.By, false
 	case DeleteTopicOffsets:
-		ev.Detail, isOfGroup = history.TopicDeleted, false
+		ev.Detail, isOfGroup = history.TopicDeleted.Phrase(), false
 	default:
 		isOfGroup = false
 	}

@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -158,7 +157,7 @@ func (m *Machine) rememberMarker(r Marker, out *output) {
 			ev.By.MemberID, ev.By.Generation = "", 0
 		}
 		if ev.By.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID); ev.By.TransactionalID == "" {
-			ev.Detail = fmt.Sprintf("a transaction of producer %d", r.Producer)
+			ev.Detail = history.TransactionDetail(r.Producer)
 		}
 		m.writeCommit(id, ev, out)
 	}

@@ -41,7 +41,7 @@ func checkMistakes(fail func(string, ...any), seed uint64) {
 	if len(found) == 0 || !s.isProvable() {
 		return
 	}
-	undo := SetOffsets{Group: "g", By: history.Actor{User: "alice"}, Detail: history.Undone}
+	undo := SetOffsets{Group: "g", By: history.Actor{User: "alice"}, Detail: history.Undone.Phrase()}
 	plan := restore.UndoAt(s.events(), found[0].Reverses.At, s.current())
 	for p, target := range plan.Targets {
 		undo.Changes = append(undo.Changes, OffsetChange{Topic: "t", Partition: p.Number, Expected: s.stored(p.Number), New: target.Offset})

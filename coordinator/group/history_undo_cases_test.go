@@ -90,7 +90,7 @@ func (s *story) play(words []string) {
 	case "reset", "undo":
 		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: s.offsets(words[1])[0]}}}
 		if words[0] == "undo" {
-			r.Detail = history.Undone
+			r.Detail = history.Undone.Phrase()
 		}
 		s.ask(r)
 	case "start":

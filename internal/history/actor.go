@@ -6,30 +6,6 @@ import (
 	"strings"
 )
 
-// TopicDeleted is the Detail of offsets that were deleted together with their topic.
-const TopicDeleted = "the topic was deleted"
-
-// Undone is the Detail of the change that an undo makes.
-const Undone = "undo"
-
-// GroupRestored is the Detail of the change that brings a deleted group back.
-const GroupRestored = "restore of the group"
-
-// RestoredTo begins the Detail of the change that brings back the offsets of a time. That time follows.
-const RestoredTo = "restore to "
-
-// MayHaveExpired is the Detail of a deletion at the broker that cannot be told from an expiry.
-const MayHaveExpired = "or expired"
-
-// LostAtBroker is the Detail of the change that a truncation of __consumer_offsets makes.
-const LostAtBroker = "the brokers have lost the latest commits"
-
-// NotInLog is the Detail of a change that a broker's coordinator shows, but its log does not.
-const NotInLog = "__consumer_offsets has no record of this change"
-
-// LogDeleted is the Detail of a deletion that the brokers make when they lose their log.
-const LogDeleted = "__consumer_offsets was deleted"
-
 // AnyMember is the MemberID of Event.Presumed if the group had members, but none is known to have had the partitions.
 const AnyMember = "?"
 

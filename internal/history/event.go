@@ -5,45 +5,6 @@ import (
 	"time"
 )
 
-// Kind is the kind of an Event. The values are stored, so they never change.
-type Kind uint8
-
-// The events of a group.
-const (
-	// Progress is a sample of ordinary commits. All other events are exact.
-	Progress Kind = iota + 1
-	// Reset is a change by an operator or a tool, in any direction.
-	Reset
-	// Rewind is a consumer's commit that moves offsets back.
-	Rewind
-	OffsetsDeleted
-	OffsetsExpired
-	GroupDeleted
-	GroupExpired
-	// Taken and GivenBack are moves between the broker and kcoord.
-	Taken
-	GivenBack
-	Rebalanced
-	// CommitRefused is a transactional commit that the group has refused.
-	CommitRefused
-	// Committed is an unusual commit that moves no offset back: see Habit. Readers judge it, and never show this kind.
-	Committed
-	// Restored ends a time that the history has lost, because the log was restored or recovered.
-	Restored
-	// Jump and SingleCommit are never stored. They are results of restore.Judge.
-	Jump
-	SingleCommit
-	// Gap ends a time whose commits compaction had removed from the broker's log before kcoord read them.
-	Gap
-)
-
-// The events of a transactional id. Txn.Rule tells them apart further.
-const (
-	// ProducerStarted gives a client a producer id or an epoch.
-	ProducerStarted Kind = iota + 32
-	ProducerEvent
-)
-
 // None is the offset of a partition without a committed offset.
 const None = -1
 
@@ -52,7 +13,8 @@ type Event struct {
 	At   time.Time // in whole milliseconds
 	Kind Kind
 	By   Actor
-	// Detail says more about the cause, in a few words: "undo", "the topic was deleted", "ILLEGAL_GENERATION".
+	// Detail says more about the cause, in a few words: "undo", "the topic was deleted", "ILLEGAL_GENERATION". It is for people:
+	// decisions use Origin and Verdict.
 	Detail string
 	// Count is the number of equal events that this one stands for. At is the time of the latest one. 0 means 1.
 	Count     int
@@ -71,7 +33,8 @@ type Event struct {
 	// Starts has log starts that an earlier commit has passed. Such an event has the kind Committed, and no changes.
 	// restore.Judge moves them to the Jump.
 	Starts []LogStart
-	// Doubt and Standing are never stored. They are results of restore.Judge.
+	// Verdict, Doubt and Standing are never stored. They are results of restore.Judge.
+	Verdict  Verdict
 	Doubt    Doubt
 	Standing Standing
 }

@@ -54,11 +54,11 @@ func HintOf(e *Event) Hint {
 	case Reset, Rewind:
 		return MayBeReset
 	case Committed:
-		if len(e.Starts) > 0 || !e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump) {
+		if len(e.Starts) > 0 || (!e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump)) {
 			return MayBeReset
 		}
 	case OffsetsDeleted, GroupDeleted:
-		if e.Detail != TopicDeleted && len(e.Changes) > 0 {
+		if e.Origin() != TopicDeleted && len(e.Changes) > 0 {
 			return MayBeReset
 		}
 	case OffsetsExpired, GroupExpired:

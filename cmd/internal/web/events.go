@@ -10,15 +10,6 @@ import (
 	"github.com/kcoord/kcoord/internal/history"
 )
 
-var (
-	undoableKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired"}
-	offsetKinds   = append([]string{"taken", "given-back"}, undoableKinds...)
-	memberKinds   = []string{"rebalanced", "commit-refused"}
-	// The leader of a quorum may lack these kinds during an upgrade.
-	optionalUndoableKinds = []string{"jump"}
-	optionalOffsetKinds   = append([]string{"single-commit", "restored", "gap"}, optionalUndoableKinds...)
-)
-
 // event is an event of a group, with the words that describe it.
 type event struct{ *adminpb.GroupEvent }
 
@@ -29,13 +20,19 @@ func newestFirst(events []*adminpb.GroupEvent) (all []event) {
 	return all
 }
 
+func (e event) kind() history.Kind { return history.KindNamed(e.GetKind()) }
+
+func (e event) origin() history.Origin {
+	return history.OriginOf(e.kind(), e.GetBy() != nil, e.GetDetail())
+}
+
 // IsUndoable reports whether the history has the offsets from before the event.
 func (e event) IsUndoable() bool {
-	return slices.Contains(undoableKinds, e.GetKind()) || slices.Contains(optionalUndoableKinds, e.GetKind())
+	return e.kind().Class() == history.OffsetChanges && e.kind() != history.SingleCommit
 }
 
 // IsWork reports whether the consumers may have read the records that the event has passed. No banner or advice rests on it.
-func (e event) IsWork() bool { return e.GetSuspected() || e.GetDetail() == history.NewerAtBroker }
+func (e event) IsWork() bool { return e.GetSuspected() || e.origin() == history.NewerAtBroker }
 
 // Tone returns the color of the event's label.
 func (e event) Tone() string {
@@ -50,7 +47,7 @@ func (e event) EndsGroup() bool { return strings.HasPrefix(e.GetKind(), "group-"
 
 // Label returns the kind in one or two words.
 func (e event) Label() string {
-	if e.GetDetail() == history.Undone {
+	if e.origin() == history.Undone {
 		return "undo"
 	}
 	return strings.ReplaceAll(e.GetKind(), "-", " ")
@@ -58,7 +55,7 @@ func (e event) Label() string {
 
 // Headline returns the beginning of a sentence about an event that can be undone.
 func (e event) Headline() string {
-	if e.GetDetail() == history.Undone {
+	if e.origin() == history.Undone {
 		return "A change of offsets was undone"
 	}
 	return map[string]string{
@@ -72,8 +69,7 @@ func (e event) Who() string {
 	switch {
 	case e.GetBy() != nil || e.Source == nil:
 		return actor(e.GetBy())
-	case e.GetRebalance() != nil, strings.HasSuffix(e.GetKind(), "-expired"), e.GetKind() == "gap",
-		e.GetDetail() == history.TopicDeleted, e.GetDetail() == history.LostAtBroker:
+	case e.GetRebalance() != nil, !e.origin().IsByClient():
 		return ""
 	}
 	return "an unknown client"
@@ -141,7 +137,7 @@ func (e event) What() string {
 		add(e.GetDetail() != "", "%s", e.GetDetail())
 	default:
 		add(e.GetSuspected(), "%s", e.GetDetail())
-		add(!e.GetSuspected() && e.GetDetail() != "" && e.GetDetail() != history.Undone, "Cause: %s", e.GetDetail())
+		add(!e.GetSuspected() && e.GetDetail() != "" && e.origin() != history.Undone, "Cause: %s", e.GetDetail())
 	}
 	add(e.GetSource() == "poll" && e.GetKind() != "gap", "kcoord saw this in a poll, so it may have happened earlier")
 	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
@@ -151,15 +147,15 @@ func (e event) What() string {
 // effect describes the change of the offsets. A move keeps them, although its changes lack the broker's side.
 func (e event) effect() string {
 	offsets := count(len(e.GetChanges()), "offset")
-	switch kind := e.GetKind(); {
-	case kind == "taken":
+	switch {
+	case e.kind() == history.Taken:
 		return "kcoord took the group from the broker, with its " + offsets
-	case kind == "given-back" && e.GetDetail() == "":
+	case e.origin() == history.HandedOver:
 		return "kcoord gave the group back to the broker, with its " + offsets
-	case kind == "given-back":
+	case e.origin() == history.Discarded:
 		return "The group stays at the broker, with the offsets that it has there"
 	}
-	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && e.GetDetail() != history.Undone)
+	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && e.origin() != history.Undone)
 }
 
 // summarize says how far some offsets have moved. Only a reset is known to skip the records that it passes.

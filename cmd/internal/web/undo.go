@@ -24,7 +24,7 @@ type undo struct {
 // loadUndo asks for the plan of the command that reverses a change.
 func (g *groupView) loadUndo(ctx context.Context, change event) *undo {
 	u := &undo{event: change, RestoresGroup: g.IsGone() && change.EndsGroup()}
-	if change.GetDetail() == history.Undone { // the command would repeat the mistake
+	if change.origin() == history.Undone { // the command would repeat the mistake
 		return u
 	}
 	req := &adminpb.PlanRestoreRequest{Group: g.ID, Broker: true, AllowMembers: true, Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}

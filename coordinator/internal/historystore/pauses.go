@@ -57,7 +57,7 @@ func (k *Keeper) Pauses() (gaps []history.Event, _ error) {
 		return nil, err
 	}
 	for _, p := range k.recording.applyTo(stored) {
-		gap := history.Event{Kind: history.Gap, Detail: history.WasOff, Since: time.UnixMilli(p.since), At: time.UnixMilli(p.until)}
+		gap := history.Event{Kind: history.Gap, Detail: history.WasOff.Phrase(), Since: time.UnixMilli(p.since), At: time.UnixMilli(p.until)}
 		if p.until == 0 {
 			gap.At = time.Now()
 		}

@@ -35,7 +35,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	case group.TxnCommit: // its transaction is ongoing
 		return diskspace.Scarce
 	case group.SetOffsets:
-		if r.Detail != history.NewerAtBroker { // a restored group could not even be read or deleted without it
+		origin := history.OriginOf(history.Reset, r.By != history.Actor{}, r.Detail)
+		if origin != history.NewerAtBroker { // a restored group could not even be read or deleted without it
 			return diskspace.Full
 		}
 		return diskspace.Blocked

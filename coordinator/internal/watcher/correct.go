@@ -40,7 +40,7 @@ func (s *session) correct(ctx context.Context, c *comparison) {
 		if e.IsCommit {
 			e.Source = sourcePoll
 		} else {
-			e.Detail = history.NotInLog
+			e.Detail = history.NotInLog.Phrase()
 		}
 	}
 	s.finish(&st)
@@ -126,7 +126,7 @@ func (s *session) loseAll() {
 			st.apply()
 			for i := range st.events {
 				e := &st.events[i]
-				e.Since, e.Detail, e.idleSince, e.note = max(st.previous, g.askedAt).time(), history.LogDeleted, 0, nil
+				e.Since, e.Detail, e.idleSince, e.note = max(st.previous, g.askedAt).time(), history.LogDeleted.Phrase(), 0, nil
 			}
 			s.finish(&st)
 		}

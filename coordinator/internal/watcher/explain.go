@@ -40,7 +40,7 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 	case len(d.Changes) == 0: // the broker removes such groups by itself
 		d.Kind, d.Detail = history.GroupExpired, "or deleted: it had no offsets"
 	case !slices.ContainsFunc(d.Changes, func(c history.Change) bool { return !s.isTopicDeleted(ctx, c, d.At) }):
-		d.Kind, d.Detail = history.OffsetsDeleted, history.TopicDeleted
+		d.Kind, d.Detail = history.OffsetsDeleted, history.TopicDeleted.Phrase()
 	case d.idleSince <= 0:
 	default:
 		s.explainExpiry(ctx, d)
@@ -55,7 +55,7 @@ func (s *session) explainExpiry(ctx context.Context, d *draft) {
 	}
 	switch retention := s.findRetention(ctx); {
 	case retention == 0 && idle >= minRetention:
-		d.Detail = history.MayHaveExpired
+		d.Detail = history.MayHaveExpired.Phrase()
 	case retention == 0 || idle < retention:
 	case d.Kind == history.GroupDeleted:
 		d.Kind = history.GroupExpired

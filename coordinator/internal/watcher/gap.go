@@ -178,7 +178,7 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 		changes = append(changes, history.Change{Topic: t.name, Partition: o.partition, Before: o.position(own.id), After: kept.position(t.id)})
 		*o, own.id = *kept, cmp.Or(t.id, own.id)
 	}
-	e := history.Event{Kind: history.Reset, Detail: history.LostAtBroker, Changes: merged(changes)}
+	e := history.Event{Kind: history.Reset, Detail: history.LostAtBroker.Phrase(), Changes: merged(changes)}
 	if len(e.Changes) == 0 {
 		return
 	}

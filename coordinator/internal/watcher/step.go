@@ -2,7 +2,6 @@ package watcher
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -288,7 +287,7 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 		e.Kind = history.Rewind
 	}
 	if s.isOfTxn {
-		e.Detail = fmt.Sprintf("a transaction of producer %d", s.producer)
+		e.Detail = history.TransactionDetail(s.producer)
 	}
 	if d := s.emit(e); !isExact && !isPlan {
 		d.note = nil

@@ -23,19 +23,16 @@ type GroupChange struct {
 	looksLikeUndo bool // it exactly reverses the group's previous change
 }
 
-// repairs are the details of the changes that are no accidents.
-var repairs = []string{history.Undone, history.GroupRestored, history.NewerAtBroker}
-
-// ChangesOf returns the changes of a group, except repairs and the ordinary work of consumers. It needs the result of Judge.
+// ChangesOf returns the changes of a group, except undos and the ordinary work of consumers. It needs the result of Judge.
 func ChangesOf(group string, events []history.Event, isSelected func(Partition) bool) (found []GroupChange) {
 	all := changesIn(events)
 	for i, c := range all {
-		if slices.Contains(repairs, c.Detail) || c.Standing == history.Ordinary || c.Detail == madeUp {
+		if !c.Origin().IsReversibleForMany() || c.Standing == history.Ordinary || c.Verdict == history.MadeUp {
 			continue
 		}
 		g := GroupChange{Group: group, Event: c.Event}
 		g.At, g.Changes = c.first(), nil
-		g.looksLikeUndo = i+1 < len(all) && all[i+1].Detail != history.Undone && c.reverses(all[i+1])
+		g.looksLikeUndo = i+1 < len(all) && all[i+1].Origin() != history.Undone && c.reverses(all[i+1])
 		for p := range c.moves {
 			g.IsSelected = g.IsSelected || isSelected(p)
 		}
@@ -88,7 +85,7 @@ func Batches(changes []GroupChange) (all []*Batch) {
 	latest := map[cause]*Batch{}
 	for _, c := range changes {
 		b := latest[c.cause()]
-		if b == nil || !b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause) {
+		if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
 			b = &Batch{groups: map[string]bool{}}
 			latest[c.cause()], all = b, append(all, b)
 		}

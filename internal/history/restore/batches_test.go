@@ -17,7 +17,7 @@ func parseChanges(text string) (changes []GroupChange) {
 		"back":   {Kind: history.Reset, Source: history.BrokerLog},
 		"poll":   {Kind: history.Reset, Source: history.BrokerPoll},
 		"maybe":  {Kind: history.SingleCommit, Doubt: history.Possible},
-		"repair": {Kind: history.Reset, Detail: history.RestoredTo + "noon", By: history.Actor{Command: history.Command{ID: 3, Groups: 2}}},
+		"repair": {Kind: history.Reset, Detail: history.RestoreReason(time.Unix(1, 0)), By: history.Actor{Command: history.Command{ID: 3, Groups: 2}}},
 		"expiry": {Kind: history.GroupExpired},
 		"many":   {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 1, Groups: 9}}},
 		"again":  {Kind: history.Reset, By: history.Actor{Command: history.Command{ID: 4, Groups: 9}}},

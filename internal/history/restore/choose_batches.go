@@ -2,7 +2,6 @@ package restore
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/history"
@@ -64,7 +63,7 @@ func (c *Choice) doubt() string {
 		return "the latest change of several groups is much older than the latest change of a single group"
 	case len(c.Later) > 1 && c.Later[len(c.Later)-1].mayContinue(c.Later[len(c.Later)-2]):
 		return hasPauses
-	case strings.HasPrefix(b.Changes[0].Detail, history.RestoredTo):
+	case b.Changes[0].Origin() == history.RestoredTo:
 		return "the latest command was a restore, so its undo may repeat an accident"
 	case slices.ContainsFunc(c.Nearby, func(other *Batch) bool { return other.IsForMany() && other.IsExact() != b.IsExact() }):
 		return "kcoord cannot tell whether the latest changes belong to one command, because some have no author"
@@ -75,7 +74,7 @@ func (c *Choice) doubt() string {
 		return hasPauses
 	case b.IsDoubtful():
 		return "the latest changes may be ordinary commits"
-	case b.has(func(c GroupChange) bool { return c.Detail == history.MayHaveExpired }):
+	case b.has(func(c GroupChange) bool { return c.Origin() == history.MayHaveExpired }):
 		return "the latest deletions may be expiries"
 	case b.mayBeUndo():
 		return "the latest changes may themselves be an undo"

@@ -11,23 +11,10 @@ import (
 // Evidence are the kinds of stored events that Judge needs.
 var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored, history.Gap}, Changes...)
 
-// The details of the events that Judge has found. All but the first are suspicions.
-const (
-	pastDeleted   = "the broker had deleted the next records"
-	mayBeDeleted  = "the broker may have deleted the next records"
-	cameOnce      = "it may have been a tool, because it committed only once"
-	mayBeWork     = "it may have been a tool, or an application with a tool's client id"
-	muchFurther   = "it may have been a burst, or a skip"
-	smallStep     = "it may have been a tool, but the step has the usual size"
-	mayBeAssigned = "it may have been a script, or the consumers may have changed to assign()"
-	mayBeOwnEdit  = "a consumer may have changed its own metadata"
-	betweenPolls  = "a consumer may have read these records between two polls"
-)
-
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
 type LogStarts func(topics []string) map[Partition]history.Position
 
-// Judge gives the commits among the events their final kinds, doubts and standings. It removes those that no undo offers.
+// Judge gives the commits among the events their final kinds, verdicts, doubts and standings. It removes those that no undo offers.
 // The argument current is a sample of the group's offsets now. Judge calls starts at most once.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
 	moves, tracks := make([][]move, len(events)), map[Partition]track{}
@@ -66,7 +53,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 	addStarts(tracks, events)
 
 	for i, e := range events {
-		switch ms := verdict(moves[i]); {
+		switch ms := review(moves[i]); {
 		case e.Kind == history.OffsetsExpired: // an expiry is routine, so the operator may mean an earlier accident
 			e.Doubt = history.Likely
 		case e.IsCommit && ms.any(func(m *move) bool { return !history.KeepsOffset(*m.Change) }):
@@ -75,7 +62,10 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 				e = ms.excuseRetry(e, current.At)
 			}
 		case e.IsCommit && e.Source != history.Coordinated && !e.Sender().HasToolID():
-			e.Standing, e.Detail = history.Suspicion, mayBeOwnEdit
+			e.Standing, e.Verdict = history.Suspicion, history.MayBeOwnEdit
+		}
+		if e.Verdict != history.NoVerdict {
+			e.Detail = e.Verdict.Sentence()
 		}
 		if e.Kind != history.Committed {
 			judged = append(judged, e)
@@ -124,10 +114,10 @@ func IsPurged(topic string) bool {
 // IsOtherTopic reports whether two topic ids are known, and differ.
 func IsOtherTopic(a, b [16]byte) bool { return IdentityOf(a, b) == OtherTopic }
 
-// verdict judges the moves of one commit. Its methods return the kind Committed for ordinary work.
-type verdict []move
+// review judges the moves of one commit. Its methods return the kind Committed for ordinary work.
+type review []move
 
-func (v verdict) any(is func(*move) bool) bool {
+func (v review) any(is func(*move) bool) bool {
 	for i := range v {
 		if is(&v[i]) {
 			return true
@@ -136,7 +126,7 @@ func (v verdict) any(is func(*move) bool) bool {
 	return false
 }
 
-func (v verdict) changes(isWanted func(*move) bool) (all []history.Change) {
+func (v review) changes(isWanted func(*move) bool) (all []history.Change) {
 	for i := range v {
 		if isWanted(&v[i]) {
 			all = append(all, *v[i].Change)
@@ -146,7 +136,7 @@ func (v verdict) changes(isWanted func(*move) bool) (all []history.Change) {
 }
 
 // ofCommit judges a commit that has moved an offset.
-func (v verdict) ofCommit(e history.Event, isConsumer bool) history.Event {
+func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	switch {
 	case v.any(func(m *move) bool { return m.isWhileEmpty }):
 		e.Kind = history.Reset
@@ -155,7 +145,7 @@ func (v verdict) ofCommit(e history.Event, isConsumer bool) history.Event {
 		}
 		return e
 	case v.any(func(m *move) bool { return m.replacesMembers }) && !v.any((*move).isBack):
-		e.Doubt, e.Standing, e.Detail = history.Possible, history.Suspicion, mayBeAssigned
+		e.Doubt, e.Standing, e.Verdict = history.Possible, history.Suspicion, history.MayBeAssigned
 		return e
 	case isConsumer:
 		e = v.ofConsumer(e)
@@ -166,41 +156,41 @@ func (v verdict) ofCommit(e history.Event, isConsumer bool) history.Event {
 	}
 	e.Standing = v.standing(&e)
 	if e.Standing != history.Fact && e.Source == history.BrokerPoll {
-		e.Doubt, e.Detail = history.Possible, betweenPolls
+		e.Doubt, e.Verdict = history.Possible, history.BetweenPolls
 	}
 	return e
 }
 
 // standing decides what kcoord may claim about a commit that has its final kind.
-func (v verdict) standing(e *history.Event) history.Standing {
+func (v review) standing(e *history.Event) history.Standing {
 	isSameConnection := e.Source == history.Coordinated && !v.any(func(m *move) bool { return m.Committer != history.SameCommitter })
 	hasEpochs := !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.After.LeaderEpoch >= 0 })
 	switch {
-	case v.any((*move).isBack), e.Detail == pastDeleted, e.Kind == history.Reset && e.Detail == "":
+	case v.any((*move).isBack), e.Verdict == history.PastDeleted, e.Kind == history.Reset && e.Verdict == history.NoVerdict && !e.IsTransactional():
 		return history.Fact
-	case e.Detail == mayBeDeleted, e.Source == history.BrokerPoll && e.Kind == history.Jump && v.any((*move).dropsEpoch):
+	case e.Verdict == history.MayBeDeleted, e.Source == history.BrokerPoll && e.Kind == history.Jump && v.any((*move).dropsEpoch):
 		return history.Suspicion
-	case e.Sender().IsMember() && !e.Sender().HasToolID(), isTransaction(v[0].event), isSameConnection, hasEpochs:
+	case e.Sender().IsMember() && !e.Sender().HasToolID(), v[0].event.IsTransactional(), isSameConnection, hasEpochs:
 		return history.Ordinary
 	}
 	return history.Suspicion
 }
 
 // ofTool judges a client with a tool's id. MirrorMaker and other applications commit with such an id, too.
-func (v verdict) ofTool(e history.Event) history.Event {
+func (v review) ofTool(e history.Event) history.Event {
 	e.Kind = history.Reset
 	switch {
 	case v.any((*move).isBack):
 	case v.any(func(m *move) bool { return m.toolRun != nil && !m.toolRun.isShort() }):
-		e.Doubt, e.Detail = history.Likely, mayBeWork
+		e.Doubt, e.Verdict = history.Likely, history.MayBeWork
 	case e.Sender().IsMember(), v.any(func(m *move) bool { return m.isKeptByTool }):
-		e.Detail = mayBeWork
+		e.Verdict = history.MayBeWork
 	}
 	return e
 }
 
 // ofVisitor judges a client with an unknown id that has never gone on.
-func (v verdict) ofVisitor(e history.Event) history.Event {
+func (v review) ofVisitor(e history.Event) history.Event {
 	isFar := v.any(func(m *move) bool { return m.isForward() && !m.isRereading && m.step()/2 > m.expected })
 	switch {
 	case v.any((*move).isFarBack):
@@ -214,16 +204,16 @@ func (v verdict) ofVisitor(e history.Event) history.Event {
 	case !v.any((*move).isForward):
 		e.Kind = history.Committed
 	case isFar:
-		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Likely, cameOnce
+		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Likely, history.CameOnce
 	case e.Kind != history.Reset && v.any((*move).resumesAfterTool):
 		e.Kind = history.Committed
 	default:
-		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, cameOnce
+		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.CameOnce
 	}
 	return e
 }
 
-func (v verdict) ofConsumer(e history.Event) history.Event {
+func (v review) ofConsumer(e history.Event) history.Event {
 	switch {
 	case v.any((*move).isBack):
 		e.Kind = history.Rewind
@@ -233,7 +223,7 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 		}
 		// A tool may share the consumer's client id, and move other partitions forward.
 		mayBeTool := !wentOn && (isFar || v.any(func(m *move) bool { return m.Committer != history.SameCommitter }))
-		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || mayBeTool && m.isForward() })
+		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || (mayBeTool && m.isForward()) })
 	case v.any((*move).hasPassedLost), v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
 		e = v.pastDeleted(e)
 		e.Changes = v.changes(func(m *move) bool { return m.crossesStart || m.isLone || m.isJump })
@@ -241,47 +231,47 @@ func (v verdict) ofConsumer(e history.Event) history.Event {
 			e.Doubt = max(e.Doubt, history.Likely)
 		}
 	case v.any(func(m *move) bool { return m.isJump }):
-		e.Kind, e.Doubt, e.Detail = history.Jump, history.Likely, muchFurther
+		e.Kind, e.Doubt, e.Verdict = history.Jump, history.Likely, history.MuchFurther
 		if v.isRunningMember() || !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {
 			e.Doubt = history.Possible
 		}
 		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
 	case v.any(func(m *move) bool { return m.isLone }):
-		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, cameOnce
+		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.CameOnce
 	case v.any(func(m *move) bool { return m.isStranger }):
-		e.Kind, e.Doubt, e.Detail = history.SingleCommit, history.Possible, smallStep
+		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.SmallStep
 	default:
 		e.Kind = history.Committed
 	}
 	return e
 }
 
-func (v verdict) isRunningMember() bool {
+func (v review) isRunningMember() bool {
 	return v[0].event.Sender().IsMember() && v.any(func(m *move) bool { return m.wentOn || m.Committer == history.SameCommitter })
 }
 
 // pastDeleted makes an event a jump over deleted records. It is doubtful if the consumer may have read them before their deletion.
-func (v verdict) pastDeleted(e history.Event) history.Event {
+func (v review) pastDeleted(e history.Event) history.Event {
 	e.Kind = history.Jump
 	switch {
 	case v.any((*move).hasPassedLost):
-		e.Detail = pastDeleted
+		e.Verdict = history.PastDeleted
 		for _, m := range v {
 			if m.start != nil {
 				e.Starts = append(e.Starts, *m.start)
 			}
 		}
 	case v.any(func(m *move) bool { return m.crossesStart && m.isLarge() }):
-		e.Doubt, e.Detail = history.Likely, mayBeDeleted
+		e.Doubt, e.Verdict = history.Likely, history.MayBeDeleted
 	default:
-		e.Doubt, e.Detail = history.Possible, mayBeDeleted
+		e.Doubt, e.Verdict = history.Possible, history.MayBeDeleted
 	}
 	return e
 }
 
 // resumesAfterTool reports whether a move looks like a consumer's first commit after a reset or an undo.
 func (m *move) resumesAfterTool() bool {
-	return m.followsTool && (m.event.Sender().IsMember() || m.step()/2 <= m.expected && !m.dropsEpoch())
+	return m.followsTool && (m.event.Sender().IsMember() || (m.step()/2 <= m.expected && !m.dropsEpoch()))
 }
 
 // isFarBack is false for the two ways in which consumers go back by themselves. A late commit follows a rebalance, and a job

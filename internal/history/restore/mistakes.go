@@ -2,7 +2,6 @@ package restore
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/history"
@@ -86,7 +85,7 @@ type openChange struct {
 func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 	m, count := c.moves[p], len(l.open)
 	from := l.open.returnsTo(c, p, since)
-	isOtherUndo := c.isRepair() && slices.Contains(l.others, m.After.Offset)
+	isOtherUndo := c.Origin().IsRepair() && slices.Contains(l.others, m.After.Offset)
 	if from == count && !isOtherUndo && l.open.replacesLatest(c, p) {
 		from = count - 1
 	}
@@ -102,7 +101,7 @@ func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 		l.others = append(l.others[max(len(l.others)-maxLedger, 0):], m.Before.Offset)
 	case count > 0 && l.open[count-1].include(c, p, since):
 		c.maySkip = true
-	case c.isRepair() && !isSkip(m), m.Before.Offset == m.After.Offset && m.Before.Metadata == m.After.Metadata:
+	case c.Origin().IsRepair() && !isSkip(m), m.Before.Offset == m.After.Offset && m.Before.Metadata == m.After.Metadata:
 		delete(c.moves, p)
 	default:
 		l.open = append(l.open[max(count-maxLedger, 0):], &openChange{candidate: c, offset: m.After.Offset, wasDeletion: isDeletion(m)})
@@ -117,7 +116,7 @@ func (o openChanges) latestMaySkip(p Partition) bool {
 	m := o[len(o)-1].moves[p]
 	return !isSkip(m) && slices.ContainsFunc(o[:len(o)-1], func(earlier *openChange) bool {
 		e := earlier.moves[p]
-		return earlier.offset == m.Before.Offset && (isDeletion(e) || isSkip(e) && m.After.Offset < e.After.Offset)
+		return earlier.offset == m.Before.Offset && (isDeletion(e) || (isSkip(e) && m.After.Offset < e.After.Offset))
 	})
 }
 
@@ -130,11 +129,11 @@ func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
 	own, m := o.moves[p], c.moves[p]
 	mayInclude := m.Before.Offset == o.offset && o.first().After(since) && (isSkip(own) || isDeletion(own))
-	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || c.isRepair()) {
+	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || c.Origin().IsRepair()) {
 		return false
 	}
 	o.included = append(o.included, m.Before.Offset)
-	if !c.isRepair() {
+	if !c.Origin().IsRepair() {
 		o.latest = c.first()
 	}
 	o.offset = m.After.Offset
@@ -157,7 +156,7 @@ func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
 			continue
 		}
 		// An offset of 0 proves little, because every reset to the start of a log has it.
-		if to >= 0 && to == earlier.moves[p].Before.Offset && (to > 0 || c.isRepair() || earlier.first().After(since)) {
+		if to >= 0 && to == earlier.moves[p].Before.Offset && (to > 0 || c.Origin().IsRepair() || earlier.first().After(since)) {
 			return i
 		}
 	}
@@ -172,25 +171,20 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 		return false
 	}
 	last := o[len(o)-1].moves[p]
-	isClamped := (c.Detail == history.Undone || c.Detail == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
+	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
 	skipsNothing := 0 <= to && to < last.Before.Offset
 	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0
 	isAtPassedStart := slices.ContainsFunc(o[len(o)-1].Starts, func(s history.LogStart) bool {
 		return s.Topic == p.Topic && s.Partition == p.Number && s.Offset == to
 	})
-	return isClamped || isAtPassedStart || skipsNothing && (c.isRepair() || replacesDeleted)
+	return isClamped || isAtPassedStart || (skipsNothing && (c.Origin().IsRepair() || replacesDeleted))
 }
 
 func isSameMove(a, b history.Change) bool {
 	return partitionOf(a) == partitionOf(b) && a.Before.Offset == b.Before.Offset && a.After.Offset == b.After.Offset
 }
 
-// isRepair reports whether an operator has gone back with the help of the history.
-func (c *change) isRepair() bool {
-	return c.Detail == history.Undone || c.Detail == history.GroupRestored || strings.HasPrefix(c.Detail, history.RestoredTo)
-}
-
 // mayBeMistake is false for guesses, and for kcoord's own catching up after a restore.
 func (c *change) mayBeMistake() bool {
-	return c.Standing == history.Fact && c.Detail != history.NewerAtBroker
+	return c.Standing == history.Fact && c.Origin() != history.NewerAtBroker
 }

@@ -43,14 +43,9 @@ type Result struct {
 }
 
 // Changes are the kinds of events that Undo can reverse.
-var Changes = []history.Kind{
-	history.Reset, history.Rewind, history.Jump, history.SingleCommit,
-	history.OffsetsDeleted, history.OffsetsExpired, history.GroupDeleted, history.GroupExpired,
-}
+var Changes = history.KindsOf(history.OffsetChanges)
 
-func isTopicDeletion(e history.Event) bool {
-	return e.Kind == history.OffsetsDeleted && e.Detail == history.TopicDeleted
-}
+func isTopicDeletion(e history.Event) bool { return e.Origin() == history.TopicDeleted }
 
 func sorted(changes map[Partition]history.Change) []history.Change {
 	return slices.SortedFunc(maps.Values(changes), func(a, b history.Change) int { return partitionOf(a).Compare(partitionOf(b)) })
@@ -61,7 +56,7 @@ func isEnd(e history.Event) bool {
 }
 
 func mayBeExpiry(e history.Event) bool {
-	return e.Kind == history.OffsetsExpired || e.Kind == history.GroupExpired || hasNoAuthor(e)
+	return e.Origin() == history.Expiry || hasNoAuthor(e)
 }
 
 // hasNoAuthor reports whether the broker itself may have made a change.
@@ -89,7 +84,7 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 		if last.Kind != 0 && isEnd(e) && !isSameStep {
 			break // an earlier group of the same id
 		}
-		counts := last.Kind == 0 || isSameStep || mayBeExpiry(e) && mayBeExpiry(last)
+		counts := last.Kind == 0 || isSameStep || (mayBeExpiry(e) && mayBeExpiry(last))
 		for _, c := range e.Changes {
 			p := partitionOf(c)
 			if counts && !isSeen[p] && c.After.Offset == history.None && c.Before.Offset >= 0 && !isTopicDeletion(e) {
@@ -116,7 +111,7 @@ func Missing(events []history.Event, r Result, current map[Partition]int64) []Pa
 	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
 	missing := map[Partition]bool{}
 	for _, e := range events {
-		if !slices.Contains(Changes, e.Kind) || e.Detail == history.Undone || e.At.Before(r.Reverses.At) && !reversesLoss {
+		if !slices.Contains(Changes, e.Kind) || e.Origin() == history.Undone || (e.At.Before(r.Reverses.At) && !reversesLoss) {
 			continue
 		}
 		for _, c := range e.Changes {

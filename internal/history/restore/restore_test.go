@@ -38,6 +38,8 @@ func parse(text string) (events []history.Event) {
 		kind, isLikely := strings.CutSuffix(kind, "?")
 		e := history.Event{At: time.Unix(number(words[0]), 0), Kind: kinds[kind], By: history.Actor{ClientID: "client-" + user}, Count: int(max(number(count), 0))}
 		switch {
+		case kind == "drop", kind == "newer":
+			e.By = history.Actor{}
 		case user == "op":
 			e.By = history.Actor{User: user}
 		case user == "broker":
@@ -50,7 +52,7 @@ func parse(text string) (events []history.Event) {
 			e.Doubt, e.Standing = history.Possible, history.Suspicion
 		}
 		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
-		e.Detail = map[string]string{"drop": history.TopicDeleted, "undo": history.Undone, "newer": history.NewerAtBroker, "restore": history.RestoredTo + "a time"}[kind]
+		e.Detail = map[string]string{"drop": history.TopicDeleted.Phrase(), "undo": history.Undone.Phrase(), "newer": history.NewerAtBroker.Phrase(), "restore": history.RestoreReason(e.At)}[kind]
 		for _, word := range words[2:] {
 			topic, move, _ := strings.Cut(word, ":")
 			before, after, _ := strings.Cut(move, ">")

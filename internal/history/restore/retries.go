@@ -12,14 +12,9 @@ import (
 // retryGrace is how long such a step back may stand before it counts as a rewind. Consumers commit every five seconds by default.
 const retryGrace = 8 * time.Second
 
-const (
-	mayBeRetry = "it may have been the late retry of an earlier commit"
-	madeUp     = mayBeRetry + ", and the consumer has caught up"
-)
-
 // IsUndecided reports whether a judged event can become a fact without any further event.
 func IsUndecided(e history.Event) bool {
-	return e.Standing == history.Suspicion && e.Detail == mayBeRetry
+	return e.Standing == history.Suspicion && e.Verdict == history.MayBeRetry
 }
 
 // findRetries sets the fields mayBeRetry, isOneStep and isMadeUp.
@@ -42,16 +37,16 @@ func (t track) findRetries() {
 }
 
 // excuseRetry lowers the standing of a consumer's commit that goes back like a late retry.
-func (v verdict) excuseRetry(e history.Event, now time.Time) history.Event {
+func (v review) excuseRetry(e history.Event, now time.Time) history.Event {
 	switch {
 	case !v.any((*move).isBack), v.any(func(m *move) bool { return m.isBack() && !m.mayBeRetry }):
 	case !v.any(func(m *move) bool { return m.isBack() && !m.isMadeUp }):
-		e.Standing, e.Detail = history.Ordinary, madeUp
+		e.Standing, e.Verdict = history.Ordinary, history.MadeUp
 		if v.any(func(m *move) bool { return m.isBack() && !m.isOneStep }) {
 			e.Standing = history.Suspicion
 		}
 	case now.Sub(e.At) < retryGrace:
-		e.Standing, e.Detail = history.Suspicion, mayBeRetry
+		e.Standing, e.Verdict = history.Suspicion, history.MayBeRetry
 	}
 	return e
 }

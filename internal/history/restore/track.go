@@ -60,8 +60,6 @@ func clientOf(e *history.Event) client {
 	return client{e.Sender().Principal, e.Sender().ClientID, e.Sender().IsMember()}
 }
 
-func isTransaction(e *history.Event) bool { return e.Sender().TransactionalID != "" || e.Detail != "" }
-
 // track has the moves of one partition, oldest first.
 type track []*move
 
@@ -112,7 +110,7 @@ func (r *toolRun) isConsumer() bool { return r.repeats >= 4 || r.commits >= 16 }
 // isShort reports whether the commits are certainly an operator's.
 func (r *toolRun) isShort() bool { return r.commits <= 2 }
 
-func hasToolID(e *history.Event) bool { return e.Sender().HasToolID() && !isTransaction(e) }
+func hasToolID(e *history.Event) bool { return e.Sender().HasToolID() && !e.IsTransactional() }
 
 func (t track) countToolRuns(consumers map[client]bool) {
 	type tool struct {
@@ -159,7 +157,7 @@ func (t track) findConsumers(consumers map[client]bool) {
 			continue
 		}
 		c := clientOf(m.event)
-		if m.wentOn || isTransaction(m.event) {
+		if m.wentOn || m.event.IsTransactional() {
 			consumers[c], hasOne = true, true
 		}
 		if m.wentOn || m.isBack() || m.isOutsider {
@@ -273,7 +271,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 		if m.isForward() && !m.followsReset && m.step() > history.MinJump {
 			m.isJump = m.expected > 0 && m.step()/history.JumpFactor > m.expected
 			m.isLone = m.step()/history.JumpFactor > m.usual && !m.isRereading &&
-				m.Committer != history.SameCommitter && !isTransaction(m.event) && !t.hasSuccessor(i)
+				m.Committer != history.SameCommitter && !m.event.IsTransactional() && !t.hasSuccessor(i)
 		}
 		if m.backlog(time.Hour) > 0 {
 			steady = m
@@ -300,7 +298,7 @@ func (t track) findStrangers() {
 	}
 	for i := 1; i < len(t); i++ {
 		m, previous := t[i], t[i-1]
-		if !m.isForward() || m.followsReset || isTransaction(m.event) || t.hasSuccessor(i) {
+		if !m.isForward() || m.followsReset || m.event.IsTransactional() || t.hasSuccessor(i) {
 			continue
 		}
 		// After a restart of kcoord, only the hosts can be compared.

@@ -34,25 +34,26 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 
 // isBurst reports whether an event is a large step of a running member. It must not hide an accident.
 func isBurst(e history.Event) bool {
-	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Detail == muchFurther && e.Sender().IsMember()
+	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Verdict == history.MuchFurther && e.Sender().IsMember()
 }
 
 func choose(all []*change, current map[Partition]int64) Result {
 	var open []int // the changes that have left something to undo
 	for i, c := range all {
-		if c.Detail == history.NewerAtBroker { // it only repeats the consumers' work
+		if c.Origin() == history.NewerAtBroker { // it only repeats the consumers' work
 			continue
 		}
-		isRedo := c.Detail == history.Undone && i > 0 // an undo is a candidate only while it is the latest change
+		isRedo := c.Origin() == history.Undone && i > 0 // an undo is a candidate only while it is the latest change
 		if !isRedo && len(c.reverse(current).Targets) > 0 {
 			open = append(open, i)
 		}
-		if c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1])) || len(open) == maxCandidates {
+		hidesEarlier := c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1]))
+		if hidesEarlier || len(open) == maxCandidates {
 			break
 		}
 	}
 	open = slices.DeleteFunc(slices.Clone(open), func(i int) bool {
-		return all[i].Detail == smallStep && slices.ContainsFunc(open, func(j int) bool {
+		return all[i].Verdict == history.SmallStep && slices.ContainsFunc(open, func(j int) bool {
 			return all[j].Doubt != history.Possible && all[j].At.Sub(all[i].At).Abs() < maxIncident
 		})
 	})
@@ -78,7 +79,7 @@ func oldestCoversAll(all []*change, open []int, current map[Partition]int64) boo
 	}
 	targets := oldest.reverse(current).Targets
 	for p, t := range targets {
-		if now, has := current[p]; t.Offset < 0 || has && t.Offset > now {
+		if now, has := current[p]; t.Offset < 0 || (has && t.Offset > now) {
 			return false
 		}
 	}
@@ -161,7 +162,7 @@ func (c *change) touchesAny(moves map[Partition]history.Change) bool {
 
 // undoesPartOf reports whether an operator has undone only some partitions of a change. The next undo may mean the rest.
 func (c *change) undoesPartOf(earlier *change) bool {
-	return c.Detail == history.Undone && len(c.moves) < len(earlier.moves) && c.touchesAny(earlier.moves)
+	return c.Origin() == history.Undone && len(c.moves) < len(earlier.moves) && c.touchesAny(earlier.moves)
 }
 
 func (c *change) onlyCreates() bool {
@@ -176,7 +177,7 @@ func (c *change) onlyCreates() bool {
 // changesIn joins the events that can be reversed into changes, newest first.
 func changesIn(events []history.Event) (all []*change) {
 	for _, e := range slices.Backward(events) {
-		if !slices.Contains(Changes, e.Kind) || isTopicDeletion(e) {
+		if !slices.Contains(Changes, e.Kind) || !e.Origin().IsReversible() {
 			continue
 		}
 		next := &change{Event: e, moves: map[Partition]history.Change{}, times: []time.Time{e.At}}
@@ -207,7 +208,7 @@ func joinAny(later []*change, e *change) bool {
 		c.times = append(c.times, e.At)
 		c.Standing, c.Starts = min(c.Standing, e.Standing), slices.Concat(c.Starts, e.Starts)
 		if e.Doubt < c.Doubt {
-			c.Kind, c.Doubt, c.Detail = e.Kind, e.Doubt, e.Detail
+			c.Kind, c.Doubt, c.Verdict, c.Detail = e.Kind, e.Doubt, e.Verdict, e.Detail
 		}
 		return true
 	}
@@ -221,19 +222,19 @@ func (c *change) includes(e *change) bool {
 	}
 	switch pause := c.first().Sub(e.At); {
 	case bothAre(history.Jump):
-		return pause <= maxStagger && (c.Doubt == e.Doubt || c.Detail != muchFurther && e.Detail != muchFurther)
-	case pause > maxPause, c.Detail == pastDeleted, e.Detail == pastDeleted:
+		return pause <= maxStagger && (c.Doubt == e.Doubt || (c.Verdict != history.MuchFurther && e.Verdict != history.MuchFurther))
+	case pause > maxPause, c.Verdict == history.PastDeleted, e.Verdict == history.PastDeleted:
 		return false
 	case bothAre(history.Rewind):
 		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
 		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
 	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // a plan takes several requests there
-		return c.Detail == e.Detail && c.By == e.By
+		return c.HasSameCause(&e.Event)
 	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send one request for a group
 		return false
 	}
-	return c.Kind == e.Kind && c.Detail == e.Detail && c.By == e.By
+	return c.Kind == e.Kind && c.HasSameCause(&e.Event)
 }
 
 // reverse returns the positions before the change.

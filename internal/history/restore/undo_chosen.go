@@ -15,7 +15,7 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 	var merged *change
 	fates := map[Partition]*fate{}
 	for _, c := range slices.Backward(changesIn(events)) {
-		isChosen := c.Detail != history.Undone && slices.ContainsFunc(times, c.first().Equal)
+		isChosen := c.Origin() != history.Undone && slices.ContainsFunc(times, c.first().Equal)
 		if isChosen && merged == nil {
 			merged = &change{Event: c.Event, times: c.times, moves: map[Partition]history.Change{}}
 		}
@@ -73,7 +73,7 @@ func (f *fate) hasCaughtUp(offset int64) bool {
 
 // follow applies the partition's move in a later change.
 func (f *fate) follow(later *change, m history.Change) {
-	isUndo := later.Detail == history.Undone
+	isUndo := later.Origin() == history.Undone
 	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. Such a commit has no author.
 	isConfirmed := later.Source == history.Coordinated || later.By != history.Actor{} || later.Sender().IsMember()
 	switch {

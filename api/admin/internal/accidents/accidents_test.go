@@ -30,7 +30,7 @@ func TestHarmlessChanges(t *testing.T) {
 		"a deleted topic":         {topic: "gone", want: true},
 		"a silent broker":         {topic: "gone", err: errors.New("timeout")},
 		"a recreated topic":       {topic: "orders", id: 1, want: true},
-		"an undo up to the start": {topic: "orders", detail: history.Undone, want: true},
+		"an undo up to the start": {topic: "orders", detail: history.Undone.Phrase(), want: true},
 	} {
 		e := history.Event{Detail: c.detail, Changes: []history.Change{
 			{Topic: c.topic, Before: history.Position{Offset: 80, TopicID: [16]byte{c.id}}, After: history.Position{Offset: 300}},

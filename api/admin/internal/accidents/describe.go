@@ -58,7 +58,7 @@ func isHarmless(ctx context.Context, e *history.Event, logs inspect.LogRanges) b
 		if !isKnown {
 			return err != nil || ranges[c.Topic] != nil
 		}
-		isClamped := e.Detail == history.Undone && c.After.Offset <= log.Start
+		isClamped := e.Origin() == history.Undone && c.After.Offset <= log.Start
 		return !isClamped && !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)
 	})
 }
@@ -117,7 +117,7 @@ func (p *past) describe(i int) diagnosis.Reset {
 	r := diagnosis.Reset{
 		At: cause.At, By: authorOf(cause.By), Earlier: len(p.mistakes) - i - 1,
 		IsGone: isGone, IsGroupDeletion: cause.Kind == history.GroupDeleted, IsRewind: cause.Kind == history.Rewind,
-		IsExpiry: cause.Kind == history.OffsetsExpired || cause.Kind == history.GroupExpired, MayBeExpiry: cause.Detail == history.MayHaveExpired,
+		IsExpiry: cause.Origin() == history.Expiry, MayBeExpiry: cause.Origin() == history.MayHaveExpired,
 	}
 	if !cause.IsCommit && cause.By == (history.Actor{}) && cause.Source != history.Coordinated && !r.MayBeExpiry {
 		r.Cause = cause.Detail

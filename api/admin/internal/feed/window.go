@@ -181,11 +181,7 @@ func (w *window) readQueued(ctx context.Context, q Query) error {
 // read turns a failure into a warning, so that one unreadable group does not hide the others.
 func (w *window) read(ctx context.Context, id string, q Query, logs inspect.LogRanges) reading {
 	asked := history.Query{Since: q.Since, Until: q.Until, Last: maxRebalances}
-	for kind, name := range inspect.EventKindNames {
-		if name != "" && history.Kind(kind) != history.Progress {
-			asked.Kinds = append(asked.Kinds, history.Kind(kind))
-		}
-	}
+	asked.Kinds = history.KindsOf(history.OffsetChanges, history.Moves, history.LostTimes, history.MemberEvents)
 	events, warnings, err := inspect.Of(w.node).Events(ctx, logs, id, asked)
 	r := reading{at: time.Now(), runs: runsOf(id, events)}
 	r.hasCommit = slices.ContainsFunc(events, func(e history.Event) bool { return e.IsCommit })

@@ -15,17 +15,8 @@ import (
 	"github.com/kcoord/kcoord/internal/lag"
 )
 
-// EventKindNames has the API's name for each history.Kind.
-var EventKindNames = []string{
-	history.Progress: "progress", history.Reset: "reset", history.Rewind: "rewind",
-	history.OffsetsDeleted: "offsets-deleted", history.OffsetsExpired: "offsets-expired",
-	history.GroupDeleted: "group-deleted", history.GroupExpired: "group-expired",
-	history.Taken: "taken", history.GivenBack: "given-back", history.Rebalanced: "rebalanced", history.CommitRefused: "commit-refused",
-	history.Restored: "restored", history.Jump: "jump", history.SingleCommit: "single-commit", history.Gap: "gap",
-}
-
 // FormatEventTime formats a time so that the flag --event accepts it.
-func FormatEventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+func FormatEventTime(t time.Time) string { return t.UTC().Format(history.TimeLayout) }
 
 // IsHistoryOff reports whether kcoord records no history now.
 func (in *Inspector) IsHistoryOff() bool {

@@ -72,7 +72,7 @@ func (p *plot) choose(events []history.Event) []point {
 			continue
 		}
 		before, after := apply(p.current.offsets, e)
-		if e.Kind == history.GivenBack && e.Detail == "" && p.isWatching { // with a detail, the broker has kept its own offsets
+		if e.Origin() == history.HandedOver && p.isWatching {
 			after = before
 		}
 		if e.Kind == history.Taken && len(p.current.offsets) > 0 && p.isWatching { // the broker had the same offsets

@@ -52,6 +52,9 @@ type submission struct {
 // submit checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
 // and changes them in one step.
 func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dryRun bool) (s submission, err error) {
+	if by == (history.Actor{Command: by.Command}) { // without an author, the reason could pose as a change by kcoord
+		by.User = "unknown"
+	}
 	s.SetOffsets = group.SetOffsets{Group: plan.Group, DryRun: dryRun, By: by, Detail: plan.Reason}
 	if s.Changes, err = changesOf(plan); err != nil {
 		return s, err

@@ -98,7 +98,7 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 // warnIfInGap warns if the offsets before a change are only the last ones that kcoord has read.
 func (p *restorePlanner) warnIfInGap(at time.Time) {
 	isAround := func(e history.Event) bool {
-		return e.Kind == history.Gap && e.Detail != history.WasOff && e.Since.Before(at) && !e.At.Before(at)
+		return e.Origin() == history.Compaction && e.Since.Before(at) && !e.At.Before(at)
 	}
 	if i := slices.IndexFunc(p.Events, isAround); i >= 0 {
 		p.warn("the broker has compacted the commits before the change, so the plan has the offsets of %s, and consumers may read records again",
@@ -180,7 +180,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	case len(r.Targets) == 0:
 		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
 			p.group, inspect.FormatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
-	case r.Reverses.Detail == history.Undone:
+	case r.Reverses.Origin() == history.Undone:
 		p.warn("the latest change is itself an undo, so this plan brings the original change back: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
 	case r.Reverses.Kind == history.Jump && r.Reverses.Doubt != history.Certain:
@@ -199,7 +199,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 		p.warn("kcoord was restored since the change, so the history may lack later changes")
 	}
 	if r.Nearby.Kind != 0 {
-		p.warn("the plan does not reverse the %s of other partitions shortly before: for that, run `%s`", inspect.EventKindNames[r.Nearby.Kind],
+		p.warn("the plan does not reverse the %s of other partitions shortly before: for that, run `%s`", r.Nearby.Kind.Name(),
 			shell.Command("kcoord offsets undo %s --event "+inspect.FormatEventTime(r.Nearby.At), p.group))
 	}
 	if committed := slices.DeleteFunc(r.Continued, func(tp entity.TopicPartition) bool { return p.current[tp] == nil }); len(committed) > 0 {
@@ -208,7 +208,7 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	p.warnOf(p.withNewMetadata(r.Reverses.Changes), "the group has committed other metadata for %s since the change, and the plan replaces it")
 	p.warnOf(r.CaughtUp, "the plan leaves out %s, because the consumers are now ahead of the position before the change")
 	p.warnOf(r.Created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
-	p.result.Plan.Reason = history.Undone
+	p.result.Plan.Reason = history.Undone.Phrase()
 	return nil
 }
 
@@ -233,7 +233,7 @@ func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (resto
 	case r.Continued != nil:
 		p.warn("the group exists again, and the plan replaces its new offsets of %s", partitionNames(r.Continued))
 	}
-	p.result.Plan.Reason = history.GroupRestored
+	p.result.Plan.Reason = history.GroupRestored.Phrase()
 	return r, nil
 }
 
@@ -272,7 +272,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 	if restore.WasUnwatched(p.Events, at) {
 		p.warn("the broker owned the group at that time, so the plan has the offsets from before the move")
 	}
-	p.result.Plan.Reason = history.RestoredTo + inspect.FormatEventTime(at)
+	p.result.Plan.Reason = history.RestoreReason(at)
 	return r, nil
 }
 

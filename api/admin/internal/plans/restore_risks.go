@@ -51,7 +51,7 @@ func (p *restorePlanner) holeAt(at time.Time) (_ risk, isInHole bool) {
 		return risk{}, false
 	case lost.Kind == history.Restored:
 		cause = "kcoord was restored, and"
-	case lost.Detail == history.WasOff:
+	case lost.Origin() == history.WasOff:
 		cause = "the history was off, so kcoord"
 	case lost.Kind == history.Gap:
 		cause = "the broker has compacted commits before kcoord read them, so kcoord"

@@ -32,8 +32,8 @@ func TestRisks(t *testing.T) {
 	}
 	reset, early := change(60, "t", 1, 300, 30, ""), change(40, "t", 1, 1, 20, "")
 	dropped := change(61, "g-a-repartition", 1, 9, -1, "")
-	dropped.Detail = history.TopicDeleted
-	off := history.Event{At: second(60), Kind: history.Gap, Detail: history.WasOff}
+	dropped.Detail = history.TopicDeleted.Phrase()
+	off := history.Event{At: second(60), Kind: history.Gap, Detail: history.WasOff.Phrase()}
 	for name, c := range map[string]struct {
 		events              events
 		internal            internal

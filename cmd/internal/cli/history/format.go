@@ -64,6 +64,10 @@ func formatBy(e *adminpb.GroupEvent) string {
 	return ""
 }
 
+func originOf(e *adminpb.GroupEvent) history.Origin {
+	return history.OriginOf(history.KindNamed(e.GetKind()), e.GetBy() != nil, e.GetDetail())
+}
+
 // formatAuthor says what is known about the sender of an event. The broker's log names none.
 func formatAuthor(e *adminpb.GroupEvent) string {
 	switch {
@@ -71,7 +75,7 @@ func formatAuthor(e *adminpb.GroupEvent) string {
 		return formatActor(e.GetBy())
 	case e.GetMember() != nil:
 		return fmt.Sprintf("an unknown client, while %s had the partitions", formatActor(e.GetMember()))
-	case strings.HasSuffix(e.GetKind(), "-expired"), e.GetKind() == "gap", e.GetDetail() == history.TopicDeleted, e.GetDetail() == history.LostAtBroker:
+	case !originOf(e).IsByClient():
 		return ""
 	}
 	return "an unknown client"

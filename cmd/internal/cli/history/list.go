@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -28,11 +29,11 @@ type eventFlags struct {
 	Limit int32  `default:"50" placeholder:"N" help:"Show at most this many events (default: ${default})."`
 }
 
-// offsetKinds are the exact events that change offsets.
-var offsetKinds = []string{"reset", "rewind", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "taken", "given-back"}
-
-// optionalKinds are those that the leader of a quorum may lack during an upgrade.
-var optionalKinds = []string{"jump", "single-commit", "restored", "gap"}
+// eventsRequest asks for the exact events about offsets, and for those of further classes.
+func eventsRequest(more ...history.Class) *adminpb.ListGroupEventsRequest {
+	kinds, optional := history.KindNames(append(more, history.OffsetChanges, history.Moves, history.LostTimes)...)
+	return &adminpb.ListGroupEventsRequest{Kinds: kinds, OptionalKinds: optional}
+}
 
 // list prints the selected events as data, or with the function show.
 func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.ListGroupEventsRequest, show func([]*adminpb.GroupEvent) error) error {
@@ -40,7 +41,7 @@ func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.L
 	if req.SinceMs, req.UntilMs, err = parseRange(f.Since, f.Until, f.Limit); err != nil {
 		return err
 	}
-	req.Group, req.Limit, req.OptionalKinds = f.Group, f.Limit, optionalKinds
+	req.Group, req.Limit = f.Group, f.Limit
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroupEvents(ctx, req)
 		if err == nil && len(resp.GetEvents())+len(resp.GetWarnings()) == 0 && !resp.GetHistoryOff() {
@@ -135,9 +136,9 @@ type Offsets struct {
 
 // Run prints a row for each event and partition.
 func (o *Offsets) Run(ctx context.Context, a *cli.AdminFlags) (err error) {
-	req := &adminpb.ListGroupEventsRequest{Kinds: offsetKinds}
+	req := eventsRequest()
 	if !o.NoProgress {
-		req.Kinds = append([]string{"progress"}, offsetKinds...)
+		req = eventsRequest(history.Samples)
 	}
 	if req.Partitions, err = cli.ParseTopics(o.Topic); err != nil {
 		return err
@@ -170,12 +171,12 @@ func addRows(t *table.Table, e *adminpb.GroupEvent) {
 // formatOffsets formats both sides of a change. A move keeps the offset, although its change lacks the broker's side.
 func formatOffsets(e *adminpb.GroupEvent, c *adminpb.OffsetMove) (before, after string) {
 	before, after = cli.FormatOptional(c.Before), cli.FormatOptional(c.After)
-	switch kind := e.GetKind(); {
-	case kind == "taken":
+	switch {
+	case e.GetKind() == history.Taken.Name():
 		return after, after
-	case kind == "given-back" && e.GetDetail() == "":
+	case originOf(e) == history.HandedOver:
 		return before, before
-	case kind == "given-back": // kcoord has discarded its copy, and the broker keeps its own offsets
+	case originOf(e) == history.Discarded:
 		return before, "unknown"
 	}
 	return before, after
@@ -186,7 +187,7 @@ type Group struct{ eventFlags }
 
 // Run prints a paragraph for each event except the samples.
 func (g *Group) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req := &adminpb.ListGroupEventsRequest{Kinds: append([]string{"rebalanced", "commit-refused"}, offsetKinds...)}
+	req := eventsRequest(history.MemberEvents)
 	return g.list(ctx, a, req, func(events []*adminpb.GroupEvent) error {
 		for _, e := range events {
 			if _, err := fmt.Print(FormatEvent(e)); err != nil {

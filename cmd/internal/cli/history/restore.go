@@ -150,7 +150,7 @@ func printCandidates(a *cli.AdminFlags, refusal error) error {
 
 func formatReversed(e *adminpb.GroupEvent) string {
 	text := formatKind(&adminpb.GroupEvent{Kind: e.GetKind(), Detail: e.GetDetail()}) + formatBy(e)
-	if e.GetDetail() == history.NewerAtBroker && e.GetBy() == nil {
+	if originOf(e) == history.NewerAtBroker {
 		text = "kcoord continued from the broker's newer offsets after a restore"
 	}
 	if e.GetCount() > 1 {

@@ -1,0 +1,115 @@
+package history
+
+import "slices"
+
+// Kind is the kind of an Event. The values are stored, so they never change.
+type Kind uint8
+
+// The events of a group.
+const (
+	// Progress is a sample of ordinary commits. All other events are exact.
+	Progress Kind = iota + 1
+	// Reset is a change by an operator or a tool, in any direction.
+	Reset
+	// Rewind is a consumer's commit that moves offsets back.
+	Rewind
+	OffsetsDeleted
+	OffsetsExpired
+	GroupDeleted
+	GroupExpired
+	// Taken and GivenBack are moves between the broker and kcoord.
+	Taken
+	GivenBack
+	Rebalanced
+	// CommitRefused is a transactional commit that the group has refused.
+	CommitRefused
+	// Committed is an unusual commit that moves no offset back: see Habit. Readers judge it, and never show this kind.
+	Committed
+	// Restored ends a time that the history has lost, because the log was restored or recovered.
+	Restored
+	// Jump and SingleCommit are never stored. They are results of restore.Judge.
+	Jump
+	SingleCommit
+	// Gap ends a time whose commits compaction had removed from the broker's log before kcoord read them.
+	Gap
+)
+
+// The events of a transactional id. Txn.Rule tells them apart further.
+const (
+	// ProducerStarted gives a client a producer id or an epoch.
+	ProducerStarted Kind = iota + 32
+	ProducerEvent
+)
+
+// Class sorts the kinds that the API shows.
+type Class uint8
+
+const (
+	Samples       Class = iota + 1
+	OffsetChanges       // an undo can reverse them
+	Moves
+	LostTimes
+	MemberEvents
+)
+
+// kinds describes the kinds that the API shows. Their names never change.
+var kinds = map[Kind]struct {
+	name       string
+	class      Class
+	isOptional bool // the leader of a quorum may lack it during an upgrade
+}{
+	Progress:       {name: "progress", class: Samples},
+	Reset:          {name: "reset", class: OffsetChanges},
+	Rewind:         {name: "rewind", class: OffsetChanges},
+	Jump:           {name: "jump", class: OffsetChanges, isOptional: true},
+	SingleCommit:   {name: "single-commit", class: OffsetChanges, isOptional: true},
+	OffsetsDeleted: {name: "offsets-deleted", class: OffsetChanges},
+	OffsetsExpired: {name: "offsets-expired", class: OffsetChanges},
+	GroupDeleted:   {name: "group-deleted", class: OffsetChanges},
+	GroupExpired:   {name: "group-expired", class: OffsetChanges},
+	Taken:          {name: "taken", class: Moves},
+	GivenBack:      {name: "given-back", class: Moves},
+	Restored:       {name: "restored", class: LostTimes, isOptional: true},
+	Gap:            {name: "gap", class: LostTimes, isOptional: true},
+	Rebalanced:     {name: "rebalanced", class: MemberEvents},
+	CommitRefused:  {name: "commit-refused", class: MemberEvents},
+}
+
+// Name returns the kind's name in the API, or "".
+func (k Kind) Name() string { return kinds[k].name }
+
+// Class returns 0 for a kind that the API does not show.
+func (k Kind) Class() Class { return kinds[k].class }
+
+// KindNamed is the reverse of Kind.Name. It returns 0 for an unknown name.
+func KindNamed(name string) Kind {
+	for k, row := range kinds {
+		if row.name == name {
+			return k
+		}
+	}
+	return 0
+}
+
+// KindsOf returns the sorted kinds of some classes. No classes stand for all.
+func KindsOf(classes ...Class) (found []Kind) {
+	for k, row := range kinds {
+		if len(classes) == 0 || slices.Contains(classes, row.class) {
+			found = append(found, k)
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
+// KindNames is like KindsOf, for a request to the API. An older release may not know the optional names.
+func KindNames(classes ...Class) (names, optional []string) {
+	for _, k := range KindsOf(classes...) {
+		if kinds[k].isOptional {
+			optional = append(optional, k.Name())
+		} else {
+			names = append(names, k.Name())
+		}
+	}
+	return names, optional
+}

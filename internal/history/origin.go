@@ -1,0 +1,138 @@
+package history
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Origin is the cause of an event. It is not stored: OriginOf derives it.
+type Origin uint8
+
+const (
+	// Request is a request of a client or an operator. Its text has no meaning for kcoord.
+	Request Origin = iota
+
+	Undone        // the plan of an undo
+	GroupRestored // the plan that brings a deleted group back
+	RestoredTo    // the plan that brings back the offsets of a time
+
+	TopicDeleted   // offsets were deleted together with their topic
+	NewerAtBroker  // a restored group continues from the broker's offsets
+	MayHaveExpired // a deletion at the broker that cannot be told from an expiry
+	LostAtBroker   // __consumer_offsets was truncated
+	NotInLog       // a broker's coordinator shows a change that its log lacks
+	LogDeleted     // the brokers have lost __consumer_offsets
+	WasOff         // a Gap during which history.enable was false
+
+	Compaction // any other Gap
+	Expiry
+	HandedOver // a give-back that has brought kcoord's offsets to the broker
+	Discarded  // kcoord has dropped its copy of a group, and the broker keeps its own offsets
+)
+
+// reversal says which undo can reverse a change.
+type reversal uint8
+
+const (
+	noUndo reversal = iota
+	undoOfOne
+	anyUndo // also that of many groups
+)
+
+// origins describes each Origin. Never reword a phrase: events and saved plans contain it.
+var origins = [...]struct {
+	phrase     string
+	isRepair   bool // only these phrases count in the reason of a plan
+	reversedBy reversal
+	isByClient bool
+}{
+	Request:        {reversedBy: anyUndo, isByClient: true},
+	Undone:         {phrase: "undo", isRepair: true, reversedBy: undoOfOne, isByClient: true},
+	GroupRestored:  {phrase: "restore of the group", isRepair: true, reversedBy: undoOfOne, isByClient: true},
+	RestoredTo:     {phrase: "restore to ", isRepair: true, reversedBy: anyUndo, isByClient: true},
+	TopicDeleted:   {phrase: "the topic was deleted", reversedBy: noUndo},
+	NewerAtBroker:  {phrase: "the broker had newer offsets after a restore", reversedBy: undoOfOne},
+	MayHaveExpired: {phrase: "or expired", reversedBy: anyUndo, isByClient: true},
+	LostAtBroker:   {phrase: "the brokers have lost the latest commits", reversedBy: anyUndo},
+	NotInLog:       {phrase: "__consumer_offsets has no record of this change", reversedBy: anyUndo},
+	LogDeleted:     {phrase: "__consumer_offsets was deleted", reversedBy: anyUndo},
+	WasOff:         {phrase: "the history was off", reversedBy: noUndo},
+	Compaction:     {reversedBy: noUndo},
+	Expiry:         {reversedBy: anyUndo},
+	HandedOver:     {reversedBy: noUndo, isByClient: true},
+	Discarded:      {reversedBy: noUndo},
+}
+
+// OriginOf derives the origin of an event. Each plan has an author, so its reason cannot pose as a change by kcoord or the brokers.
+func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
+	named := originNamed(text)
+	switch {
+	case kind == GivenBack && text == "":
+		return HandedOver
+	case kind == GivenBack:
+		return Discarded
+	case kind == OffsetsExpired, kind == GroupExpired:
+		return Expiry
+	case kind == Gap && named != WasOff:
+		return Compaction
+	case hasAuthor && !named.IsRepair():
+		return Request
+	}
+	return named
+}
+
+func originNamed(text string) Origin {
+	if rest, has := strings.CutPrefix(text, RestoredTo.Phrase()); has {
+		if at, err := time.Parse(TimeLayout, rest); err == nil && text == RestoreReason(at) {
+			return RestoredTo
+		}
+		return Request
+	}
+	for o := range origins {
+		if origins[o].phrase == text {
+			return Origin(o)
+		}
+	}
+	return Request
+}
+
+// Origin returns the cause of the event.
+func (e *Event) Origin() Origin { return OriginOf(e.Kind, e.By != Actor{}, e.Detail) }
+
+// Phrase returns the Detail that gives an event the origin. For RestoredTo, use RestoreReason.
+func (o Origin) Phrase() string { return origins[o].phrase }
+
+// IsRepair reports whether an operator has gone back with the help of the history.
+func (o Origin) IsRepair() bool { return origins[o].isRepair }
+
+// IsReversible reports whether an undo of one group can reverse the change.
+func (o Origin) IsReversible() bool { return origins[o].reversedBy != noUndo }
+
+// IsReversibleForMany reports whether an undo of many groups can reverse the change.
+func (o Origin) IsReversibleForMany() bool { return origins[o].reversedBy == anyUndo }
+
+// IsByClient reports whether a client or an operator may have caused the event.
+func (o Origin) IsByClient() bool { return origins[o].isByClient }
+
+// TimeLayout is the form of the time of an event, in UTC. It is part of a stored phrase.
+const TimeLayout = "2006-01-02T15:04:05.000Z"
+
+// RestoreReason returns the reason of a plan with the origin RestoredTo.
+func RestoreReason(at time.Time) string { return RestoredTo.Phrase() + at.UTC().Format(TimeLayout) }
+
+// transactionPhrase is stored, too.
+const transactionPhrase = "a transaction of producer "
+
+// TransactionDetail returns the Detail of a commit in a transaction whose transactional id is unknown.
+func TransactionDetail(producer int64) string {
+	return transactionPhrase + strconv.FormatInt(producer, 10)
+}
+
+// IsTransactional reports whether a stored event is a commit in a transaction.
+func (e *Event) IsTransactional() bool {
+	return e.IsCommit && (e.Sender().TransactionalID != "" || strings.HasPrefix(e.Detail, transactionPhrase))
+}
+
+// HasSameCause reports whether two events have the same author and text.
+func (e *Event) HasSameCause(other *Event) bool { return e.By == other.By && e.Detail == other.Detail }

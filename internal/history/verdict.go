@@ -1,0 +1,37 @@
+package history
+
+// Verdict is the reason for the kind and the standing that restore.Judge has given to a commit. It is never stored.
+type Verdict uint8
+
+// Only PastDeleted is a fact.
+const (
+	NoVerdict Verdict = iota
+	PastDeleted
+	MayBeDeleted
+	CameOnce
+	MayBeWork
+	MuchFurther
+	SmallStep
+	MayBeAssigned
+	MayBeOwnEdit
+	BetweenPolls
+	MayBeRetry
+	MadeUp
+)
+
+var sentences = [...]string{
+	PastDeleted:   "the broker had deleted the next records",
+	MayBeDeleted:  "the broker may have deleted the next records",
+	CameOnce:      "it may have been a tool, because it committed only once",
+	MayBeWork:     "it may have been a tool, or an application with a tool's client id",
+	MuchFurther:   "it may have been a burst, or a skip",
+	SmallStep:     "it may have been a tool, but the step has the usual size",
+	MayBeAssigned: "it may have been a script, or the consumers may have changed to assign()",
+	MayBeOwnEdit:  "a consumer may have changed its own metadata",
+	BetweenPolls:  "a consumer may have read these records between two polls",
+	MayBeRetry:    "it may have been the late retry of an earlier commit",
+	MadeUp:        "it may have been the late retry of an earlier commit, and the consumer has caught up",
+}
+
+// Sentence explains the verdict to a user.
+func (v Verdict) Sentence() string { return sentences[v] }
