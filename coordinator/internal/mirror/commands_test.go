@@ -34,7 +34,10 @@ func TestCommandsShareBatches(t *testing.T) {
 		w.do(func() { w.latency = 10 * time.Millisecond })
 		w.put(w.copy, "g5", 99)
 		for i, err := range w.awaitAll(w.t.Context(), 10) {
-			if i == 5 && errors.Is(err, ErrBypassed) {
+			if i == 5 {
+				if !errors.Is(err, ErrBypassed) {
+					w.t.Errorf("the bypassed group: %v", err)
+				}
 				continue
 			}
 			w.expectError(err, "")
