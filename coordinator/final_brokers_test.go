@@ -16,7 +16,8 @@ import (
 type modelBrokers struct {
 	fakeCluster
 	partitions [3]modelPartition
-	late       []func() // requests that are still in flight
+	late       []func()      // requests that are still in flight
+	clockError time.Duration // of producers and brokers
 }
 
 type modelPartition struct {
@@ -58,7 +59,7 @@ func (b *modelBrokers) produce(partition int32, by txn.Producer, created time.Ti
 		return nil
 	}
 	r := &modelRecord{"open"}
-	p.Epoch, p.HasRecords, p.IsOpen, p.Last, p.open = by.Epoch, true, true, created, append(p.open, r)
+	p.Epoch, p.HasRecords, p.IsOpen, p.Last, p.open = by.Epoch, true, true, created.Add(b.clockError), append(p.open, r)
 	return r
 }
 
@@ -75,7 +76,7 @@ func (b *modelBrokers) mark(partition int32, m kmsg.WriteTxnMarkersRequestMarker
 		r.outcome = map[bool]string{true: "commit", false: "abort"}[m.Committed]
 	}
 	p.HasRecords = p.HasRecords && epoch == p.Epoch
-	p.Epoch, p.CoordinatorEpoch, p.IsOpen, p.Last, p.open = epoch, m.CoordinatorEpoch, false, time.Now(), nil
+	p.Epoch, p.CoordinatorEpoch, p.IsOpen, p.Last, p.open = epoch, m.CoordinatorEpoch, false, time.Now().Add(b.clockError), nil
 	return 0
 }
 

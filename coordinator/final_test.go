@@ -138,17 +138,20 @@ func TestRestoredCommit(t *testing.T) {
 			w.expect("the commit after a restart", x, c.pending)
 		})
 		for _, how := range []string{"backup", "old snapshot", "snapshot before a restart"} {
+			if how == "old snapshot" && (c.version < 2 || c.at == "3.9") {
+				how = "declared snapshot" // no epoch tells it from a crash
+			}
 			inWorld(t, name+", later transaction, "+how, func(w *world) {
 				p, x := begin(w)
 				switch how {
-				case "old snapshot":
+				case "old snapshot", "declared snapshot":
 					w.wait(time.Minute)
 				case "snapshot before a restart":
 					w.restart()
 				}
 				w.expect("the commit", x, "commit commit")
 				later := p.write(1, 2)
-				w.restore(how == "backup")
+				w.restore(how == "backup" || how == "declared snapshot")
 				w.expect("the later transaction", later, c.later)
 				p.end(true)
 				if p.code == 0 {
@@ -181,6 +184,40 @@ func TestRestoredOngoing(t *testing.T) {
 				w.expect("the transaction", x, c.want)
 			})
 		}
+	}
+}
+
+func TestTimestampsDecideNothing(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	restore := func(w *world) { w.save(); w.restore(true) }
+	for _, clockError := range []time.Duration{15 * time.Second, -time.Minute, year, -year} {
+		for name, reopen := range map[string]func(*world){"election": (*world).elect, "crash": (*world).restart, "restore": restore} {
+			inWorld(t, fmt.Sprint(name, " ", clockError), func(w *world) {
+				w.locked(func() { w.clockError = clockError })
+				p := w.client("p", 1)
+				if name != "restore" {
+					p.commit(0)
+				}
+				w.delayMarkers(0)
+				x := p.commit(0)
+				w.wait(16 * time.Second)
+				reopen(w)
+				w.expect("the commit", x, "commit")
+				if goesOn := p.add(0); goesOn != (name != "restore") {
+					w.fatalf("the producer's next transaction: code %d", p.code)
+				}
+			})
+		}
+		inWorld(t, fmt.Sprint("partly committed ", clockError), func(w *world) {
+			w.locked(func() { w.clockError = clockError })
+			p := w.client("p", 1)
+			p.write(1)
+			w.save()
+			w.takeOffline(1)
+			x := p.commit(0)
+			w.restore(true)
+			w.expect("the commit", x, "open commit")
+		})
 	}
 }
 

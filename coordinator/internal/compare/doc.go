@@ -24,5 +24,6 @@
 // hold its records, and an abort goes to no partition that may hold them. Other partitions are in doubt: they get no
 // marker, and an operator decides.
 //
-// Epochs are proof. Timestamps come from other clocks, so they can only raise doubt.
+// Only epochs count. Timestamps come from other clocks, so they decide nothing. A snapshot without a note or a proof looks
+// like a crash, and its log counts as complete.
 package compare

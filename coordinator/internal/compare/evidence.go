@@ -2,15 +2,11 @@ package compare
 
 import (
 	"slices"
-	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
-
-// clockTolerance is how far the clock of a producer may be ahead without raising doubt.
-const clockTolerance = 10 * time.Second
 
 // evidence contains the facts about one transactional id.
 type evidence struct {
@@ -18,8 +14,6 @@ type evidence struct {
 	seen   []marker.PartitionState
 	// unseen are the partitions of the logged transaction that did not describe their producers.
 	unseen txn.Topics
-	// now is the time of the brokers' answers.
-	now time.Time
 }
 
 func (e *evidence) status() state.Status {
@@ -66,15 +60,9 @@ func (e *evidence) suggestsRestore() bool {
 	if e.latestEpoch() > e.logged.Latest {
 		return !e.endedEpoch()
 	}
-	return e.status() == state.PrepareCommit && e.some(func(p marker.PartitionState) bool {
-		return p.IsOpen && p.Epoch == e.logged.Latest && (e.logged.Version >= 2 || e.looksNewer(p))
+	return e.status() == state.PrepareCommit && e.logged.Version >= 2 && e.some(func(p marker.PartitionState) bool {
+		return p.IsOpen && p.Epoch == e.logged.Latest // the next transaction has begun
 	})
-}
-
-// looksNewer reports whether a partition's latest record seems to be written after the logged record. A time in the
-// future is not the time of a write.
-func (e *evidence) looksNewer(p marker.PartitionState) bool {
-	return p.Last.After(e.logged.Updated.Add(clockTolerance)) && !p.Last.After(e.now)
 }
 
 // wasExamined reports whether an earlier comparison has retired the producer id. Its remaining transactions are in doubt.

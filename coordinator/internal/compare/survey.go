@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -104,7 +103,7 @@ func (c *Comparison) evidenceOf(x txn.Explanation, survey marker.Survey) *eviden
 	if c.surveyor != nil {
 		unseen = unseen.Within(survey.Unavailable).With(unseen.Within(survey.Hidden))
 	}
-	return &evidence{logged: x, seen: survey.Producers[x.Producer.ID], unseen: unseen, now: time.Now()}
+	return &evidence{logged: x, seen: survey.Producers[x.Producer.ID], unseen: unseen}
 }
 
 // proveRestore describes the proof of a restore that left no note. It returns "" if there is none.

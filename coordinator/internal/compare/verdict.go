@@ -20,12 +20,12 @@ const (
 func (e *evidence) afterRestore(keepUndecided bool) txn.Retire {
 	r := txn.Retire{TransactionalID: e.logged.TransactionalID, ProducerID: e.logged.Producer.ID}
 	var marked []txn.Topic
-	latest, hasEnded := e.latestEpoch(), e.hasEnded()
+	latest, mayHaveEnded := e.latestEpoch(), e.mayHaveEnded()
 	for _, p := range e.seen {
 		if !p.IsOpen {
 			continue
 		}
-		switch v := e.judge(p, latest, hasEnded); {
+		switch v := e.judge(p, latest, mayHaveEnded); {
 		case v == decided:
 			marked = append(marked, topicOf(p))
 		case v == inDoubt, keepUndecided:
@@ -45,28 +45,30 @@ func (e *evidence) afterRestore(keepUndecided bool) txn.Retire {
 	return r
 }
 
-func (e *evidence) judge(p marker.PartitionState, latest txn.Epoch, hasEnded bool) verdict {
+func (e *evidence) judge(p marker.PartitionState, latest txn.Epoch, mayHaveEnded bool) verdict {
 	isDecided := e.status().Preparing() && e.isLogged(p)
 	mayBeSame := p.Epoch == e.logged.Producer.Epoch
 	switch {
 	case isDecided && p.Epoch < e.logged.Latest:
 		return decided // its marker would have raised the epoch
-	case isDecided && mayBeSame && e.logged.Version < 2 && p.CoordinatorEpoch < 0 && !e.looksNewer(p):
+	case isDecided && mayBeSame && e.logged.Version < 2 && p.CoordinatorEpoch < 0:
 		return decided // a later transaction begins only after a marker
 	case isDecided && mayBeSame && e.logged.Version < 2 && e.status() == state.PrepareCommit:
 		return inDoubt // in version 1, the next transaction has the same epoch
 	case e.wasExamined():
 		return inDoubt
-	case p.Epoch < latest, hasEnded && mayBeSame && e.isLogged(p):
+	case p.Epoch < latest, mayHaveEnded && mayBeSame && e.isLogged(p):
 		return inDoubt // other partitions have a marker, but brokers do not say which kind
 	}
 	return undecided
 }
 
-// hasEnded reports whether a partition got a marker while the log shows the transaction as ongoing.
-func (e *evidence) hasEnded() bool {
+// mayHaveEnded reports whether a partition may have the marker of a transaction that the log shows as ongoing. In version
+// 1, that marker looks like the one of an earlier transaction.
+func (e *evidence) mayHaveEnded() bool {
 	return e.status() == state.Ongoing && e.some(func(p marker.PartitionState) bool {
-		return !p.IsOpen && p.Last.After(e.logged.Updated)
+		mayBePart := p.HasRecords || (e.logged.Version < 2 && e.isLogged(p))
+		return !p.IsOpen && p.Epoch == e.logged.Producer.Epoch && mayBePart
 	})
 }
 
