@@ -24,6 +24,7 @@ type modelPartition struct {
 	producers     map[txn.ProducerID]*modelProducer
 	delaysMarkers bool
 	isOffline     bool
+	isMissing     bool // the brokers do not list it
 }
 
 type modelProducer struct {
@@ -82,7 +83,15 @@ func (b *modelBrokers) mark(partition int32, m kmsg.WriteTxnMarkersRequestMarker
 
 // Route gives each partition its own broker.
 func (b *modelBrokers) Route(context.Context, []string) (map[string]marker.Route, error) {
-	return map[string]marker.Route{"t": {Leaders: map[int32]int32{0: 0, 1: 1, 2: 2}}}, nil
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	leaders := map[int32]int32{}
+	for i, p := range b.partitions {
+		if !p.isMissing {
+			leaders[int32(i)] = int32(i)
+		}
+	}
+	return map[string]marker.Route{"t": {Absent: len(leaders) == 0, Leaders: leaders}}, nil
 }
 
 func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
@@ -97,7 +106,7 @@ func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.Write
 		}
 	}
 	switch p := b.partitions[partition]; {
-	case p.isOffline:
+	case p.isOffline, p.isMissing:
 		return nil, kerr.BrokerNotAvailable
 	case p.delaysMarkers:
 		b.late = append(b.late, write)
@@ -112,10 +121,14 @@ func (b *modelBrokers) Survey(context.Context) (marker.Survey, error) {
 	defer b.mu.Unlock()
 	s := marker.Survey{Producers: map[txn.ProducerID][]marker.PartitionState{}}
 	for i, p := range b.partitions {
+		if p.isMissing {
+			continue
+		}
 		if p.isOffline {
 			s.Unavailable = s.Unavailable.With(partitionOfT(int32(i)))
 			continue
 		}
+		s.Answered = s.Answered.With(partitionOfT(int32(i)))
 		for id, producer := range p.producers {
 			s.Producers[id] = append(s.Producers[id], producer.PartitionState)
 		}
@@ -135,10 +148,16 @@ func (b *modelBrokers) takeOffline(partition int32) {
 	b.locked(func() { b.partitions[partition].isOffline = true })
 }
 
+func (b *modelBrokers) hide(partitions ...int32) {
+	for _, partition := range partitions {
+		b.locked(func() { b.partitions[partition].isMissing = true })
+	}
+}
+
 func (b *modelBrokers) heal() {
 	b.locked(func() {
 		for i := range b.partitions {
-			b.partitions[i].delaysMarkers, b.partitions[i].isOffline = false, false
+			b.partitions[i] = modelPartition{producers: b.partitions[i].producers}
 		}
 	})
 }

@@ -40,6 +40,7 @@ func playDecisions(t *rapid.T, folder string) {
 		"deliver": func(*rapid.T) { w.deliverLate() },
 		"delay":   func(*rapid.T) { w.delayMarkers(partition()) },
 		"offline": func(*rapid.T) { w.takeOffline(partition()) },
+		"missing": func(*rapid.T) { w.hide(partition()); w.wait(2 * time.Second) },
 		"settle":  func(*rapid.T) { w.settle() },
 		"timeout": func(*rapid.T) { w.wait(32 * time.Second) },
 		"elect":   func(*rapid.T) { w.elect() },
@@ -64,6 +65,7 @@ func playDecisions(t *rapid.T, folder string) {
 		t.Repeat(actions)
 	}
 	w.settle()
+	w.wait(26 * time.Second) // until the next lookup of missing partitions
 	checkDecisions(t, w)
 	if !wasRestored && (w.hasLogged("all existing transactional producers are fenced")) {
 		t.Fatal("a restore was detected, but there was none")

@@ -68,6 +68,7 @@ func (w *world) open(o Options) {
 	}))
 	o.Checkpoint = func(string) (int64, error) { return 1, nil }
 	o.CoordinatorEpoch, o.RaiseEpoch = w.epoch.Add(1), func() (int32, error) { return w.epoch.Add(1), nil }
+	o.RaiseEpochAbove = func(seen int32) (int32, error) { return w.epoch.Add(max(seen-w.epoch.Load(), 0) + 1), nil }
 	o.Group = group.Config{Retention: 1000 * time.Hour, RetentionCheckInterval: time.Hour}
 	o.Txn = txn.Config{
 		MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: 1000 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2, KeepUndecided: w.keepUndecided,
@@ -96,6 +97,9 @@ func (w *world) reopen(next *notedBackend, o Options) {
 	w.node.Close()
 	w.store.Close()
 	w.store = next
+	if o.PreviousEpoch > 0 {
+		w.epoch.Store(o.PreviousEpoch)
+	}
 	w.open(o)
 }
 

@@ -61,6 +61,9 @@ type Options struct {
 	// epoch. If it is nil, the epoch is only incremented in memory.
 	CoordinatorEpoch int32
 	RaiseEpoch       func() (int32, error)
+	// RaiseEpochAbove is like RaiseEpoch, and its result is also higher than seen. With it, CoordinatorEpoch may go back in a
+	// restore. It must fail if the node has been deposed. It may be nil.
+	RaiseEpochAbove func(seen int32) (int32, error)
 	// PreviousEpoch is the latest coordinator epoch that was stored before this start; 0: unknown. A marker with a later
 	// epoch proves a restore.
 	PreviousEpoch int32
@@ -199,7 +202,7 @@ func Open(o Options) (*Node, error) {
 	n.producerIDs = newIDPool(o.ProducerIDs, n.unusedIDs, o.Log)
 	n.markers = marker.New(marker.Options{
 		Brokers: o.Brokers, Group: n.writeGroupMarker, Groups: o.Shards, Report: n.reportMarkers, Log: o.Log,
-		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch,
+		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch, RaiseEpochAbove: o.RaiseEpochAbove,
 	})
 	n.txns, n.txnTallies, n.txnCodecs = make(shards.Txns, o.TxnShards), make([]txnTally, o.TxnShards), make([]*txnstate.Codec, o.TxnShards)
 	for i := range n.txns {
@@ -208,8 +211,12 @@ func Open(o Options) (*Node, error) {
 	n.history = historystore.New(o.History, n.groups, n.txns, o.Space, o.Log)
 	n.comparison = compare.New(compare.Options{
 		Shards: n.txns, Versions: versions, Brokers: o.Brokers, Log: o.Log,
-		CoordinatorEpoch: o.CoordinatorEpoch, PreviousEpoch: o.PreviousEpoch, Failover: o.Failover, KeepUndecided: o.Txn.KeepUndecided,
+		Markers: n.markers, PreviousEpoch: o.PreviousEpoch, Failover: o.Failover, KeepUndecided: o.Txn.KeepUndecided,
 	})
+	if err := n.comparison.Open(n.ctx, o.Backend); err != nil {
+		n.Close()
+		return nil, fmt.Errorf("coordinator: reading the markers of missing partitions: %w", err)
+	}
 	if err := n.handleRestore(); err != nil {
 		n.Close()
 		return nil, fmt.Errorf("coordinator: handling a restored log: %w", err)

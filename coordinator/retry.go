@@ -100,7 +100,7 @@ func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Res
 	n.txnShard(req).Do(req, func(resp txn.Response, err error) {
 		left := time.Until(until)
 		if err != nil || !isConcurrent(resp) || left <= 0 {
-			reply(resp, err)
+			reply(n.explainMissing(req, resp), err)
 			return
 		}
 		id, _ := req.Entity()

@@ -148,13 +148,6 @@ func (n *Node) writeGroupMarker(partition int32, m marker.Marker, reply func(err
 	}, func(_ group.Response, err error) { reply(err) })
 }
 
-// reportMarkers is marker.Options.Report. The transaction may be complete afterwards, so waiting requests are retried.
-func (n *Node) reportMarkers(req txn.Request, reply func(error)) {
-	n.Txn(req, func(_ txn.Response, err error) { reply(err) })
-	id, _ := req.Entity()
-	n.retries.runAll(id)
-}
-
 // inFlightCommits delays the markers of a producer while offsets of its transaction are in flight: the transaction's
 // shard has accepted them, and the group's shard has not stored them yet. A marker that came first would leave them
 // pending forever.

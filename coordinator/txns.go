@@ -46,6 +46,7 @@ func (n *Node) newTxnShard(i int) *shards.Txn {
 			c.RestoredBefore = n.comparison.RestoredBefore(i)
 			c.HasBrokers, c.History = n.o.Brokers != nil, n.HasHistory()
 			m := txn.New(c)
+			m.HoldPartitions(n.comparison.AwaitsMarker)
 			if !n.comparison.IsDone() {
 				m.HoldMarkers() // the comparison sends txn.Resume later
 			}

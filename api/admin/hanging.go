@@ -26,11 +26,14 @@ func (t *transactions) FindHanging(ctx context.Context, req *adminpb.FindHanging
 }
 
 func hangingTransaction(d hanging.Txn) *adminpb.HangingTransaction {
-	return &adminpb.HangingTransaction{
+	h := &adminpb.HangingTransaction{
 		Topic: d.Topic, Partition: d.Partition, ProducerId: d.ProducerID, ProducerEpoch: int32(d.ProducerEpoch), StartOffset: d.CurrentTxnStartOffset,
 		LastMs: d.LastTimestamp, CoordinatorEpoch: d.CoordinatorEpoch, TransactionalId: d.TransactionalID,
-		Abort: shell.Command("kcoord txns abort --topic %s --partition %s --producer-id %s --producer-epoch %s --yes", d.Topic, d.Partition, d.ProducerID, d.ProducerEpoch),
 	}
+	if !d.MayBeCommit {
+		h.Abort = shell.Command("kcoord txns abort --topic %s --partition %s --producer-id %s --producer-epoch %s --yes", d.Topic, d.Partition, d.ProducerID, d.ProducerEpoch)
+	}
+	return h
 }
 
 func (t *transactions) planHanging(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {

@@ -8,6 +8,12 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
+// HoldPartitions keeps a producer from adding partitions while one of them awaits the marker of an earlier transaction, after
+// a PartitionsDeleted. The function must not block. Call HoldPartitions before the first step.
+func (m *Machine) HoldPartitions(awaitsMarker func(ProducerID, Topics) bool) {
+	m.awaitsMarker = awaitsMarker
+}
+
 // add adds partitions to a producer's transaction. If none is open, it begins one.
 func (m *Machine) add(e *entry, request string, by Client, p Producer, topics Topics, version int16, out *output) int16 {
 	t := m.hard.Txn(e.id)
@@ -31,6 +37,8 @@ func (m *Machine) add(e *entry, request string, by Client, p Producer, topics To
 	case t.Status == state.Ongoing && t.Topics.Contain(topics):
 		return none
 	case e.pauses > 0, t.Status != state.Ongoing && m.isDraining(e):
+		return concurrentTransactions
+	case m.awaitsMarker != nil && m.awaitsMarker(p.ID, topics):
 		return concurrentTransactions
 	}
 	if t.Status != state.Ongoing {

@@ -36,7 +36,8 @@ type Machine struct {
 	journal history.Journal
 	saveAt  time.Time // when saveDelayed runs; zero: all events are saved
 
-	holdsMarkers bool // from HoldMarkers until Resume
+	holdsMarkers bool                          // from HoldMarkers until Resume
+	awaitsMarker func(ProducerID, Topics) bool // may be nil: see HoldPartitions
 }
 
 type output = machine.Output[state.Record, Response, Effect]

@@ -1195,7 +1195,7 @@ type HangingTransaction struct {
 	CoordinatorEpoch int32 `protobuf:"varint,7,opt,name=coordinator_epoch,json=coordinatorEpoch,proto3" json:"coordinator_epoch,omitempty"`
 	// The transactional id that uses the producer id now. Empty: none.
 	TransactionalId string `protobuf:"bytes,8,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// The command that aborts this transaction.
+	// The command that aborts this transaction. Empty: it may be a commit that kcoord has decided before a restore.
 	Abort         string `protobuf:"bytes,9,opt,name=abort,proto3" json:"abort,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

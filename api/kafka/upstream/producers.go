@@ -157,6 +157,6 @@ func (s *survey) result(cluster *kmsg.MetadataResponse) marker.Survey {
 		}
 		all = append(all, topic)
 	}
-	hidden := state.TopicsOf(s.hidden...)
-	return marker.Survey{Producers: s.producers, Hidden: hidden, Unavailable: state.TopicsOf(all...).Without(state.TopicsOf(s.answered...)).Without(hidden)}
+	answered, hidden := state.TopicsOf(s.answered...), state.TopicsOf(s.hidden...)
+	return marker.Survey{Producers: s.producers, Answered: answered, Hidden: hidden, Unavailable: state.TopicsOf(all...).Without(answered).Without(hidden)}
 }

@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/kcoord/kcoord/internal/textfile"
 )
@@ -23,7 +22,7 @@ func TestEditedFilesMayHaveBOM(t *testing.T) {
 	if err := ClaimShards(folder, ShardsFile, 50); err != nil {
 		t.Error(err)
 	}
-	if epoch, err := LowestEpoch(folder, time.Now()); err != nil || epoch != 2000000001 || StoredEpoch(folder) != 2000000000 {
+	if epoch, err := LowestEpoch(folder, 0); err != nil || epoch != 2000000001 || StoredEpoch(folder) != 2000000000 {
 		t.Errorf("the epoch is %d, %v", epoch, err)
 	}
 	if m, err := readMeta(folder); err != nil || m["node.id"] != "7" {

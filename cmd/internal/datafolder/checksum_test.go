@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
@@ -15,7 +14,7 @@ func TestChecksums(t *testing.T) {
 	folder := t.TempDir()
 	check(t, Format(folder, *newQuorum(1)))
 	check(t, ClaimShards(folder, ShardsFile, 51))
-	_, err := NextEpoch(folder, firstEpoch.Add(1234*time.Second))
+	err := keepEpoch(folder, 1234)
 	check(t, err)
 	for _, name := range []string{metaFile, ShardsFile, epochFile} {
 		file := filepath.Join(folder, name)

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/diskspace"
@@ -85,14 +84,13 @@ func RememberPrefersCluster(folder string, prefers bool) error {
 	return os.Remove(file)
 }
 
-// firstEpoch is the time of coordinator epoch 0.
-var firstEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+// firstEpoch precedes the epochs of a new folder. It has nine digits, so that epochFile keeps its length: see overwrite.
+const firstEpoch = 100_000_000
 
-// NextEpoch returns a coordinator epoch that is higher than all earlier ones, and stores it. Brokers refuse transaction
-// markers with a lower epoch than they have seen. The epoch is at least the number of seconds since 2020, so that it is
-// also higher after the data folder was restored from a backup. This works until 2088.
-func NextEpoch(folder string, now time.Time) (int32, error) {
-	next, err := LowestEpoch(folder, now)
+// NextEpoch returns a coordinator epoch that is higher than the stored one and than seen, and stores it. Brokers refuse
+// transaction markers with a lower epoch than they have seen.
+func NextEpoch(folder string, seen int32) (int32, error) {
+	next, err := LowestEpoch(folder, seen)
 	if err != nil {
 		return 0, err
 	}
@@ -120,10 +118,10 @@ func overwrite(file, text string) error {
 }
 
 // LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.
-func LowestEpoch(folder string, now time.Time) (int32, error) {
+func LowestEpoch(folder string, seen int32) (int32, error) {
 	file := filepath.Join(folder, epochFile)
 	text, err := readNumber(file)
-	latest := int64(-1)
+	latest := int64(firstEpoch)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
@@ -133,9 +131,9 @@ func LowestEpoch(folder string, now time.Time) (int32, error) {
 			return 0, usererror.Errorf("%s contains %q instead of a coordinator epoch: write a number into it that is higher than all earlier epochs", file, text)
 		}
 	}
-	next := max(latest+1, int64(now.Sub(firstEpoch)/time.Second), 0)
+	next := max(latest, int64(seen)) + 1
 	if next > math.MaxInt32 {
-		return 0, usererror.Errorf("%s contains the highest possible coordinator epoch, or the clock is wrong: restore the file, or correct the clock", file)
+		return 0, usererror.Errorf("%s contains the highest possible coordinator epoch: restore the file", file)
 	}
 	return int32(next), nil
 }

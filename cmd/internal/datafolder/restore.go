@@ -156,7 +156,7 @@ func Restore(folder, checkpoint string) (*Membership, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s was not restored: %w", checkpoint, err)
 	}
-	// An unreadable log must not prevent its restore. The clock then decides the next epoch.
+	// An unreadable log must not prevent its restore. The brokers' markers then raise the epoch.
 	if st, err := raftlog.ReadState(vfs.Default, filepath.Join(folder, LogFolder)); err == nil {
 		s.epoch = max(s.epoch, st.Epoch)
 	}
@@ -186,7 +186,7 @@ func newQuorum(node int32) *Membership {
 	return &Membership{ClusterID: FormatUUID(RandomUUID()), NodeID: node, DirectoryID: RandomUUID(), Standalone: true}
 }
 
-// keepEpoch raises epochFile to a coordinator epoch, which may be ahead of this node's clock.
+// keepEpoch raises epochFile to a coordinator epoch.
 func keepEpoch(folder string, epoch int32) error {
 	if epoch <= StoredEpoch(folder) {
 		return nil

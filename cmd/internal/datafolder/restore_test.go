@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -56,7 +55,7 @@ func TestInterruptedRestoreOfVoter(t *testing.T) {
 	if m, err := ReadMembership(folder); err != nil || m.ClusterID == "old" || m.NodeID != 2 || !m.Standalone {
 		t.Errorf("after the restore: %+v, %v", m, err)
 	}
-	if epoch, err := NextEpoch(folder, time.Unix(0, 0)); epoch != 1001 {
+	if epoch, err := NextEpoch(folder, 0); epoch != 1001 {
 		t.Errorf("the next epoch is %d: %v", epoch, err)
 	}
 }

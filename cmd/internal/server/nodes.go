@@ -25,6 +25,8 @@ type nodes struct {
 
 // openNode opens a coordinator. The caller sets the options that concern storage.
 func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeNode func(), err error) {
+	raise := o.RaiseEpochAbove
+	o.RaiseEpoch = func() (int32, error) { return raise(0) }
 	if o.CoordinatorEpoch, err = o.RaiseEpoch(); err != nil {
 		return nil, nil, err
 	}

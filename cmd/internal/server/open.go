@@ -156,7 +156,7 @@ func (s *server) openBackend() error {
 func (s *server) coordinateAlone() error {
 	node, closeNode, err := s.openNode(coordinator.Options{
 		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),
-		RaiseEpoch: func() (int32, error) { return datafolder.NextEpoch(s.config.Data, time.Now()) },
+		RaiseEpochAbove: func(seen int32) (int32, error) { return datafolder.NextEpoch(s.config.Data, seen) },
 	})
 	if errors.Is(err, ownership.ErrOwnsNames) {
 		return usererror.Errorf("%s: %w: run kcoord serve with it, or give kcoord watch a folder of its own", s.config.Data, err)

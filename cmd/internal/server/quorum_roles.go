@@ -107,8 +107,8 @@ func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err e
 	node, closeNode, err := q.s.openNode(coordinator.Options{
 		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkChange, CheckLevel: q.checkLevel, Failover: q.roles.hasBegun.Load(),
 		SessionsFrom: *q.roles.sessionsFrom.Load(),
-		RaiseEpoch: func() (int32, error) {
-			lowest, err := datafolder.LowestEpoch(q.s.config.Data, time.Now())
+		RaiseEpochAbove: func(seen int32) (int32, error) {
+			lowest, err := datafolder.LowestEpoch(q.s.config.Data, seen)
 			if err != nil {
 				return 0, err
 			}

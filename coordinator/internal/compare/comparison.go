@@ -24,10 +24,11 @@ type Options struct {
 	Shards   shards.Txns
 	Versions *upgrade.Versions
 	Brokers  marker.Brokers
+	Markers  *marker.Sender
 	Log      zerolog.Logger
 
-	CoordinatorEpoch, PreviousEpoch int32
-	Failover, KeepUndecided         bool
+	PreviousEpoch           int32
+	Failover, KeepUndecided bool
 }
 
 // Comparison holds back transactions until their logs are compared with the brokers. It is safe for concurrent use.
@@ -40,6 +41,10 @@ type Comparison struct {
 	froze    chan struct{}   // gets a signal after RetireProducers
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
 
+	debts        debtLog
+	debtsChanged chan struct{} // gets a signal if a debt may be due
+	sent         sentDebts
+
 	known   atomic.Bool // transactions are served
 	mu      sync.Mutex
 	waiting []func(error)
@@ -49,6 +54,7 @@ type Comparison struct {
 // New reads the notes about earlier restores. Call it before a shard opens.
 func New(o Options) *Comparison {
 	c := &Comparison{o: o, restored: make([]atomic.Int64, len(o.Shards)), froze: make(chan struct{}, 1), surveyor: marker.SurveyorOf(o.Brokers)}
+	c.debtsChanged, c.sent.byName = make(chan struct{}, 1), map[string]*sentDebt{}
 	c.known.Store(c.surveyor == nil)
 	for id, end := range o.Versions.Restored() {
 		if i := int(id - shards.FirstTxn); i >= 0 && i < len(o.Shards) {
@@ -56,6 +62,11 @@ func New(o Options) *Comparison {
 		}
 	}
 	return c
+}
+
+// Open reads which partitions still need markers. Call it before a shard opens. Writes stop waiting when the context ends.
+func (c *Comparison) Open(ctx context.Context, backend storage.Backend) error {
+	return c.debts.open(ctx, backend)
 }
 
 // IsDone reports whether transactions are served.
@@ -121,6 +132,11 @@ func (c *Comparison) RetireProducers(reason string) error {
 			return err
 		}
 	}
+	for _, d := range c.debts.all(debtDue) {
+		if err := c.debts.put(d.as(debtRestored, d.Topics)); err != nil {
+			return err
+		}
+	}
 	if err := c.o.Versions.NoteRestore(ends); err != nil {
 		return err
 	}
@@ -135,11 +151,14 @@ func (c *Comparison) RetireProducers(reason string) error {
 }
 
 // Run releases the waiting transactions when the brokers have answered. Then it resolves frozen transactions
-// until the context ends.
+// and follows missing partitions until the context ends.
 func (c *Comparison) Run(ctx context.Context) {
 	if !c.known.Load() && !c.awaitBrokers(ctx) {
 		return
 	}
+	var following sync.WaitGroup
+	defer following.Wait()
+	following.Go(func() { c.followMissing(ctx) })
 	for {
 		var retry <-chan time.Time
 		if !c.resolveFrozen(ctx) {

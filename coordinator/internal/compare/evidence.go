@@ -14,6 +14,10 @@ type evidence struct {
 	seen   []marker.PartitionState
 	// unseen are the partitions of the logged transaction that did not describe their producers.
 	unseen txn.Topics
+	// missing are the partitions of the logged transaction that the brokers did not list.
+	missing txn.Topics
+	// owed and doubtful are partitions with debts of earlier transactions. Only an operator ends those in doubtful.
+	owed, doubtful txn.Topics
 }
 
 func (e *evidence) status() state.Status {
@@ -75,7 +79,7 @@ func (e *evidence) wasExamined() bool {
 func (e *evidence) unlogged() txn.Topics {
 	var topics []txn.Topic
 	for _, p := range e.seen {
-		if p.IsOpen && !e.isLogged(p) {
+		if p.IsOpen && !e.isLogged(p) && !e.owed.Has(p.Topic, p.Partition) {
 			topics = append(topics, topicOf(p))
 		}
 	}
@@ -84,4 +88,15 @@ func (e *evidence) unlogged() txn.Topics {
 
 func topicOf(p marker.PartitionState) txn.Topic {
 	return txn.Topic{Name: p.Topic, Partitions: []int32{p.Partition}}
+}
+
+// partitionsOf returns the partitions that know a producer, and those in which its transaction is open.
+func partitionsOf(seen []marker.PartitionState) (known, open txn.Topics) {
+	for _, p := range seen {
+		known = append(known, topicOf(p))
+		if p.IsOpen {
+			open = append(open, topicOf(p))
+		}
+	}
+	return state.TopicsOf(known...), state.TopicsOf(open...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // compare compares the logs with the brokers once. Transactions wait during that time.
@@ -30,6 +31,11 @@ func (c *Comparison) compare(ctx context.Context) error {
 		}
 		cases, _ = c.casesOf(logged, survey)
 	}
+	// The proof of a restore ends with the raised epoch, so the producers are retired first.
+	if err := c.o.Markers.ExceedEpoch(latestCoordinatorEpoch(logged, survey)); err != nil {
+		return err
+	}
+	c.forgetEnded(survey)
 	for _, e := range cases {
 		if _, err := c.resolve(e, survey); err != nil {
 			return err
@@ -89,7 +95,7 @@ func (c *Comparison) casesOf(logged []txn.LoggedProducer, survey marker.Survey) 
 		if !l.IsOpen && !slices.ContainsFunc(survey.Producers[l.ID], func(p marker.PartitionState) bool { return p.IsOpen || p.Epoch > l.Epoch }) {
 			continue
 		}
-		x, err := shards.Ask[txn.Explanation](c.o.Shards.Of(l.TransactionalID), txn.Request(txn.Explain{TransactionalID: l.TransactionalID}))
+		x, err := c.explain(l.TransactionalID)
 		isComplete = isComplete && err == nil
 		if x.Exists && !x.Quarantined {
 			cases = append(cases, c.evidenceOf(x, survey))
@@ -98,12 +104,35 @@ func (c *Comparison) casesOf(logged []txn.LoggedProducer, survey marker.Survey) 
 	return cases, isComplete
 }
 
+func (c *Comparison) explain(id string) (txn.Explanation, error) {
+	return shards.Ask[txn.Explanation](c.o.Shards.Of(id), txn.Request(txn.Explain{TransactionalID: id}))
+}
+
 func (c *Comparison) evidenceOf(x txn.Explanation, survey marker.Survey) *evidence {
-	unseen := atBrokers(x.Topics)
-	if c.surveyor != nil {
-		unseen = unseen.Within(survey.Unavailable).With(unseen.Within(survey.Hidden))
+	id, logged := x.Producer.ID, atBrokers(x.Topics)
+	e := &evidence{
+		logged: x, seen: survey.Producers[id], unseen: logged,
+		owed: c.debts.topicsOf(id, debtDue, debtRestored).Without(logged), doubtful: c.debts.topicsOf(id, debtInDoubt),
 	}
-	return &evidence{logged: x, seen: survey.Producers[x.Producer.ID], unseen: unseen}
+	if c.surveyor != nil {
+		known, _ := partitionsOf(e.seen)
+		e.unseen = logged.Within(survey.Unavailable).With(logged.Within(survey.Hidden))
+		e.missing = logged.Without(e.unseen).Without(survey.Answered).Without(known)
+	}
+	return e
+}
+
+// latestCoordinatorEpoch returns the highest coordinator epoch in the markers of some producers, or -1.
+func latestCoordinatorEpoch(logged []txn.LoggedProducer, survey marker.Survey) int32 {
+	latest := int32(-1)
+	for _, l := range logged {
+		for _, p := range survey.Producers[l.ID] {
+			if p.CoordinatorEpoch < marker.MaxFollowedEpoch {
+				latest = max(latest, p.CoordinatorEpoch)
+			}
+		}
+	}
+	return latest
 }
 
 // proveRestore describes the proof of a restore that left no note. It returns "" if there is none.
@@ -117,11 +146,11 @@ func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence
 		}
 	}
 	for _, l := range logged {
-		for _, p := range survey.Producers[l.ID] {
-			if 0 < c.o.PreviousEpoch && c.o.PreviousEpoch < p.CoordinatorEpoch && p.CoordinatorEpoch <= c.o.CoordinatorEpoch {
-				return fmt.Sprintf("brokers have a marker of transactional id %q with coordinator epoch %d, but the data folder ends with %d",
-					l.TransactionalID, p.CoordinatorEpoch, c.o.PreviousEpoch)
-			}
+		// The markers of a retired producer id may be from before a restore that is known.
+		seen := latestCoordinatorEpoch([]txn.LoggedProducer{l}, survey)
+		if !l.Epoch.Fences() && 0 < c.o.PreviousEpoch && c.o.PreviousEpoch < seen {
+			return fmt.Sprintf("brokers have a marker of transactional id %q with coordinator epoch %d, but the data folder ends with %d",
+				l.TransactionalID, seen, c.o.PreviousEpoch)
 		}
 	}
 	return ""
@@ -136,13 +165,24 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 	case !x.Frozen && e.wasExamined():
 		c.warnOfDoubt(x.TransactionalID, unlogged)
 	case x.Frozen, x.Producer.Epoch.Fences(), e.provesRestore(), !c.o.Failover && e.suggestsRestore():
-		err = c.retire(e.afterRestore(c.o.KeepUndecided))
+		err = c.retireRestored(e)
 	case len(unlogged) > 0:
 		err = c.retire(txn.Retire{TransactionalID: x.TransactionalID, ProducerID: x.Producer.ID, Topics: unlogged})
 	case e.endedEpoch():
 		_, err = c.o.Shards.Ask(txn.EndEpoch{TransactionalID: x.TransactionalID, Producer: x.Producer})
 	}
 	return false, err
+}
+
+// retireRestored first stores the partitions that get no marker now, because the id's record forgets them.
+func (c *Comparison) retireRestored(e *evidence) error {
+	r := e.afterRestore(c.o.KeepUndecided)
+	doubtful := e.logged.Topics.Within(txnstate.TopicsOf(r.InDoubt...))
+	if err := c.debts.put(debtOf(e.logged, debtRestored, e.missing), debtOf(e.logged, debtInDoubt, doubtful)); err != nil {
+		return err
+	}
+	defer wait.Signal(c.debtsChanged)
+	return c.retire(r)
 }
 
 func (c *Comparison) retire(r txn.Retire) error {

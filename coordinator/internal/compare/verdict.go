@@ -18,11 +18,11 @@ const (
 // afterRestore returns the request that ends the producer's transactions, for a log that may lack some of them. If
 // keepUndecided is true, transactions without a known decision are left in doubt. Otherwise they are aborted.
 func (e *evidence) afterRestore(keepUndecided bool) txn.Retire {
-	r := txn.Retire{TransactionalID: e.logged.TransactionalID, ProducerID: e.logged.Producer.ID}
+	r := txn.Retire{TransactionalID: e.logged.TransactionalID, ProducerID: e.logged.Producer.ID, Skipped: e.missing}
 	var marked []txn.Topic
 	latest, mayHaveEnded := e.latestEpoch(), e.mayHaveEnded()
 	for _, p := range e.seen {
-		if !p.IsOpen {
+		if !p.IsOpen || e.owed.Has(p.Topic, p.Partition) {
 			continue
 		}
 		switch v := e.judge(p, latest, mayHaveEnded); {
@@ -55,7 +55,7 @@ func (e *evidence) judge(p marker.PartitionState, latest txn.Epoch, mayHaveEnded
 		return decided // a later transaction begins only after a marker
 	case isDecided && mayBeSame && e.logged.Version < 2 && e.status() == state.PrepareCommit:
 		return inDoubt // in version 1, the next transaction has the same epoch
-	case e.wasExamined():
+	case e.wasExamined(), e.doubtful.Has(p.Topic, p.Partition):
 		return inDoubt
 	case p.Epoch < latest, mayHaveEnded && mayBeSame && e.isLogged(p):
 		return inDoubt // other partitions have a marker, but brokers do not say which kind

@@ -14,11 +14,10 @@
 //
 // # Retries
 //
-// Consumers with isolation.level=read_committed cannot read beyond a missing marker, and nothing writes it after the
-// transaction is complete. So the Sender gives up a partition only if its topic was deleted (PartitionsDeleted).
-// Several successive answers must say that the topic does not exist (absencesNeeded, absenceInterval). It is no proof
-// if the leader is unknown, if a broker does not respond, or if a broker has just started and does not know its topics
-// yet. Kafka drops markers in such cases, and 4.4.0 lost transactions that way in tests.
+// Consumers with isolation.level=read_committed cannot read beyond a missing marker. So the Sender gives up a partition
+// only if several successive answers say that it does not exist (absencesNeeded, absenceInterval). An unknown leader or a
+// broker without a response is not enough. Even these answers prove no deletion, because a broker that has just started
+// may not know its topics. So the node stores the markers of PartitionsDeleted, and sends them if the partition returns.
 //
 // All other markers are retried until they succeed. The time between attempts grows, and the leader is looked up each
 // time. Each broker gets its own requests, one at a time, so a slow broker does not delay others. The next request

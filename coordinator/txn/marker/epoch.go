@@ -2,10 +2,55 @@ package marker
 
 import (
 	"errors"
+	"math"
 
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
+
+// MaxFollowedEpoch limits how far the markers at the brokers raise the coordinator epoch. From there on it grows only by
+// one, so a tool that writes a marker with a very high epoch cannot exhaust it.
+const MaxFollowedEpoch = math.MaxInt32 - 1<<26
+
+// maxLeap limits by how much overtake can exceed a partition's epoch.
+const maxLeap = 1 << 24
+
+// ExceedEpoch makes the coordinator epoch higher than one that a partition has seen. It needs Options.RaiseEpochAbove.
+func (s *Sender) ExceedEpoch(seen int32) error {
+	s.raising.Lock()
+	defer s.raising.Unlock()
+	if s.o.RaiseEpochAbove == nil || s.coordinatorEpoch() > seen {
+		return nil
+	}
+	epoch, err := s.o.RaiseEpochAbove(min(seen, MaxFollowedEpoch))
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.epoch = epoch
+	return nil
+}
+
+// overtake raises the coordinator epoch after a partition has refused it. A deposed leader cannot store an epoch, so it
+// stays fenced. For any other node, the partition's epoch is from before a restore. The refusal does not name that epoch,
+// so the leap doubles with each attempt.
+func (s *Sender) overtake(refused, leap int32) {
+	seen := refused
+	if refused < MaxFollowedEpoch {
+		seen += leap - 1
+	}
+	if err := s.ExceedEpoch(seen); err != nil {
+		s.logRaise(err)
+		_ = wait.Sleep(s.ctx, maxBackoff)
+	}
+}
+
+func (s *Sender) logRaise(err error) {
+	if !errors.Is(err, storage.ErrDeposed) { // the next leader sends the markers
+		s.o.Log.Error().Err(err).Msg("the coordinator epoch cannot be raised; transaction markers wait for it")
+	}
+}
 
 func (s *Sender) coordinatorEpoch() int32 {
 	s.mu.Lock()
@@ -31,8 +76,8 @@ func (s *Sender) raiseEpoch() {
 			s.mu.Unlock()
 			return
 		}
-		if !logged && !errors.Is(err, storage.ErrDeposed) { // the next leader sends the markers
-			s.o.Log.Error().Err(err).Msg("the coordinator epoch cannot be raised; transaction markers wait for it")
+		if !logged {
+			s.logRaise(err)
 		}
 		if wait.Sleep(s.ctx, maxBackoff) != nil {
 			return

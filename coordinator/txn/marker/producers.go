@@ -18,6 +18,8 @@ type Surveyor interface {
 // txn.NameInTxn returns.
 type Survey struct {
 	Producers map[txn.ProducerID][]PartitionState
+	// Answered are the partitions that have described their producers.
+	Answered txn.Topics
 	// Unavailable are the partitions that did not answer, but may answer later.
 	Unavailable txn.Topics
 	// Hidden are the partitions that cannot be asked, because the broker is too old or kcoord lacks the right.

@@ -24,7 +24,7 @@ const (
 //	                                                      there. Either the partition has the marker already, and the
 //	                                                      response was lost (KIP-1228). Or the log was restored from a backup.
 //	TRANSACTION_COORDINATOR_FENCED                        Kafka gives up the transaction until its coordinator is loaded
-//	                                                      again. kcoord retries rarely: an operator may have to act.
+//	                                                      again. kcoord raises its epoch if it can: see overtake.
 //	UNSUPPORTED_FOR_MESSAGE_FORMAT, UNSUPPORTED_VERSION   The partition cannot hold markers, so it needs none.
 var outcomes = map[int16]outcome{
 	0:                                      accepted,
@@ -57,6 +57,15 @@ func (s *Sender) handleResponse(b *batch, resp *kmsg.WriteTxnMarkersResponse, er
 		for _, at := range one.targets {
 			p := &one.j.targets[at]
 			code, answered := codes[place{txn.NameAtBroker(p.topic), p.index}]
+			if code == kerr.TransactionCoordinatorFenced.Code && s.o.RaiseEpochAbove != nil {
+				p.leap = min(max(2*p.leap, 1), maxLeap)
+				b.leap = max(b.leap, p.leap)
+				if b.epoch < MaxFollowedEpoch {
+					p.retryAt, p.state = now.Add(minBackoff), pending
+					s.counts.Retried++
+					continue
+				}
+			}
 			what := again
 			if answered {
 				what = refused

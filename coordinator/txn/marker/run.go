@@ -136,9 +136,9 @@ func (s *Sender) handleRoutes(asked map[string]bool, now time.Time) {
 			k, answered := s.routes[p.topic]
 			leader, exists := k.Leaders[p.index]
 			switch {
-			case answered && (k.Absent || !exists && len(k.Leaders) > 0):
+			case answered && (k.Absent || (!exists && len(k.Leaders) > 0)):
 				s.countAbsence(j, p, now)
-			case !answered || leader < 0:
+			case !exists || leader < 0:
 				p.absences = 0
 				p.retryLater(now)
 			default:
@@ -160,7 +160,7 @@ func (s *Sender) countAbsence(j *job, p *target, now time.Time) {
 		return
 	}
 	s.o.Log.Info().Str("transactionalId", j.TransactionalID).Str("topic", p.topic).Int32("partition", p.index).
-		Msg("a partition was deleted before its transaction marker was written")
+		Msg("a partition is missing or was deleted; it gets its transaction marker if it returns")
 	j.markDeleted(p)
 }
 
@@ -210,8 +210,10 @@ func (j *job) mustWait(p *target) bool {
 
 // batch is the content of one request.
 type batch struct {
-	node int32
-	jobs []batched
+	node  int32
+	jobs  []batched
+	epoch int32 // the coordinator epoch
+	leap  int32 // set by the response: the highest leap of the partitions that have refused epoch
 }
 
 type batched struct {
@@ -251,14 +253,20 @@ func (b *batch) request(coordinatorEpoch int32) *kmsg.WriteTxnMarkersRequest {
 func (s *Sender) write(b *batch) {
 	ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
 	defer cancel()
-	resp, err := s.o.Brokers.Write(ctx, b.node, b.request(s.coordinatorEpoch()))
+	b.epoch = s.coordinatorEpoch()
+	resp, err := s.o.Brokers.Write(ctx, b.node, b.request(b.epoch))
 	if errors.Is(err, ErrUnanswered) {
 		s.raiseEpoch()
 	}
 	now := time.Now()
 	s.mu.Lock()
-	s.nodes[b.node].busy = false
 	s.handleResponse(b, resp, err, now)
+	if b.leap > 0 {
+		s.mu.Unlock()
+		s.overtake(b.epoch, b.leap)
+		s.mu.Lock()
+	}
+	s.nodes[b.node].busy = false
 	var reports [][]txn.Request
 	for _, one := range b.jobs {
 		reports = append(reports, s.takeReports(one.j, now))

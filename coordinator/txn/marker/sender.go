@@ -57,7 +57,10 @@ type Options struct {
 	// RaiseEpoch returns a coordinator epoch that is higher than all earlier ones. All later Senders must start above
 	// it. Nil: the Sender increments the epoch.
 	RaiseEpoch func() (int32, error)
-	Log        zerolog.Logger
+	// RaiseEpochAbove is like RaiseEpoch, and its result is also higher than seen. It must fail if this node has been
+	// deposed. Nil: a marker waits while its partition has seen a higher epoch.
+	RaiseEpochAbove func(seen int32) (int32, error)
+	Log             zerolog.Logger
 }
 
 // Sender writes markers until it is closed.
@@ -100,6 +103,7 @@ type target struct {
 	backoff    time.Duration // the latest wait before another attempt
 	routeAfter time.Time     // the leader must have been looked up after this time
 	absences   int           // successive answers that the partition does not exist
+	leap       int32         // by how much the next refusal of the coordinator epoch raises it
 	reported   bool          // it was reported as written or deleted
 	logged     bool          // a warning about a failure was logged
 }

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/storage"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -386,6 +387,15 @@ func TestRefusedMarkers(t *testing.T) {
 			w.expect(11*time.Second, []string{"10/3 t-0 at 1 commit=true"}, []string{"x 10/3 done all"})
 		})
 	}
+}
+
+func TestDeposedLeaderStaysFenced(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.s.o.RaiseEpochAbove = func(int32) (int32, error) { return 0, storage.ErrDeposed }
+		w.routes["t"], w.fenced[10] = Route{Leaders: map[int32]int32{0: 1}}, 8
+		w.s.Send(send("x", 10, at("t", 0)))
+		w.expect(time.Minute, nil, nil)
+	})
 }
 
 func TestPartitionsWithoutMarkers(t *testing.T) {

@@ -31,6 +31,8 @@ type Finder struct {
 type Txn struct {
 	kadm.DescribedProducer
 	TransactionalID string // empty if kcoord does not know the producer
+	// MayBeCommit is true if a restored log had a commit for this partition. The open records are that one's or later ones.
+	MayBeCommit bool
 }
 
 // Find returns the hanging transactions, and the partitions that could not be searched.
@@ -50,6 +52,7 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 		return nil, failed, nil
 	}
 	ids, err := f.removeKnown(ctx, open)
+	mayBeCommit := f.removeDue(open) // afterwards, because a marker becomes due before its transaction completes
 	if err == nil && len(open) > 0 {
 		err = f.removeBrokers(ctx, open)
 	}
@@ -75,7 +78,7 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 	var found []Txn
 	for o := range open {
 		if d, ok := stillOpen[o]; ok {
-			found = append(found, Txn{d, ids[o.Producer]})
+			found = append(found, Txn{d, ids[o.Producer], mayBeCommit[o]})
 		}
 	}
 	slices.SortFunc(found, func(a, b Txn) int {
@@ -147,6 +150,24 @@ func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kad
 		}
 	}
 	return ids, nil
+}
+
+// removeDue deletes from the map open the transactions whose partitions were missing, and now get their markers. It returns
+// Txn.MayBeCommit of the others.
+func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) map[topicinfo.OpenTxn]bool {
+	node := f.Inspector.Node()
+	if node == nil {
+		return nil
+	}
+	commits := map[topicinfo.OpenTxn]bool{}
+	for o := range open {
+		isDue, mayBeCommit := node.MissingMarker(txn.ProducerID(o.Producer), o.Topic, o.Number)
+		if isDue {
+			delete(open, o)
+		}
+		commits[o] = mayBeCommit
+	}
+	return commits
 }
 
 // removeBrokers deletes from the map open the transactions that the broker's coordinator will end. The owner of their id

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -15,7 +16,7 @@ type findHangingCommand struct {
 	Topic []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Search only this topic, optionally with partitions. May be repeated."`
 }
 
-// Run prints the hanging transactions, and for each one the command that aborts it.
+// Run prints the hanging transactions, and how to end them.
 func (h *findHangingCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	partitions, err := cli.ParseTopics(h.Topic)
 	if err != nil {
@@ -48,12 +49,29 @@ func printHanging(a *cli.AdminFlags, resp *adminpb.FindHangingResponse) error {
 	if err := a.Print(resp, t, empty); err != nil || a.IsData() {
 		return cli.JoinErrors([]error{err, incomplete})
 	}
-	for i, x := range resp.GetHanging() {
-		if i == 0 {
-			fmt.Println("\nAfter a restore, their producers may have committed them. In that case, replace \"abort\" with \"commit\".")
-			fmt.Println("To abort them, run these commands:")
-		}
-		fmt.Println(table.Plain(x.GetAbort()))
-	}
+	fmt.Print(hangingAdvice(resp.GetHanging()))
 	return incomplete
+}
+
+// hangingAdvice has no complete command for a transaction that kcoord may have committed.
+func hangingAdvice(hanging []*adminpb.HangingTransaction) (text string) {
+	var aborts, doubts strings.Builder
+	for _, x := range hanging {
+		if x.GetAbort() != "" {
+			fmt.Fprintln(&aborts, table.Plain(x.GetAbort()))
+			continue
+		}
+		fmt.Fprintln(&doubts, table.Plain(shell.Command("  --topic %s --partition %s --producer-id %s --producer-epoch %s",
+			x.GetTopic(), x.GetPartition(), x.GetProducerId(), x.GetProducerEpoch())))
+	}
+	if doubts.Len() > 0 {
+		text += "\nThe restored data has a commit for each of these, but the open records may be a later transaction.\n" +
+			"If the application's log shows that its last transaction was committed, run kcoord txns commit with these flags.\n" +
+			"Otherwise replace \"commit\" with \"abort\".\n" + doubts.String()
+	}
+	if aborts.Len() > 0 {
+		text += "\nAfter a restore, their producers may have committed them. In that case, replace \"abort\" with \"commit\".\n" +
+			"To abort them, run these commands:\n" + aborts.String()
+	}
+	return text
 }

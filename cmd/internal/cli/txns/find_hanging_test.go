@@ -8,6 +8,13 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
+func TestNoAbortOfADecidedCommit(t *testing.T) {
+	text := hangingAdvice([]*adminpb.HangingTransaction{{Topic: "t", ProducerId: 7}})
+	if strings.Contains(text, "txns abort") || !strings.HasSuffix(text, "\n  --topic t --partition 0 --producer-id 7 --producer-epoch 0\n") {
+		t.Error(text)
+	}
+}
+
 // TestFindHangingIncomplete checks that the command fails if some partitions could not be searched.
 func TestFindHangingIncomplete(t *testing.T) {
 	for _, output := range []string{"table", "json"} {

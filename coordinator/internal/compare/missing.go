@@ -1,0 +1,268 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// The pause between two lookups of missing partitions grows slowly, because most of them never return.
+const (
+	minLookupPause  = 50 * time.Millisecond // while a producer waits
+	lookupPause     = time.Second
+	lookupPauseStep = 100 * time.Millisecond
+	maxLookupPause  = 25 * time.Second
+)
+
+// NoteMissing stores the markers that a report gives up. It must succeed before the shard gets the report.
+func (c *Comparison) NoteMissing(r txn.PartitionsDeleted) error {
+	x, err := c.explain(r.TransactionalID)
+	status, _ := state.StatusOf(x.Status)
+	if err != nil || x.Frozen || !status.Preparing() || !x.Updated.Equal(r.Attempt.Decided) {
+		return err // the shard ignores this report
+	}
+	defer wait.Signal(c.debtsChanged)
+	return c.debts.put(debtOf(x, debtDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...)))))
+}
+
+// AwaitsMarker reports whether one of the partitions still needs the marker of a producer's completed transaction. In that
+// case it is looked up soon. AwaitsMarker does not block.
+func (c *Comparison) AwaitsMarker(id txn.ProducerID, topics txn.Topics) bool {
+	awaits := len(c.debts.topicsOf(id, debtDue, debtRestored).Within(topics)) > 0
+	if awaits {
+		wait.Signal(c.debtsChanged)
+	}
+	return awaits
+}
+
+// MayHoldCommit reports whether one of the partitions is in doubt, although the log had a commit of the producer for it.
+func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
+	return slices.ContainsFunc(c.debts.of(id), func(d debt) bool {
+		return d.Kind == debtInDoubt && d.isCommit() && len(d.Topics.Within(topics)) > 0
+	})
+}
+
+// followMissing writes the markers of partitions that return, until the context ends. Only this goroutine settles due debts,
+// so it never sends a marker after the producer may use the partition again.
+func (c *Comparison) followMissing(ctx context.Context) {
+	for pause := lookupPause; ; pause = min(pause+lookupPauseStep, maxLookupPause) {
+		if err := c.markReturned(ctx); err != nil && ctx.Err() == nil {
+			c.o.Log.Debug().Err(err).Msg("the markers of missing partitions wait")
+		}
+		var retry <-chan time.Time
+		if len(c.debts.all(debtDue, debtRestored)) > 0 {
+			retry = time.After(pause)
+		}
+		select {
+		case <-retry:
+		case <-c.debtsChanged:
+			pause = lookupPause
+		case <-ctx.Done():
+		}
+		if wait.Sleep(ctx, minLookupPause) != nil {
+			return
+		}
+	}
+}
+
+func (c *Comparison) markReturned(ctx context.Context) error {
+	if err := c.debts.put(c.sent.takeWritten()...); err != nil {
+		return err
+	}
+	returned, err := c.returnedDebts(ctx)
+	if err != nil || len(returned) == 0 {
+		return err
+	}
+	survey, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	for _, d := range returned {
+		if d.Kind == debtRestored {
+			err = c.judgeReturned(d, survey)
+		} else {
+			err = c.sendMarkers(d, survey)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// returnedDebts returns the parts of the debts whose partitions have a leader again, and no marker in flight.
+func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ error) {
+	debts := c.debts.all(debtDue, debtRestored)
+	if len(debts) == 0 || c.o.Brokers == nil {
+		return nil, nil
+	}
+	var names []string
+	for _, d := range debts {
+		for _, t := range d.Topics {
+			names = append(names, txn.NameAtBroker(t.Name))
+		}
+	}
+	slices.Sort(names)
+	routes, err := c.o.Brokers.Route(ctx, slices.Compact(names))
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range debts {
+		var led []txn.Topic
+		for topic, partition := range d.Topics.Without(c.sent.topicsOf(d.Producer.ID)).All() {
+			if leader, exists := routes[txn.NameAtBroker(topic)].Leaders[partition]; exists && leader >= 0 {
+				led = append(led, txn.Topic{Name: topic, Partitions: []int32{partition}})
+			}
+		}
+		if len(led) == 0 {
+			continue
+		}
+		x, err := c.explain(d.TransactionalID)
+		if err != nil || x.Quarantined {
+			continue
+		}
+		d.Topics = state.TopicsOf(led...)
+		if x.Producer.ID == d.Producer.ID {
+			// The logged transaction writes its own markers. It is a later one if an earlier release has led meanwhile.
+			d.Topics = d.Topics.Without(x.Topics)
+		}
+		if len(d.Topics) > 0 {
+			returned = append(returned, d)
+		}
+	}
+	return returned, nil
+}
+
+// sendMarkers skips the partitions that do not know the producer. They belong to a new topic of the same name, which would
+// refuse the producer's next sequence number after a marker.
+func (c *Comparison) sendMarkers(d debt, survey marker.Survey) error {
+	known, _ := partitionsOf(survey.Producers[d.Producer.ID])
+	replaced := d.Topics.Within(survey.Answered).Without(known)
+	if due := d.Topics.Without(replaced).Without(survey.Unavailable); len(due) > 0 {
+		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Strs("partitions", partitionNames(due)).
+			Msg("missing partitions have returned, and get their transaction markers")
+		c.o.Markers.Send(txn.SendMarkers{
+			TransactionalID: c.sent.add(d.as(debtDue, due)), Attempt: txn.Attempt{Producer: txn.Producer{ID: d.Producer.ID, Epoch: d.Latest}},
+			Commit: d.isCommit(), Topics: due, TransactionVersion: d.Version,
+		})
+	}
+	return c.debts.put(d.as(debtSettled, replaced))
+}
+
+// judgeReturned gives partitions the verdict that they have missed after a restore.
+func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
+	e := evidence{
+		logged: txn.Explanation{Status: d.Status, Producer: d.Producer, Latest: d.Latest, Version: d.Version, Topics: d.Topics},
+		seen:   survey.Producers[d.Producer.ID], unseen: d.Topics.Within(survey.Hidden),
+	}
+	if c.surveyor == nil {
+		e.unseen = d.Topics
+	}
+	r := e.afterRestore(c.o.KeepUndecided)
+	known, open := partitionsOf(e.seen)
+	doubtful, aborted := d.Topics.Within(state.TopicsOf(r.InDoubt...)), d.Topics.Within(state.TopicsOf(r.Topics...))
+	marked := d.Topics.Within(open).With(e.unseen).Without(doubtful).Without(aborted)
+	ended := d.Topics.Within(known).With(d.Topics.Within(survey.Answered)).Without(open)
+
+	retired := d
+	retired.Latest, retired.Version = math.MaxInt16, 0
+	abort := retired.as(debtDue, aborted)
+	abort.Status = state.PrepareAbort.String()
+	if err := c.debts.put(retired.as(debtDue, marked), abort, d.as(debtInDoubt, doubtful), d.as(debtSettled, ended)); err != nil {
+		return err
+	}
+	c.warnOfDoubt(d.TransactionalID, doubtful)
+	if len(marked)+len(aborted) > 0 {
+		wait.Signal(c.debtsChanged)
+	}
+	return nil
+}
+
+// forgetEnded settles the debts in doubt whose transactions an operator has ended.
+func (c *Comparison) forgetEnded(survey marker.Survey) {
+	for _, d := range c.debts.all(debtInDoubt) {
+		_, open := partitionsOf(survey.Producers[d.Producer.ID])
+		_ = c.debts.put(d.as(debtSettled, d.Topics.Within(survey.Answered).Without(open))) // the next start tries again
+	}
+}
+
+// TakeReport handles a report of the marker.Sender about returned partitions. It returns false for any other report.
+func (c *Comparison) TakeReport(req txn.Request) bool {
+	switch r := req.(type) {
+	case txn.PartitionsDeleted:
+		return c.sent.update(r.TransactionalID, r.Attempt, func(j *sentDebt) { j.Topics = j.Topics.Without(state.TopicsOf(r.Topics...)) })
+	case txn.MarkersDone:
+		return c.sent.update(r.TransactionalID, r.Attempt, func(j *sentDebt) {
+			j.isWritten = r.Topics == nil
+			wait.Signal(c.debtsChanged)
+		})
+	}
+	return false
+}
+
+// sentDebts are the debts that the marker.Sender works on. The Sender has one job for each transactional id, so each debt
+// gets a name of its own.
+type sentDebts struct {
+	mu     sync.Mutex
+	count  int
+	byName map[string]*sentDebt
+}
+
+type sentDebt struct {
+	debt
+	isWritten bool
+}
+
+func (s *sentDebts) add(d debt) (name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.count++
+	name = fmt.Sprintf("%s (late markers %d)", d.TransactionalID, s.count)
+	s.byName[name] = &sentDebt{debt: d}
+	return name
+}
+
+func (s *sentDebts) update(name string, a txn.Attempt, change func(*sentDebt)) (exists bool) {
+	if !a.Decided.IsZero() { // the attempt of a shard
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j, exists := s.byName[name]
+	if exists {
+		change(j)
+	}
+	return exists
+}
+
+func (s *sentDebts) topicsOf(id txn.ProducerID) (topics txn.Topics) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, j := range s.byName {
+		if j.Producer.ID == id {
+			topics = topics.With(j.Topics)
+		}
+	}
+	return topics
+}
+
+// takeWritten removes the debts whose markers are written, and returns them as settled.
+func (s *sentDebts) takeWritten() (settled []debt) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, j := range s.byName {
+		if j.isWritten {
+			settled = append(settled, j.as(debtSettled, j.Topics))
+			delete(s.byName, name)
+		}
+	}
+	return settled
+}

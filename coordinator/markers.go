@@ -1,0 +1,50 @@
+package coordinator
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// reportMarkers implements marker.Options.Report.
+func (n *Node) reportMarkers(req txn.Request, reply func(error)) {
+	switch missing, isMissing := req.(txn.PartitionsDeleted); {
+	case n.comparison.TakeReport(req):
+		reply(nil)
+	case isMissing:
+		n.workers.run(workerKey{shard: int32(TxnShards)}, func() { // no shard of groups has this key
+			if err := n.comparison.NoteMissing(missing); err != nil {
+				reply(err)
+				return
+			}
+			n.reportToShard(req, reply)
+		})
+	default:
+		n.reportToShard(req, reply)
+	}
+}
+
+// reportToShard also repeats the requests that wait for the end of the transaction.
+func (n *Node) reportToShard(req txn.Request, reply func(error)) {
+	n.Txn(req, func(_ txn.Response, err error) { reply(err) })
+	id, _ := req.Entity()
+	n.retries.runAll(id)
+}
+
+// explainMissing gives a Produce that waits for a missing partition the broker's own error. That makes the client look the
+// topic up again. Other requests that add partitions have their topics checked before.
+func (n *Node) explainMissing(req txn.Request, resp txn.Response) txn.Response {
+	r, is := req.(txn.AddImplicit)
+	if is && isConcurrent(resp) && n.comparison.AwaitsMarker(r.Producer.ID, txnstate.TopicsOf(r.Topics...)) {
+		return txn.Result{Code: kerr.UnknownTopicOrPartition.Code}
+	}
+	return resp
+}
+
+// MissingMarker describes a producer's open transaction in a partition, if its transactional id does not list it. isDue means
+// that the node will end it. mayBeCommit means that a restore has left it in doubt: it is a logged commit or a later transaction.
+func (n *Node) MissingMarker(id txn.ProducerID, topic string, partition int32) (isDue, mayBeCommit bool) {
+	topics := txn.Topics{{Name: txn.NameInTxn(topic), Partitions: []int32{partition}}}
+	return n.comparison.AwaitsMarker(id, topics), n.comparison.MayHoldCommit(id, topics)
+}

@@ -1,0 +1,169 @@
+package coordinator
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+func TestMissingPartitionGetsItsMarker(t *testing.T) {
+	for name, meanwhile := range map[string]func(*world){
+		"nothing":                 func(*world) {},
+		"an election":             (*world).elect,
+		"a restart at its return": func(w *world) { w.heal(); w.restart() },
+		"a restore":               func(w *world) { w.save(); w.restore(true) },
+		"a restore at its return": func(w *world) { w.save(); w.heal(); w.restore(true) },
+	} {
+		for _, version := range []int16{1, 2} {
+			for _, outcome := range []string{"commit", "abort"} {
+				inWorld(t, fmt.Sprint(name, " ", version, " ", outcome), func(w *world) {
+					p := w.client("p", version)
+					x := p.write(0)
+					w.hide(0)
+					p.end(outcome == "commit")
+					w.wait(2 * time.Second)
+					if next := p.commit(1); next == nil || w.outcomes(next) != "commit" {
+						w.fatalf("the producer cannot go on: code %d", p.code)
+					}
+					w.wait(10 * time.Minute)
+					meanwhile(w)
+					w.heal()
+					w.wait(30 * time.Second)
+					w.expect("the transaction", x, outcome)
+				})
+			}
+		}
+	}
+}
+
+func TestNextTransactionWaitsForMissingMarker(t *testing.T) {
+	begin := func(w *world) (*modelClient, *modelTxn) {
+		p := w.client("p", 1)
+		x := p.write(0)
+		w.hide(0, 1, 2)
+		p.end(true)
+		w.wait(10 * time.Minute)
+		return p, x
+	}
+	inWorld(t, "the topic returns", func(w *world) {
+		p, x := begin(w)
+		w.heal()
+		p.add(0)
+		next := p.write(0)
+		p.end(false)
+		w.expect("the commit", x, "commit")
+		w.expect("the next transaction", next, "abort")
+	})
+	inWorld(t, "the topic is created again", func(w *world) {
+		p, _ := begin(w)
+		if isDue, _ := w.node.MissingMarker(p.producer.ID, "t", 0); !isDue {
+			w.fatalf("the marker is not due")
+		}
+		r, _ := txnAsk[txn.Result](w.node, txn.AddImplicit{TransactionalID: "p", Producer: *p.producer, Topics: partitionOfT(0)})
+		if r.Code != kerr.UnknownTopicOrPartition.Code {
+			w.fatalf("a Produce for the deleted topic: code %d", r.Code)
+		}
+		w.locked(func() { w.partitions[0] = modelPartition{} })
+		if !p.add(0) || len(w.partitions[0].producers) > 0 {
+			w.fatalf("code %d, and the new topic has the markers %v", p.code, w.partitions[0].producers)
+		}
+	})
+	inWorld(t, "a backup has a marker that was written later", func(w *world) {
+		p, x := begin(w)
+		w.save()
+		w.heal()
+		p.add(0)
+		next := p.write(0)
+		w.restore(true)
+		w.expect("the commit", x, "commit")
+		w.restart()
+		w.expect("the next transaction", next, "open")
+	})
+}
+
+func TestRestoreWhileBrokersListNoTopics(t *testing.T) {
+	for name, c := range map[string]struct {
+		play func(*world, *modelClient)
+		want string
+	}{
+		"committed":        {func(w *world, p *modelClient) { p.end(true); w.save() }, "commit commit"},
+		"ongoing":          {func(w *world, p *modelClient) { w.save() }, "abort abort"},
+		"partly committed": {func(w *world, p *modelClient) { w.save(); p.end(true) }, "commit open"},
+	} {
+		for _, version := range []int16{1, 2} {
+			inWorld(t, fmt.Sprint(name, " ", version), func(w *world) {
+				p := w.client("p", version)
+				x := p.write(0, 1)
+				w.takeOffline(1)
+				c.play(w, p)
+				w.hide(0, 1, 2)
+				w.restore(true)
+				w.wait(time.Minute)
+				if w.client("p", version).producer == nil {
+					w.fatalf("a new producer cannot start")
+				}
+				w.restart()
+				w.expect("the transaction", x, c.want)
+			})
+		}
+	}
+}
+
+func TestCommitInDoubtIsRemembered(t *testing.T) {
+	inWorld(t, "version 1", func(w *world) {
+		p := w.client("p", 1)
+		p.commit(0)
+		w.takeOffline(0)
+		x := p.commit(0)
+		w.save()
+		w.restore(true)
+		w.expect("the commit", x, "open")
+		w.client("p", 1)
+		w.restart()
+		if isDue, mayBeCommit := w.node.MissingMarker(p.producer.ID, "t", 0); isDue || !mayBeCommit {
+			w.fatalf("isDue is %v, and mayBeCommit is %v", isDue, mayBeCommit)
+		}
+	})
+}
+
+func TestEpochRisesAboveTheBrokers(t *testing.T) {
+	const later = 1_500_000_000
+	for _, isMissed := range []bool{false, true} {
+		inWorld(t, fmt.Sprint("the survey misses the partition: ", isMissed), func(w *world) {
+			p := w.client("p", 1)
+			p.write(0)
+			w.save()
+			w.epoch.Store(later)
+			w.restart()
+			p.end(true)
+			x := p.write(0)
+			if isMissed {
+				w.hide(0)
+			}
+			w.restore(true)
+			if epoch := w.epoch.Load(); !isMissed && epoch != later+2 {
+				w.fatalf("the stored epoch is %d", epoch)
+			}
+			w.expect("the open transaction", x, "abort")
+		})
+	}
+	inWorld(t, "a tool has written the highest epoch", func(w *world) {
+		p, bystander := w.client("p", 1), w.client("bystander", 1)
+		w.locked(func() {
+			w.mark(0, kmsg.WriteTxnMarkersRequestMarker{ProducerID: int64(p.producer.ID), CoordinatorEpoch: math.MaxInt32})
+		})
+		p.commit(0)
+		w.wait(10 * time.Minute)
+		w.restart()
+		w.expect("the bystander", bystander.commit(0), "commit")
+		if epoch := w.epoch.Load(); epoch < 0 || epoch > math.MaxInt32-1<<25 {
+			w.fatalf("the stored epoch is %d", epoch)
+		}
+	})
+}
