@@ -48,5 +48,5 @@
 // # Clocks
 //
 // If the wall clock jumps, the timers of sessions, rebalances and transactions move with it, because they measure elapsed
-// time. Retention times depend on the date, and do not move.
+// time. Retention times compare dates, and package calendar keeps a jump from shortening them.
 package coordinator

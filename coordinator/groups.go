@@ -35,13 +35,14 @@ func (n *Node) newGroupShard(i int) *shards.Group {
 			m.ShareCatalog(n.o.Catalog)
 			m.ShareRestored(func() bool { return n.wasRestored })
 			m.ShareSessionGrace(func() time.Duration { return max(0, time.Until(n.o.SessionsFrom)) })
+			m.ShareCalendar(n.calendar.Until)
 			m.ShareTopicIDs(n.topics.StoredID)
 			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
 			return m
 		},
-		Now:       time.Now,
+		Now:       n.calendar.Now,
 		Monotonic: n.clock.monotonic,
 		Check:     func(req group.Request) error { return checkRoom(withoutSender(req)) },
 		Effect:    n.groupEffect,

@@ -159,7 +159,7 @@ func TestSlowRetentionCheck(t *testing.T) {
 		n.Close()
 		b = b.Crash()
 		defer b.Close()
-		time.Sleep(25 * time.Hour)
+		time.Sleep(25 * time.Minute)
 		n, _ = openWith(t, b, 1<<20)
 		defer n.Close()
 		b.OnLoad(func(id string, read int) error {
@@ -171,7 +171,7 @@ func TestSlowRetentionCheck(t *testing.T) {
 			}
 			return nil
 		})
-		n.Configure(group.Config{Retention: 24 * time.Hour, RetentionCheckInterval: time.Second})
+		n.Configure(group.Config{Retention: 24 * time.Minute, RetentionCheckInterval: time.Second})
 		longest := 0
 		for range slow.Pick(5, 30) * 60 {
 			time.Sleep(time.Second)
@@ -197,11 +197,11 @@ func TestExpiryLoadsEachGroupOnce(t *testing.T) {
 		n.Close()
 		b = b.Crash()
 		defer b.Close()
-		time.Sleep(25 * time.Hour)
+		time.Sleep(25 * time.Minute)
 		n, _ = openWith(t, b, 1<<20)
 		defer n.Close()
 		b.OnLoad(func(string, int) error { time.Sleep(5 * time.Millisecond); return nil })
-		n.Configure(group.Config{Retention: 24 * time.Hour, RetentionCheckInterval: 100 * time.Millisecond})
+		n.Configure(group.Config{Retention: 24 * time.Minute, RetentionCheckInterval: 100 * time.Millisecond})
 		time.Sleep(2 * time.Minute)
 		if s := n.Stats(); s.Counters.GroupsExpired != groups || s.Misses != groups {
 			t.Errorf("%d groups have expired after %d loads", s.Counters.GroupsExpired, s.Misses)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/calendar"
 	"github.com/kcoord/kcoord/coordinator/internal/compare"
 	"github.com/kcoord/kcoord/coordinator/internal/historystore"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
@@ -101,6 +102,17 @@ type Options struct {
 	IdleMemory int64
 }
 
+// shardIDs returns the shards of groups and transactional ids.
+func (o *Options) shardIDs() (ids []storage.ShardID) {
+	for id := range storage.ShardID(o.Shards) {
+		ids = append(ids, id)
+	}
+	for id := range storage.ShardID(o.TxnShards) {
+		ids = append(ids, TxnShards+id)
+	}
+	return ids
+}
+
 // defaultTxnShards is Kafka's default for transaction.state.log.num.partitions.
 const defaultTxnShards = 50
 
@@ -111,6 +123,7 @@ type Node struct {
 	unreadableGroups unreadableLog
 	unreadableTxns   unreadableLog
 	clock            *clock
+	calendar         *calendar.Calendar
 
 	// These slices have one element for each shard of groups. The shard's lock guards its tally and its codec.
 	groups       shards.Groups
@@ -193,6 +206,11 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}
 	n.Versions = versions
+	n.calendar, err = calendar.Open(calendar.Options{Backend: o.Backend, Shards: o.shardIDs(), Space: o.Space, Log: o.Log})
+	if err != nil {
+		versions.Close()
+		return nil, fmt.Errorf("coordinator: reading the stored date: %w", err)
+	}
 	n.topics = topicids.New(topicids.Options{Catalog: o.Catalog, Topics: o.Topics, Backend: o.Backend, Shards: n.groups, Versions: versions, Log: o.Log})
 	n.openOwners()
 	runMirror := n.openMirror()
@@ -208,7 +226,7 @@ func Open(o Options) (*Node, error) {
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
-	n.history = historystore.New(o.History, n.groups, n.txns, o.Space, o.Log)
+	n.history = historystore.New(o.History, n.groups, n.txns, n.calendar, o.Space, o.Log)
 	n.comparison = compare.New(compare.Options{
 		Shards: n.txns, Versions: versions, Brokers: o.Brokers, Log: o.Log,
 		Markers: n.markers, PreviousEpoch: o.PreviousEpoch, Failover: o.Failover, KeepUndecided: o.Txn.KeepUndecided,
@@ -228,6 +246,7 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("coordinator: reading the stored topic ids: %w", err)
 	}
 	n.done.Go(func() { n.topics.Run(n.ctx) })
+	n.done.Go(func() { n.calendar.Run(n.ctx) })
 	n.done.Go(n.keepOpen)
 	n.done.Go(n.runChecks)
 	n.done.Go(n.logRebalances)

@@ -47,13 +47,14 @@ func (n *Node) newTxnShard(i int) *shards.Txn {
 			c.HasBrokers, c.History = n.o.Brokers != nil, n.HasHistory()
 			m := txn.New(c)
 			m.HoldPartitions(n.comparison.AwaitsMarker)
+			m.ShareCalendar(n.calendar.Until)
 			if !n.comparison.IsDone() {
 				m.HoldMarkers() // the comparison sends txn.Resume later
 			}
 			n.txnTallies[i].begin(m)
 			return m
 		},
-		Now:       time.Now,
+		Now:       n.calendar.Now,
 		Monotonic: n.clock.monotonic,
 		Check:     room.For[txn.Request](n.o.Space, func(id string) bool { return n.txnTallies[i].machine.IsOngoing(id) }),
 		Effect:    n.runEffect,

@@ -494,3 +494,23 @@ func TestNextTransactionWaitsForThePreviousOne(t *testing.T) {
 		}
 	})
 }
+
+func TestWrongDateExpiresNoID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := memlog.New(Index), new(fakeCluster)
+		defer b.Close()
+		n := openTxns(t, b, c)
+		initialise(n, "id")
+		n.Close()
+		time.Sleep(365 * 24 * time.Hour)
+		n = openTxns(t, b, c)
+		defer n.Close()
+		n.LimitTxns(time.Hour, 3*time.Hour)
+		for want := range int64(2) {
+			time.Sleep(150 * time.Minute)
+			if got := n.TxnStats().Counters.Expired; got != want {
+				t.Errorf("%d ids have expired, want %d", got, want)
+			}
+		}
+	})
+}

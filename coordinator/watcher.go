@@ -40,11 +40,7 @@ func (n *Node) groupOwner(id string) (isOwn, isMoving bool, err error) {
 // checkNoNames fails if a log has groups, transactional ids or their private records. A node that only watches could not serve
 // their clients, and would end their transactions without markers.
 func checkNoNames(o Options) error {
-	for i := range o.Shards + o.TxnShards {
-		id := storage.ShardID(i)
-		if i >= o.Shards {
-			id = TxnShards + storage.ShardID(i-o.Shards)
-		}
+	for _, id := range o.shardIDs() {
 		log, err := o.Backend.Open(id, func(storage.Offset, error) {})
 		if err != nil {
 			return fmt.Errorf("coordinator: %w", err)

@@ -23,6 +23,12 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
+// ShareCalendar sets the function that returns the time until a retention time has certainly reached its end. After a jump of
+// the clock, that can be later than the date suggests. Like the time, it is an input of the machine.
+func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
+	m.until = until
+}
+
 func (m *Machine) check(e *entry, out *output) {
 	m.expire(e, out)
 	m.remember(e, Check{}, out)
@@ -47,6 +53,9 @@ func (m *Machine) expire(e *entry, out *output) {
 	keep := hard.Pending() > 0 // the group is checked again when the marker arrives
 	hard.EachOffset(func(topic string, partition int32, o state.Offset) {
 		at, paused := m.expiresAt(e, o)
+		if !at.After(m.now) {
+			at = m.now.Add(m.until(at, m.retentionOf(o)))
+		}
 		switch {
 		case paused || isSubscribed(e.members, topic) || hard.HasPending(topic, partition):
 			keep = true
@@ -72,6 +81,13 @@ func (m *Machine) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool
 		return o.Expires, paused
 	}
 	return start.Add(m.cfg.Retention), paused
+}
+
+func (m *Machine) retentionOf(o state.Offset) time.Duration {
+	if !o.Expires.IsZero() {
+		return o.Expires.Sub(o.Committed)
+	}
+	return m.cfg.Retention
 }
 
 // expireGroup deletes a group without offsets and members. Unlike Kafka, it keeps the group while a new member has got

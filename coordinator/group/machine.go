@@ -36,6 +36,8 @@ type Machine struct {
 	changed      func(id string, isUrgent bool) // see ReportChanges
 	sessionGrace func() time.Duration           // see ShareSessionGrace
 
+	until func(end time.Time, retention time.Duration) time.Duration // see ShareCalendar
+
 	journal    history.Journal
 	sender     *Sender             // of the current request
 	txnSenders map[int64]txnSender // by producer id, until the marker
@@ -91,6 +93,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.ShareSessionGrace(func() time.Duration { return 0 })
 	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
 	m.ShareShortage(func() bool { return false }, func() bool { return false })
+	m.ShareCalendar(func(end time.Time, _ time.Duration) time.Duration { return end.Sub(m.now) })
 	m.setConfig(cfg)
 	return m
 }
@@ -204,6 +207,7 @@ func (m *Machine) Shift(by time.Duration) {
 	m.timers.Shift(by)
 	m.consumers.Timers.Shift(by)
 	m.expiry.Jump(by)
+	m.expiry.Shift(min(by, 0)) // a timer may have been set by the wrong date, and an early one only checks
 }
 
 // NextTimer implements machine.Machine.

@@ -30,6 +30,8 @@ type Machine struct {
 	events list.List               // of *Event, for all ids, in order
 	counts Counters
 
+	until func(end time.Time, retention time.Duration) time.Duration // see ShareCalendar
+
 	committing map[*entry]bool // the ids in the state PrepareCommit
 
 	serial  uint64 // of the latest event
@@ -74,6 +76,7 @@ func New(cfg Config) *Machine {
 	m.dir = directory.New(newEntry, m.unload)
 	m.aborts.Interval, m.expiry.Interval = cfg.AbortInterval, cfg.RemoveInterval
 	m.aborts.CatchUp = true
+	m.ShareCalendar(func(end time.Time, _ time.Duration) time.Duration { return end.Sub(m.now) })
 	return m
 }
 
@@ -224,6 +227,7 @@ func (m *Machine) Shift(by time.Duration) {
 	by = by.Truncate(time.Millisecond)
 	m.aborts.Jump(by)
 	m.expiry.Jump(by)
+	m.expiry.Shift(min(by, 0)) // a timer may have been set by the wrong date, and an early one only checks
 	m.jumped += by
 	if !m.saveAt.IsZero() {
 		m.saveAt = m.saveAt.Add(by)

@@ -247,7 +247,7 @@ func (m *Machine) release(e *entry, r Release, out *output) Response {
 }
 
 func (m *Machine) expireHandover(e *entry, out *output) Response {
-	if h := e.handover(); h == nil || h.WaitsFor == ownership.Nobody && m.now.Sub(h.At) >= m.cfg.Expiration {
+	if h := e.handover(); h == nil || (h.WaitsFor == ownership.Nobody && m.untilExpiry(h.At) <= 0) {
 		out.Record(state.Exactly(ownership.Key(e.id, ownership.Handover), nil))
 	}
 	return Result{none}

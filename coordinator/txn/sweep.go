@@ -14,6 +14,17 @@ type Check struct{ TransactionalID string }
 // Entity is part of Request.
 func (r Check) Entity() (string, bool) { return id(r.TransactionalID) }
 
+// ShareCalendar sets the function that returns the time until a retention time has certainly reached its end. After a jump of
+// the clock, that can be later than the date suggests. Like the time, it is an input of the machine.
+func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
+	m.until = until
+}
+
+// untilExpiry returns the time until an id expires that was last used at a date.
+func (m *Machine) untilExpiry(used time.Time) time.Duration {
+	return m.until(used.Add(m.cfg.Expiration), m.cfg.Expiration)
+}
+
 // nextSweep returns the sweep that is due first, and its time.
 func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bool) {
 	abort, aborts := m.aborts.Next()
@@ -48,17 +59,21 @@ func (m *Machine) check(e *entry, out *output) Response {
 	case t == nil:
 	case t.Status == state.Ongoing && !t.Unbounded() && !m.deadline(e, t).After(m.now):
 		m.timedOut(e, out)
-	case state.Dead.Follows(t.Status) && !t.Updated.Add(m.cfg.Expiration).After(m.now):
+	case state.Dead.Follows(t.Status):
 		m.expire(e, out)
 	}
 	return Result{none}
 }
 
-// expire deletes an id. If its producer returns, it gets INVALID_PRODUCER_ID_MAPPING.
+// expire deletes an id, or sets its timer again if that is too early. If its producer returns, it gets INVALID_PRODUCER_ID_MAPPING.
 func (m *Machine) expire(e *entry, out *output) {
 	t := m.hard.Txn(e.id)
 	if t == nil || !state.Dead.Follows(t.Status) {
 		m.expiry.Cancel(&e.expires)
+		return
+	}
+	if left := m.untilExpiry(t.Updated); left > 0 {
+		m.expiry.Set(&e.expires, m.now.Add(left))
 		return
 	}
 	m.counts.Expired++

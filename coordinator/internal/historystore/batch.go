@@ -69,7 +69,7 @@ func (k *Keeper) writeLocked(ctx context.Context, s *store, b *Batch) error {
 		var full []record
 		before := recent
 		for i := range b.samples[recent.Name] {
-			if records := k.extend(recent, &b.samples[recent.Name][i]); len(records) > 0 {
+			if records := extend(recent, &b.samples[recent.Name][i]); len(records) > 0 {
 				full, recent = append(full, records[:len(records)-1]...), records[len(records)-1]
 				if recent.Kind == entity.Group {
 					count++

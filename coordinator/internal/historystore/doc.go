@@ -22,6 +22,12 @@
 // and the keeper adds what is written afterwards. A walk runs every few hours, and when the history has grown much. If
 // the history is too large, a second pass trims each name to its share: see shares.
 //
+// # Wrong dates
+//
+// Entries keep the date with which they were written. Package calendar says when they are certainly old enough to expire or
+// to be thinned. A sample can thus sort after a reset that has outdated it. Then the group's next position is lower than the
+// sample, and restore.At does not use it.
+//
 // # Records that belong to no group
 //
 // The first shard also has the times during which the history was off, and the internal topics of Streams applications. Plans

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/coordinator/internal/calendar"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/diskspace"
@@ -38,6 +39,7 @@ type Keeper struct {
 	groups shards.Groups
 	stores []*store        // of the groups, followed by those of transactional ids
 	disk   *diskspace.Disk // may be nil
+	dates  *calendar.Calendar
 	log    zerolog.Logger
 	config atomic.Pointer[Config]
 
@@ -55,8 +57,8 @@ type Keeper struct {
 }
 
 // New returns the keeper of some shards. It reads nothing.
-func New(c Config, groups shards.Groups, txns shards.Txns, disk *diskspace.Disk, log zerolog.Logger) *Keeper {
-	k := &Keeper{groups: groups, disk: disk, log: log}
+func New(c Config, groups shards.Groups, txns shards.Txns, dates *calendar.Calendar, disk *diskspace.Disk, log zerolog.Logger) *Keeper {
+	k := &Keeper{groups: groups, dates: dates, disk: disk, log: log}
 	for _, s := range groups {
 		k.stores = append(k.stores, newStore(s))
 	}

@@ -1,6 +1,7 @@
 package historystore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -46,9 +47,6 @@ func (k *Keeper) LogSamples(ctx context.Context, topic string) (all []history.Lo
 	expiry := k.limits(0).expiry
 	for _, c := range chunks {
 		for _, s := range c.appendSamples(nil) {
-			for len(all) > 0 && all[len(all)-1].At >= s.at { // the clock has gone back
-				all = all[:len(all)-1]
-			}
 			if s.at < expiry {
 				continue
 			}
@@ -58,5 +56,6 @@ func (k *Keeper) LogSamples(ctx context.Context, topic string) (all []history.Lo
 			all = append(all, decoded)
 		}
 	}
-	return all, nil
+	slices.SortStableFunc(all, func(a, b history.LogSample) int { return cmp.Compare(a.At, b.At) }) // the clock may have gone back
+	return slices.CompactFunc(all, func(a, b history.LogSample) bool { return a.At == b.At }), nil
 }

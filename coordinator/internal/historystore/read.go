@@ -3,6 +3,7 @@ package historystore
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name,
 	if err := awaitDurable(ctx, stores...); err != nil || len(name.ID) > history.MaxID {
 		return nil, err
 	}
-	if expiry := time.UnixMilli(k.limits(0).expiry); q.Since.Before(expiry) {
+	if expiry := k.Expiry(); q.Since.Before(expiry) {
 		q.Since = expiry
 	}
 	for _, s := range stores {
@@ -189,8 +190,13 @@ func (r *reading) exactEvents() []history.Event {
 func (r *reading) progress() (events []history.Event) {
 	var samples []sample
 	changes := 0
-	for i := len(r.samples) - 1; i >= 0 && (r.Last == 0 || len(samples) < r.Last); i-- {
-		c, _ := r.samples[i].header()
+	oldest := int64(math.MaxInt64)
+	for _, rec := range slices.Backward(r.samples) {
+		c, _ := rec.header()
+		if r.Last > 0 && len(samples) >= r.Last && c.last < oldest { // chunks overlap after the clock has gone back
+			continue
+		}
+		oldest = min(oldest, c.first)
 		for _, s := range c.appendSamples(nil) {
 			if at := time.UnixMilli(s.at); r.Overlaps(at, at) {
 				samples, changes = append(samples, s), changes+changesPerEvent+len(s.offsets)
@@ -211,7 +217,7 @@ func (k *Keeper) Deleted(ctx context.Context, visit func(id string, e history.Ev
 	if err := awaitDurable(ctx, k.stores[:len(k.groups)]...); err != nil {
 		return err
 	}
-	expiry := time.UnixMilli(k.limits(0).expiry)
+	expiry := k.Expiry()
 	for i, s := range k.groups {
 		var last record
 		finish := func() {

@@ -19,13 +19,6 @@ const (
 	maxEventBytes = 32 << 20
 )
 
-// limits are the inputs of a rewrite. Times are in milliseconds.
-type limits struct {
-	now    int64
-	expiry int64 // older entries have expired
-	share  int64 // the most that the name may take on disk
-}
-
 // contents is the decoded history of one name. All lists are sorted by time.
 type contents struct {
 	name         entity.Name
@@ -101,13 +94,12 @@ func decode(name entity.Name, records []record) *contents {
 	return c
 }
 
-// expire deletes old entries and thins the samples. It also deletes samples of the future: after the clock has gone back,
-// they would hide later resets.
+// expire deletes old entries and thins the samples.
 func (c *contents) expire(l limits) {
-	isExpired := func(e event) bool { return e.at < l.expiry }
+	isExpired := func(e event) bool { return l.isExpired(e.at) }
 	c.minor, c.major = slices.DeleteFunc(c.minor, isExpired), slices.DeleteFunc(c.major, isExpired)
-	c.unknown = slices.DeleteFunc(c.unknown, func(r record) bool { return r.At.UnixMilli() < l.expiry })
-	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return s.at < l.expiry || s.at > l.now }), l.now)
+	c.unknown = slices.DeleteFunc(c.unknown, func(r record) bool { return l.isExpired(r.At.UnixMilli()) })
+	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return l.isExpired(s.at) }), l.now-l.doubt)
 }
 
 // dropMinor drops the oldest minor events. The first commit of a partition is no more of a loss than a sample.
@@ -138,7 +130,7 @@ func (c *contents) key(stream history.Stream, at int64, sequence uint64) history
 	return history.Key{Stream: stream, Name: c.name, At: time.UnixMilli(at).UTC(), Sequence: sequence}
 }
 
-// packSamples leaves the latest sample among the recent ones, where a round notices if the clock has gone back.
+// packSamples leaves the latest sample among the recent ones.
 func (c *contents) packSamples() (records []record) {
 	if len(c.samples) == 0 {
 		return nil

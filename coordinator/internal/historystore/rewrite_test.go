@@ -47,7 +47,7 @@ func drawHistory(t *rapid.T) (records []record, events []history.Event, now time
 			records = append(records, record{w.Key, r.Value})
 			continue
 		}
-		written := new(Keeper).extend(recent, new(newSample(now, e.Changes)))
+		written := extend(recent, new(newSample(now, e.Changes)))
 		records, recent = append(records, written[:len(written)-1]...), written[len(written)-1]
 	}
 	if recent.value != nil {
@@ -128,7 +128,7 @@ func TestThinningKeepsExactEvents(t *testing.T) {
 		again, _ := rewrite(testName, records, l)
 		var u usage
 		for i := range records {
-			u.add(&records[i], l.now)
+			u.add(&records[i], l)
 		}
 		if writes := appendChanges(nil, records, again); len(writes) > 0 || u.needsRewrite(l) {
 			t.Fatalf("a second rewrite writes %d records; %+v", len(writes), u)
@@ -162,7 +162,7 @@ func TestTrimmingLeavesNoGap(t *testing.T) {
 
 func TestDroppedResetTakesOlderSamples(t *testing.T) {
 	changes := []history.Change{{Topic: "t"}}
-	old := new(Keeper).extend(record{Key: recentKey(testName)}, new(newSample(time.UnixMilli(1), changes)))
+	old := extend(record{Key: recentKey(testName)}, new(newSample(time.UnixMilli(1), changes)))
 	var journal history.Journal
 	for i := range int64(5) {
 		r, w := journal.Add(testName, history.Event{At: time.UnixMilli(2 + i), Kind: history.Reset, Changes: changes})
@@ -176,15 +176,15 @@ func TestDroppedResetTakesOlderSamples(t *testing.T) {
 
 func TestClockGoesBack(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
-	k, changes := new(Keeper), []history.Change{{Topic: "t"}}
+	changes := []history.Change{{Topic: "t"}}
 	var sealed []record
 	recent := record{Key: recentKey(testName)}
 	for i := range maxRecentSamples + 1 {
-		written := k.extend(recent, new(newSample(now.Add(time.Hour+time.Duration(i)*time.Minute), changes)))
+		written := extend(recent, new(newSample(now.Add(time.Hour+time.Duration(i)*time.Minute), changes)))
 		sealed, recent = append(sealed, written[:len(written)-1]...), written[len(written)-1]
 	}
-	records, _ := rewrite(testName, append(sealed, k.extend(recent, new(newSample(now, changes)))...), limits{now: now.UnixMilli(), share: maxShare})
-	if got := readRecords(records, history.Query{}); len(got) != 1 || !got[0].At.Equal(now) || !k.mustWalk.Load() {
+	records, _ := rewrite(testName, append(sealed, extend(recent, new(newSample(now, changes)))...), limits{now: now.UnixMilli(), share: maxShare})
+	if got := readRecords(records, history.Query{}); len(got) != maxRecentSamples+2 || !got[0].At.Equal(now) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -235,8 +235,8 @@ func FuzzChunk(f *testing.F) {
 		for _, stream := range allStreams {
 			r := record{history.Key{Stream: stream, Name: testName, At: time.UnixMilli(0)}, value}
 			readRecords([]record{r}, history.Query{})
-			new(usage).add(&r, 1000)
-			new(Keeper).extend(r, new(newSample(time.UnixMilli(1000), []history.Change{{Topic: "t"}})))
+			new(usage).add(&r, limits{now: 1000})
+			extend(r, new(newSample(time.UnixMilli(1000), []history.Change{{Topic: "t"}})))
 			if records, _ := rewrite(testName, []record{r}, limits{now: 1000, share: 500}); sizeOf(records) > 500 {
 				t.Fatalf("%d bytes remain", sizeOf(records))
 			}

@@ -3,6 +3,7 @@ package historystore
 import (
 	"bytes"
 	"context"
+	"hash/crc32"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -111,7 +112,7 @@ func (s *sampler) write(ctx context.Context, batch *Batch) error {
 }
 
 // extend returns the records that add a sample to the recent ones.
-func (k *Keeper) extend(recent record, next *sample) (records []record) {
+func extend(recent record, next *sample) (records []record) {
 	c, _ := parseChunk(recent.value)
 	var latest sample
 	r := c.open()
@@ -122,11 +123,10 @@ func (k *Keeper) extend(recent record, next *sample) (records []record) {
 		c, latest = chunk{}, sample{}
 	case next.at == latest.at:
 		return nil
-	case next.at < latest.at: // the clock has gone back: see contents.expire
-		k.mustWalk.Store(true)
-		c, latest = chunk{}, sample{}
-	case c.count >= maxRecentSamples || len(c.body) >= maxRecentBytes:
-		key := history.Key{Stream: olderSamples, Name: recent.Name, At: time.UnixMilli(c.first)}
+	case next.at < latest.at, c.count >= maxRecentSamples, len(c.body) >= maxRecentBytes:
+		// After the clock has gone back, two chunks can begin at the same time.
+		unique := uint64(crc32.ChecksumIEEE(recent.value))
+		key := history.Key{Stream: olderSamples, Name: recent.Name, At: time.UnixMilli(c.first), Sequence: unique}
 		records = append(records, record{key, bytes.Clone(recent.value)})
 		c, latest = chunk{}, sample{}
 	}

@@ -111,13 +111,16 @@ func (c *chunk) appendSamples(all []sample) []sample {
 	return all
 }
 
+// hourlyAge is the age from which samples are thinned the most.
+const hourlyAge = 72 * time.Hour
+
 // spacingAt returns how far apart the samples of an age are kept, in milliseconds.
 func spacingAt(age int64) int64 {
 	const minute, hour = 60_000, 3_600_000
 	switch {
 	case age < 6*hour:
 		return 1
-	case age < 72*hour:
+	case age < hourlyAge.Milliseconds():
 		return 10 * minute
 	}
 	return hour

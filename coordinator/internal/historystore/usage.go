@@ -27,17 +27,17 @@ type usage struct {
 }
 
 // add adds a record. Records with samples must come in the order of their times.
-func (u *usage) add(r *record, now int64) {
+func (u *usage) add(r *record, l limits) {
 	c, _ := r.header()
 	if u.entries == 0 {
 		u.oldest = c.first
 	}
 	u.size, u.entries, u.oldest, u.newest = u.size+r.size(), u.entries+c.count, min(u.oldest, c.first), max(u.newest, c.last)
 	switch {
-	case r.Stream == history.Events && now-c.last >= settleTime:
+	case r.Stream == history.Events && l.now-c.last >= settleTime:
 		u.single, u.singleSize = u.single+1, u.singleSize+r.size()
 	case hasSamples(r.Stream):
-		spacing := spacingAt(now - c.last)
+		spacing := spacingAt(l.now - l.doubt - c.last)
 		periods := c.last/spacing - c.first/spacing
 		if u.latestSample/spacing != c.first/spacing {
 			periods++
@@ -54,8 +54,9 @@ func (u *usage) isEstablished() bool {
 // needsRewrite reports whether a rewrite is necessary, or saves enough. Reads skip expired entries, so these may stay a
 // little longer.
 func (u *usage) needsRewrite(l limits) bool {
-	return u.size > l.share || u.newest < l.expiry || u.oldest < l.expiry-(l.now-l.expiry)/walksPerRetention || u.latestSample > l.now ||
-		u.single >= 2*minPacked && u.singleSize > u.size/8 || u.surplus > u.samples/8
+	hasExpired := l.isExpired(u.newest) || u.oldest < l.expiry-l.grace
+	canPack := u.single >= 2*minPacked && u.singleSize > u.size/8
+	return u.size > l.share || hasExpired || canPack || u.surplus > u.samples/8
 }
 
 // pageSize is how much a scan reads before it pauses, as a size on disk.
@@ -121,12 +122,12 @@ func (k *Keeper) eachUsage(ctx context.Context, s *store, visit func(*usage) err
 		if len(names) == 0 {
 			return nil
 		}
-		u, now := usage{name: slices.MinFunc(names, compareNames)}, time.Now().UnixMilli()
+		u, l := usage{name: slices.MinFunc(names, compareNames)}, k.limits(0)
 		for i := range cursors {
 			c := &cursors[i]
 			r, err := k.peek(ctx, s, c)
 			for ; r != nil && r.Name == u.name; r, err = k.peek(ctx, s, c) {
-				u.add(r, now)
+				u.add(r, l)
 				c.page = c.page[1:]
 			}
 			if err != nil {

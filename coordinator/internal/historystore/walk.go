@@ -158,11 +158,6 @@ func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 	return b.flush(ctx)
 }
 
-func (k *Keeper) limits(share int64) limits {
-	now := time.Now()
-	return limits{now: now.UnixMilli(), expiry: now.Add(-k.config.Load().Retention).UnixMilli(), share: share}
-}
-
 // rewrites collects names of a shard, and rewrites them in one step.
 type rewrites struct {
 	k    *Keeper
@@ -213,7 +208,7 @@ func (b *rewrites) step(ctx context.Context) error {
 		}
 		after := usage{name: before.name}
 		for i := range records {
-			after.add(&records[i], l.now)
+			after.add(&records[i], l)
 		}
 		b.done(before, &after)
 	}

@@ -82,7 +82,7 @@ func (s *session) sample(g *group) int {
 	}
 	g.latest++ // at equal times, a sample would come before the event that has led to it
 	g.sampled = g.latest
-	if c := s.o.History.Settings(); !c.Enabled || len(g.topics) == 0 || len(g.id) > history.MaxID || s.now.since(g.latest) > c.Retention {
+	if c := s.o.History.Settings(); !c.Enabled || len(g.topics) == 0 || len(g.id) > history.MaxID || g.latest.time().Before(s.o.History.Expiry()) {
 		return 0
 	}
 	changes := g.appendPositions(s.out.changes[:0])
@@ -126,7 +126,7 @@ func (s *session) addEvents(ctx context.Context) {
 	o.sequence = max(o.sequence, time.Now().UnixNano())
 	journal.Begin(o.sequence)
 	o.sequence += int64(len(o.drafts))
-	expiry, deadline := time.Now().Add(-s.o.History.Settings().Retention), time.Now().Add(maxOutcomeWait)
+	expiry, deadline := s.o.History.Expiry(), time.Now().Add(maxOutcomeWait)
 	for i := range o.drafts {
 		d := &o.drafts[i]
 		if d.At.Before(expiry) || len(d.g.id) > history.MaxID || s.wasPolled(ctx, d) {

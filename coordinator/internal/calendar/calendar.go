@@ -1,0 +1,189 @@
+// Package calendar remembers the jumps of the wall clock, so that a wrong date expires nothing.
+//
+// Nobody knows whether the clock was right before a jump or after it. So the former clock keeps running in the calendar, and
+// data expires only if all clocks agree. A former clock counts for one retention time after its jump. By then, all data
+// that it has dated is old enough to expire.
+//
+// The date and the jumps are in the log, so they pass to the next start, the next leader and a restored backup. A start
+// cannot tell a long stop from a clock that is ahead, so a stop of more than maxStop counts as a jump.
+package calendar
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+const (
+	// minJump is the smallest difference that counts as a jump.
+	minJump = time.Second
+	// maxStop is the longest time from the stored date to a start that counts as elapsed time.
+	maxStop = 30 * time.Minute
+	// storeInterval is how old the stored date can be at a crash.
+	storeInterval = 10 * time.Minute
+
+	// These values limit the stored jumps. The smallest ones are dropped first.
+	maxJumps   = 256
+	maxJumpAge = 365 * 24 * time.Hour
+)
+
+// jump is in milliseconds. The field at is a date on the current clock, so each later jump moves it.
+type jump struct{ at, by int64 }
+
+// clocks is the state between two jumps. It never changes.
+type clocks struct {
+	openedAt int64  // when the calendar was opened, on the current clock
+	jumps    []jump // newest first
+}
+
+// after returns the state after a jump that has led to the date now.
+func (c *clocks) after(now, by int64) *clocks {
+	jumps := []jump{{at: now, by: by}}
+	for _, j := range c.jumps {
+		if j.at += by; now-j.at < maxJumpAge.Milliseconds() {
+			jumps = append(jumps, j)
+		}
+	}
+	if len(jumps) > maxJumps {
+		smallest := slices.MinFunc(jumps, func(a, b jump) int { return cmp.Compare(abs(a.by), abs(b.by)) })
+		i := slices.Index(jumps, smallest)
+		jumps = slices.Delete(jumps, i, i+1)
+	}
+	return &clocks{openedAt: c.openedAt + by, jumps: jumps}
+}
+
+func abs(n int64) int64 { return max(n, -n) }
+
+// duration converts milliseconds without an overflow.
+func duration(millis int64) time.Duration {
+	const most = math.MaxInt64 / int64(time.Millisecond)
+	return time.Duration(max(-most, min(millis, most))) * time.Millisecond
+}
+
+// Options are the parts that a Calendar uses.
+type Options struct {
+	Backend storage.Backend
+	// Shards give the previous date if the log has no calendar yet. They must not be open.
+	Shards []storage.ShardID
+	Space  *diskspace.Disk // may be nil
+	Log    zerolog.Logger
+}
+
+// Calendar is safe for concurrent use.
+type Calendar struct {
+	o      Options
+	opened time.Time // only for its monotonic clock
+	clocks atomic.Pointer[clocks]
+
+	mu  sync.Mutex // guards log, and is held while clocks changes
+	log storage.Log
+}
+
+// Open compares the clock with the stored date.
+func Open(o Options) (*Calendar, error) {
+	c := &Calendar{o: o}
+	date, jumps, err := c.load()
+	if err != nil {
+		return nil, err
+	}
+	c.opened = time.Now()
+	now := c.opened.UnixMilli()
+	current := &clocks{openedAt: now, jumps: jumps}
+	stop := duration(now - cmp.Or(date, now))
+	if stop > maxStop || stop <= -minJump {
+		current = (&clocks{openedAt: date, jumps: jumps}).after(now, now-date)
+		if stop > 0 {
+			o.Log.Info().Msgf("the clock is %s ahead of the stored date; this time does not count towards retention times", stop.Round(time.Second))
+		} else {
+			o.Log.Warn().Msgf("the clock is %s behind the stored date: check the date of this machine", -stop.Round(time.Second))
+		}
+	}
+	c.clocks.Store(current)
+	_ = c.store() // Run tries again
+	return c, nil
+}
+
+// Run stores the date from time to time, and when the context ends.
+func (c *Calendar) Run(ctx context.Context) {
+	for wait.Sleep(ctx, storeInterval) == nil {
+		if c.store() != nil && c.reopen() == nil {
+			_ = c.store() // the shards log the failures of the backend
+		}
+	}
+	_ = c.store()
+}
+
+// Now is like time.Now. After a jump, it first appends the jump to the log, ahead of all records with the new date.
+func (c *Calendar) Now() time.Time {
+	now, _ := c.read()
+	return now
+}
+
+// read returns the time, and the state that belongs to it.
+func (c *Calendar) read() (time.Time, *clocks) {
+	if now, current := time.Now(), c.clocks.Load(); c.jumpAt(now, current) == 0 {
+		return now, current
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.readLocked()
+}
+
+func (c *Calendar) readLocked() (time.Time, *clocks) {
+	now, current := time.Now(), c.clocks.Load()
+	if by := c.jumpAt(now, current); by != 0 {
+		current = current.after(now.UnixMilli(), by)
+		_ = c.append(now, current) // Run tries again
+		c.clocks.Store(current)
+		c.o.Log.Warn().Msgf("the clock has jumped by %s: check the date of this machine", duration(by).Round(time.Second))
+	}
+	return now, current
+}
+
+func (c *Calendar) jumpAt(now time.Time, current *clocks) int64 {
+	if by := now.UnixMilli() - current.openedAt - now.Sub(c.opened).Milliseconds(); abs(by) >= minJump.Milliseconds() {
+		return by
+	}
+	return 0
+}
+
+// Range returns the earliest and the latest date that it may be now, for data with a retention time.
+func (c *Calendar) Range(retention time.Duration) (earliest, latest time.Time) {
+	now, current := c.read()
+	date := now.UnixMilli()
+	low, high := date, date
+	for _, j := range current.jumps {
+		if now.UnixMilli()-j.at >= retention.Milliseconds() {
+			break
+		}
+		date -= j.by
+		low, high = min(low, date), max(high, date)
+	}
+	return time.UnixMilli(low), time.UnixMilli(high)
+}
+
+// Until returns the time until all clocks agree that a retention time has reached its end, or 0 if they do.
+func (c *Calendar) Until(end time.Time, retention time.Duration) time.Duration {
+	now, current := c.read()
+	left := end.UnixMilli() - now.UnixMilli()
+	longest := max(left, 0)
+	for _, j := range current.jumps {
+		countsFor := j.at + retention.Milliseconds() - now.UnixMilli()
+		if countsFor <= 0 {
+			break
+		}
+		left += j.by
+		longest = max(longest, min(left, countsFor))
+	}
+	return duration(longest)
+}

@@ -1,0 +1,33 @@
+package historystore
+
+import "time"
+
+// limits are the inputs of a rewrite. Times are in milliseconds.
+type limits struct {
+	now    int64
+	doubt  int64 // how far now may be ahead, for thinning
+	expiry int64 // older entries have expired
+	future int64 // later entries have a wrong date, and have expired too; 0: no limit
+	grace  int64 // how long expired entries may wait for a rewrite
+	share  int64 // the most that the name may take on disk
+}
+
+func (k *Keeper) limits(share int64) limits {
+	const minFuture = 24 * time.Hour // a crash can hide some minutes of a jump
+	retention, now := k.config.Load().Retention, time.Now()
+	earliest, latest := k.dates.Range(retention)
+	forThinning, _ := k.dates.Range(hourlyAge)
+	return limits{
+		now:    now.UnixMilli(),
+		doubt:  now.UnixMilli() - forThinning.UnixMilli(),
+		expiry: earliest.Add(-retention).UnixMilli(),
+		future: latest.Add(max(retention, minFuture)).UnixMilli(),
+		grace:  retention.Milliseconds() / walksPerRetention,
+		share:  share,
+	}
+}
+
+func (l limits) isExpired(at int64) bool { return at < l.expiry || (l.future != 0 && at > l.future) }
+
+// Expiry returns the date before which entries have expired.
+func (k *Keeper) Expiry() time.Time { return time.UnixMilli(k.limits(0).expiry) }
