@@ -31,6 +31,12 @@
 // The wall clock plays no part. The monotonic clock must keep running, which is not true for a suspended machine. Such a
 // leader can answer stale reads for the rest of its lease after it resumes. It still cannot commit.
 //
+// # Wall clocks
+//
+// The leader compares the clocks in the responses to its heartbeats. A node whose clock differs from the majority's gets no
+// transfer, campaigns late, and hands over if it leads. It loses no vote, and never resigns without a successor. So clocks
+// cannot leave a quorum without a leader.
+//
 // # Members
 //
 // A raft id is a hash of the node id and the directory id, so a new disk cannot vote a second time. In a static quorum it

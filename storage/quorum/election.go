@@ -23,6 +23,8 @@ type election struct {
 	attempts, total uint64
 	// takeOver holds the leader's handover request until this node has applied all committed entries.
 	takeOver *pb.Message
+	// hasWrongClock is the latest leader's verdict on this node.
+	hasWrongClock bool
 }
 
 func (r *Replica) delayFirstElection() {
@@ -37,6 +39,9 @@ func (r *Replica) promise() {
 	e := &r.election
 	e.promisedUntil = max(e.promisedUntil, r.now()+r.o.FetchTimeout)
 	e.campaignAt = e.promisedUntil + rand.N(r.o.ElectionTimeout)
+	if e.hasWrongClock {
+		e.campaignAt += 2 * r.o.ElectionTimeout // let another node win
+	}
 }
 
 // delayElection leaves time for an election to finish. The time grows if elections fail, because disks may be slow.

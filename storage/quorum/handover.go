@@ -1,8 +1,10 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -27,7 +29,7 @@ func (r *Replica) Transfer(ctx context.Context, node int32) error {
 		if !ok {
 			return fmt.Errorf("%w: node %d is not a voter", ErrVoterNotFound, node)
 		}
-		if err := r.checkNeededLevel(r.latest(id)); err != nil {
+		if err := cmp.Or(r.checkNeededLevel(r.latest(id)), r.checkClock(l, id)); err != nil {
 			return err
 		}
 	}
@@ -99,12 +101,20 @@ func (r *Replica) releaseProposals(l *leadership) {
 }
 
 // successor returns a voter that can lead and has the whole log, or 0. It also reports whether a voter may still catch
-// up.
+// up. A voter with a wrong clock is the last resort.
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
-	for _, id := range r.members.Voters {
+	preferred := slices.DeleteFunc(slices.Clone(r.members.Voters), func(id uint64) bool { return r.hasWrongClock(l, id) })
+	if to, isPossible = r.successorAmong(l, preferred, node); isPossible {
+		return to, true
+	}
+	return r.successorAmong(l, r.members.Voters, node)
+}
+
+func (r *Replica) successorAmong(l *leadership, voters []uint64, node int32) (to uint64, isPossible bool) {
+	for _, id := range voters {
 		f := l.followers[id]
 		if f == nil || f.flags&flagsUnfit != 0 || r.lacksSpace(l, f.space) || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
-			node != anyNode && r.members.Members[id].Node != node || r.checkNeededLevel(r.latest(id)) != nil {
+			(node != anyNode && r.members.Members[id].Node != node) || r.checkNeededLevel(r.latest(id)) != nil {
 			continue
 		}
 		isPossible = true

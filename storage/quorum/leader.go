@@ -136,6 +136,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 		if f.hasClock {
 			f.clockOffset = r.clockOffset(n)
 		}
+		r.judgeOwnClock(l)
 		if n.flags&flagLacksMatch != 0 {
 			r.resetProgress()
 			return
@@ -148,6 +149,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 		r.advanceAfterAck()
 	}
 	f.checkCaughtUp(r.log.committed)
+	r.yieldToRightClock(l) // under load, a follower has the whole log only just after its response
 }
 
 func (f *follower) checkCaughtUp(committed uint64) {
@@ -216,7 +218,11 @@ func (r *Replica) propose(l *leadership, data []byte) {
 func (r *Replica) leadLoop() {
 	for wait(r.ctx, r.leadWake) {
 		r.mu.Lock()
-		if l := r.leading; l != nil && l.isReady {
+		l := r.leading
+		if l != nil {
+			r.awaitClock(l)
+		}
+		if l != nil && l == r.leading && l.isReady {
 			r.isServing = true
 			r.mu.Unlock()
 			err := r.serve(l)

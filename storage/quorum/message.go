@@ -35,6 +35,8 @@ const (
 	flagRecovering
 	flagLacksMatch
 	flagStalled
+	// flagWrongClock is in a heartbeat, and concerns its receiver.
+	flagWrongClock
 
 	// flagsUnfit mark a node on which the quorum cannot rely.
 	flagsUnfit = flagRetired | flagRecovering | flagStalled
@@ -92,6 +94,9 @@ func (r *Replica) noteFor(m *pb.Message) note {
 		n.stamp, n.committed, n.last = uint64(r.now()), r.log.committed, r.log.last
 		if l := r.leading; l != nil && l.followers[m.GetTo()] != nil {
 			n.cut, n.match = l.cut(), l.followers[m.GetTo()].match
+			if r.hasWrongClock(l, m.GetTo()) {
+				n.flags |= flagWrongClock
+			}
 			n.matchTerm = l.term
 			if n.match < l.first {
 				n.matchTerm = r.log.termOf(n.match)

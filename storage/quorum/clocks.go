@@ -1,0 +1,93 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	// maxClockError is how far a leader's wall clock may differ from the majority's.
+	maxClockError = 30 * time.Second
+	// clockPatience limits how long a new leader waits for a majority that confirms its clock.
+	clockPatience = 500 * time.Millisecond
+)
+
+// clockOf returns how far a member's clock is ahead of the leader's.
+func (r *Replica) clockOf(l *leadership, id uint64) (offset time.Duration, isKnown bool) {
+	if f := l.followers[id]; f != nil && f.hasClock && r.isRecent(f.heardAt, r.o.FetchTimeout) {
+		return f.clockOffset, true
+	}
+	return 0, id == r.id
+}
+
+// isMajority reports whether a majority of the voters meets a condition.
+func (r *Replica) isMajority(meets func(id uint64) bool) bool {
+	return r.members.majority(func(id uint64) instant {
+		if meets(id) {
+			return 1
+		}
+		return 0
+	}) > 0
+}
+
+// hasWrongClock reports whether a member's clock is far ahead of a majority, or far behind one. Unknown clocks do not count.
+// So the middle one of the known clocks is never wrong.
+func (r *Replica) hasWrongClock(l *leadership, id uint64) bool {
+	own, isKnown := r.clockOf(l, id)
+	differs := func(sign time.Duration) bool {
+		return r.isMajority(func(voter uint64) bool {
+			other, isKnown := r.clockOf(l, voter)
+			return isKnown && sign*(other-own) > maxClockError
+		})
+	}
+	return isKnown && (differs(1) || differs(-1))
+}
+
+// checkClock returns an error if a member's clock keeps it from leading.
+func (r *Replica) checkClock(l *leadership, id uint64) error {
+	if !r.hasWrongClock(l, id) {
+		return nil
+	}
+	return fmt.Errorf("%w: the clock of node %d differs from the majority's by more than %s: synchronize it first", ErrInvalid, r.members.Members[id].Node, maxClockError)
+}
+
+// isClockConfirmed reports whether a majority has answered a heartbeat, and has not contradicted the leader's clock.
+func (r *Replica) isClockConfirmed(l *leadership) bool {
+	return r.isMajority(func(id uint64) bool {
+		f := l.followers[id]
+		return id == r.id || (f.leaseUntil != 0 && f.clockOffset.Abs() <= maxClockError)
+	})
+}
+
+// judgeOwnClock keeps the previous leader's verdict while too few voters answer for a new one.
+func (r *Replica) judgeOwnClock(l *leadership) {
+	if r.hasWrongClock(l, r.id) {
+		r.election.hasWrongClock = true
+	} else if r.isClockConfirmed(l) {
+		r.election.hasWrongClock = false
+	}
+}
+
+// yieldToRightClock hands over if the leader's clock is wrong, and a voter with another clock is ready.
+func (r *Replica) yieldToRightClock(l *leadership) {
+	if r.leading != l || !r.election.hasWrongClock || l.isHandingOver {
+		return
+	}
+	candidates := slices.DeleteFunc(slices.Clone(r.members.Voters), func(id uint64) bool {
+		offset, _ := r.clockOf(l, id)
+		return offset.Abs() <= maxClockError || r.hasWrongClock(l, id)
+	})
+	if to, _ := r.successorAmong(l, candidates, anyNode); to != 0 {
+		r.handOver(to, "its clock differs from the majority's")
+	}
+}
+
+// awaitClock gives a new leader time to hand over before it serves. With a clock that is ahead, it would abort all open
+// transactions. awaitClock unlocks r.mu meanwhile.
+func (r *Replica) awaitClock(l *leadership) {
+	ctx, cancel := context.WithTimeout(r.ctx, clockPatience)
+	defer cancel()
+	_ = r.await(ctx, func() bool { return r.leading != l || r.isClockConfirmed(l) }) // a doubtful leader is better than none
+}
