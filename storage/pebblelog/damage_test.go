@@ -106,28 +106,31 @@ func served(b *Backend) (string, error) {
 type killedFolder struct {
 	image
 	acknowledged string
+	lastValue    []byte
 }
 
 // newKilledFolder runs a script: s is a small commit, L a large one, p a pending record, f a flush and r a restart.
 func newKilledFolder(t *testing.T, script string) killedFolder {
 	disk, random := vfs.NewMem(), rand.NewChaCha8([32]byte{})
 	b := mustOpen(t, "data", damageOptions(disk))
-	commit := func(id storage.ShardID, key, size int, txn storage.Txn) {
+	var lastValue []byte
+	commit := func(key, size int, txn storage.Txn) {
 		r := body("e", fmt.Sprint(key), "")
 		r.Value, r.Txn = make([]byte, size), txn
 		random.Read(r.Value)
-		log, d := openShard(t, b, id)
+		lastValue = r.Value
+		log, d := openShard(t, b, 0)
 		d.Append(t, log, []storage.Record{r})
 		d.Wait(t, log.End())
 	}
 	for i, action := range script {
 		switch action {
 		case 's':
-			commit(0, i, 300, storage.Txn{})
+			commit(i, 300, storage.Txn{})
 		case 'L':
-			commit(0, i, 100_000, storage.Txn{})
+			commit(i, 100_000, storage.Txn{})
 		case 'p':
-			commit(0, i, 300, storage.Txn{Producer: 7, Kind: storage.Pending})
+			commit(i, 300, storage.Txn{Producer: 7, Kind: storage.Pending})
 		case 'f':
 			succeed(t, b.shard(0).fold(), b.db.Flush())
 		case 'r':
@@ -135,12 +138,11 @@ func newKilledFolder(t *testing.T, script string) killedFolder {
 			b = mustOpen(t, "data", damageOptions(disk))
 		}
 	}
-	commit(1, 0, 1, storage.Txn{}) // the last synced write may be lost, so it goes to another shard
 	b.db.TestOnlyWaitForCleaning()
 	im := imageOf(t, disk)
 	acknowledged, err := served(b)
 	succeed(t, err, b.Close())
-	return killedFolder{im, acknowledged}
+	return killedFolder{im, acknowledged, lastValue}
 }
 
 // expectExactOrRefused opens a damaged copy of the folder.
@@ -231,7 +233,7 @@ func TestMissingOrTruncatedFile(t *testing.T) {
 				k.expectExactOrRefused(t, damaged)
 				damaged[path[:len(path)-1]+string(path[len(path)-1]^1)] = k.image[path] // a flipped bit in the name
 				k.expectExactOrRefused(t, damaged)
-				if data := k.image[path]; len(data) > 0 && path != k.last(walSuffix) { // that would be a torn tail
+				if data := k.image[path]; len(data) > 0 {
 					for _, size := range []int{0, len(data) / 2, len(data) - 1} {
 						damaged = maps.Clone(k.image)
 						damaged[path] = data[:size]
@@ -247,14 +249,14 @@ func TestMissingOrTruncatedFile(t *testing.T) {
 func TestLostSectorAfterFirstStart(t *testing.T) {
 	k := newKilledFolder(t, "ssssss")
 	clear(k.image[k.last(walSuffix)][512:1024])
-	k.expectExactOrRefused(t, k.image)
+	k.expectExactOrRefused(t, k.with(endPath, nil))
 }
 
 // TestDamageBeforeLastWrite needs exact sync offsets: pebble's own fall behind after a large commit.
 func TestDamageBeforeLastWrite(t *testing.T) {
-	k := newKilledFolder(t, "Ls")
+	k := newKilledFolder(t, "Lss")
 	wal := k.last(walSuffix)
-	k.expectExactOrRefused(t, k.flipped(wal, 8*(len(k.image[wal])-300)))
+	k.expectExactOrRefused(t, k.flipped(wal, 8*(len(k.image[wal])-600)).with(endPath, nil))
 }
 
 // TestKillDuringStart copies the folder before each change of a start. None of these folders is damaged.

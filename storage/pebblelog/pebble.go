@@ -19,7 +19,7 @@ import (
 func (b *Backend) pebbleOptions() *pebble.Options {
 	events := b.events()
 	dir := b.opts.FS.PathJoin(b.dir, dbFolder)
-	watch := watchFS{spacefs.Wrap(b.opts.FS, dir, b.opts.Space), dir, b.opts.Writes, func(err error) {
+	watch := watchFS{spacefs.Wrap(b.opts.FS, dir, b.opts.Space), b.opts.FS, dir, b.opts.Writes, func(err error) {
 		if !b.opening.Load() && !b.closing.Load() && !errors.Is(err, spacefs.ErrPostponed) {
 			b.fail(err)
 		}

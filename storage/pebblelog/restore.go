@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/pebblecheck"
 )
 
 // Suffixes of files next to a data folder that is being restored.
@@ -83,6 +84,9 @@ func (r *Restoration) Options() Options {
 }
 
 // Copy stages a copy of a checkpoint or of a closed data folder. It reports whether that is the folder of a replica.
+//
+// The folder of a single node may have lost its last writes, like any backup. That of a replica may not, because another
+// replica can have them.
 func (r *Restoration) Copy(from string) (isReplica bool, err error) {
 	if err := checkCheckpoint(r.fs, from); err != nil {
 		return false, err
@@ -90,10 +94,13 @@ func (r *Restoration) Copy(from string) (isReplica bool, err error) {
 	if err := copyFolder(r.fs, from, r.Staged()); err != nil {
 		return false, err
 	}
-	if _, err := checkDB(r.fs, r.Staged()); err != nil {
-		return false, err
-	}
 	format, err := readFormat(r.fs, r.Staged())
+	if err == nil && format != formatReplica {
+		err = pebblecheck.ForgetEnd(r.fs, r.fs.PathJoin(r.Staged(), dbFolder))
+	}
+	if err == nil {
+		_, err = checkDB(r.fs, r.Staged())
+	}
 	return format == formatReplica, err
 }
 

@@ -26,6 +26,7 @@ import (
 // Failures outside the folder, such as those of a checkpoint, do not affect the log.
 type watchFS struct {
 	vfs.FS
+	plain  vfs.FS // for optional files, which must neither wait for space nor end the backend
 	dir    string
 	writes *WriteTimer
 	failed func(error)
@@ -52,7 +53,7 @@ func (w watchFS) file(f vfs.File, path string, err error) (vfs.File, error) {
 		return nil, err
 	}
 	if strings.HasSuffix(path, walSuffix) && strings.HasPrefix(path, w.dir) {
-		f = pebblecheck.CorrectSyncOffsets(directio.Wrap(f))
+		f = pebblecheck.WrapWAL(directio.Wrap(f), w.plain, path)
 	}
 	return watchFile{f, w, path}, nil
 }

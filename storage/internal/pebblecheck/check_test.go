@@ -29,20 +29,20 @@ func get[T any](v T, err error) T {
 	return v
 }
 
-// correctingFS writes WALs as pebblelog does. Without it, pebble writes the WALs of older releases.
+// correctingFS writes WALs as pebblelog does, but stores no synced end. Without it, pebble writes the WALs of older releases.
 type correctingFS struct{ vfs.FS }
 
 func (fs correctingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(name, c)
 	if strings.HasSuffix(name, walFiles.suffix) {
-		f = CorrectSyncOffsets(f)
+		f = &correctedWAL{File: f}
 	}
 	return f, err
 }
 
 func (fs correctingFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.ReuseForWrite(old, name, c)
-	return CorrectSyncOffsets(f), err
+	return &correctedWAL{File: f}, err
 }
 
 func open(fs vfs.FS) *pebble.DB {
@@ -266,7 +266,7 @@ func BenchmarkCorrectSyncOffsets(b *testing.B) {
 			set(db, size, pebble.Sync)
 			_, data := newest(disk, walFiles)
 			must(db.Close())
-			wal := CorrectSyncOffsets(discardingFile{})
+			wal := &correctedWAL{File: discardingFile{}}
 			for b.Loop() {
 				get(wal.Write(data))
 			}

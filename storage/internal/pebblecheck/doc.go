@@ -15,15 +15,19 @@
 //   - Pebble ends a WAL with a trailer, and syncs it, before it creates the next one. So only the newest WAL can be torn.
 //   - The sequence numbers of the batches have no gaps, from the MANIFEST through all WALs.
 //   - Each chunk of a WAL has a sync offset. The bytes before that offset cannot be torn.
+//   - A small file has the end of the latest sync. It is written after that sync, so it can only be too low. Pebble never
+//     uses a WAL's number again, so the file also stays true while a release runs that ignores it.
 //
-// CorrectSyncOffsets and NoteWAL add evidence while the database is open. Check also accepts databases without it, and
+// WrapWAL and NoteWAL add evidence while the database is open. Check also accepts databases without it, and
 // pebble needs no change to read databases with it.
 //
 // # Limits
 //
-// Nothing proves the last sync of the newest WAL. So Check misses damage in the last synced write, and damage that
-// reaches to the end of that file, such as a truncation. Without CorrectSyncOffsets, it can miss damage in the last few
-// writes. In the first WAL of a database, a zeroed sector also looks like a torn tail, so end that WAL before any write.
+// The file with the synced end is never synced itself, so after a power failure it can be as old as the kernel's dirty
+// pages. Beyond that end, Check misses damage in the last synced write, and damage that reaches to the end of the WAL, such
+// as a truncation. Without WrapWAL, it can miss damage in the last few writes.
+//
+// In the first WAL of a database, a zeroed sector also looks like a torn tail, so end that WAL before any write.
 //
 // Check reads no tables, because a start must be fast. Pebble verifies each block of a table when it reads the block.
 package pebblecheck

@@ -31,13 +31,20 @@ func NoteWAL(fs vfs.FS, dir string, number uint64) error {
 	return err
 }
 
-// CorrectSyncOffsets wraps a WAL that pebble is about to write, and gives each chunk the exact sync offset. Pebble's own
+// WrapWAL wraps a WAL that pebble is about to write, and gives each chunk the exact sync offset. Pebble's own
 // count leaves out each write that fills a block, so it falls far behind after large batches.
-func CorrectSyncOffsets(wal vfs.File) vfs.File { return &correctedWAL{File: wal} }
+//
+// After each sync, it also stores the synced end beside the WAL. It uses fs for that, which must not wait for space.
+func WrapWAL(wal vfs.File, fs vfs.FS, path string) vfs.File {
+	number, _ := walFiles.number(fs.PathBase(path))
+	return &correctedWAL{File: wal, end: &endWriter{fs: fs, path: fs.PathJoin(fs.PathDir(path), endFile), wal: number}}
+}
 
 type correctedWAL struct {
 	vfs.File
 	written, synced uint64
+	chunksEnd       uint64     // like written, but without the last padding or the trailer
+	end             *endWriter // may be nil
 }
 
 // Write changes p, which vfs.File allows. Pebble writes whole chunks of one block, followed by padding or the trailer.
@@ -50,6 +57,7 @@ func (f *correctedWAL) Write(p []byte) (int, error) {
 		binary.LittleEndian.PutUint64(rest[syncOffsetAt:], f.synced)
 		binary.LittleEndian.PutUint32(rest, checksum(rest[:c.size()]))
 		rest = rest[c.size():]
+		f.chunksEnd = f.written + uint64(len(p)-len(rest))
 	}
 	n, err := f.File.Write(p)
 	f.written += uint64(n)
@@ -61,8 +69,19 @@ func (f *correctedWAL) Sync() error { return f.afterSync(f.File.Sync()) }
 func (f *correctedWAL) SyncData() error { return f.afterSync(f.File.SyncData()) }
 
 func (f *correctedWAL) afterSync(err error) error {
-	if err == nil {
-		f.synced = f.written
+	if err != nil {
+		return err
 	}
-	return err
+	if f.end != nil && f.synced < f.chunksEnd && f.chunksEnd <= f.written { // a write may have failed
+		f.end.write(f.chunksEnd)
+	}
+	f.synced = f.written
+	return nil
+}
+
+func (f *correctedWAL) Close() error {
+	if f.end != nil {
+		f.end.close()
+	}
+	return f.File.Close()
 }

@@ -14,7 +14,11 @@ const sectorSize = 512
 // checkWALs checks the WALs that pebble replays.
 func (d *Database) checkWALs() error {
 	live := slices.DeleteFunc(walFiles.numbers(d.names), func(n uint64) bool { return n < d.manifest.oldestWAL })
-	if err := d.checkWALsExist(live); err != nil {
+	synced, err := d.readEnd()
+	if err != nil {
+		return err
+	}
+	if err := d.checkWALsExist(live, synced); err != nil {
 		return err
 	}
 	next := d.manifest.nextSequence
@@ -35,6 +39,9 @@ func (d *Database) checkWALs() error {
 		if !f.hasTrailer() && (i < len(live)-1 || !f.mayBeTorn()) {
 			return damagedAt(name, f.end)
 		}
+		if number == synced.wal && uint64(f.end) < synced.length {
+			return damaged("the last writes are lost: %s is readable up to byte %d, but %d bytes were synced", name, f.end, synced.length)
+		}
 	}
 	return nil
 }
@@ -46,10 +53,13 @@ func (d *Database) checkWALs() error {
 //
 // So oldestWAL has a file if it is newer than the MANIFEST. Pebble also replaces a MANIFEST that is too large. Then a
 // note proves that the start was complete, and oldestWAL has a file if it is newer than the OPTIONS file.
-func (d *Database) checkWALsExist(live []uint64) error {
+func (d *Database) checkWALsExist(live []uint64, synced syncedEnd) error {
 	m, created := d.manifest, noteFiles.numbers(d.names)
 	if m.oldestWAL > m.number || optionsFiles.newest(d.names) < m.oldestWAL && m.oldestWAL <= noteFiles.newest(d.names) {
 		created = append(created, m.oldestWAL)
+	}
+	if synced.length > 0 {
+		created = append(created, synced.wal)
 	}
 	for _, number := range created {
 		if number >= m.oldestWAL && !slices.Contains(live, number) {

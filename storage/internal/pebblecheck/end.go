@@ -1,0 +1,78 @@
+package pebblecheck
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"os"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// endFile holds a syncedEnd. Pebble ignores it. Its name sorts before the WALs, so a program that copies an open
+	// database in that order gets no end beyond its copy of the WAL.
+	endFile = "000000.synced"
+	// The file has the WAL's number, the length and a checksum, in little-endian order.
+	endChecksumAt, endSize = 16, 20
+)
+
+// syncedEnd says that a WAL had valid chunks up to a length, and that they were on the disk. The zero value says nothing.
+type syncedEnd struct{ wal, length uint64 }
+
+// endWriter stores the synced end of one WAL. It never syncs, and ignores failures, because an earlier end stays true.
+type endWriter struct {
+	fs   vfs.FS
+	path string
+	wal  uint64
+
+	file   vfs.File // nil until it could be opened
+	buffer [endSize]byte
+}
+
+func (w *endWriter) write(length uint64) {
+	if w.file == nil {
+		f, err := w.fs.OpenReadWrite(w.path, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return
+		}
+		w.file = f
+	}
+	b := binary.LittleEndian.AppendUint64(w.buffer[:0], w.wal)
+	b = binary.LittleEndian.AppendUint64(b, length)
+	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	_, _ = w.file.WriteAt(b, 0)
+}
+
+func (w *endWriter) close() {
+	if w.file != nil {
+		_ = w.file.Close()
+	}
+}
+
+// readEnd returns the zero value if the file is missing or torn.
+func (d *Database) readEnd() (syncedEnd, error) {
+	if !slices.Contains(d.names, endFile) {
+		return syncedEnd{}, nil
+	}
+	b, err := d.read(endFile)
+	if err != nil {
+		return syncedEnd{}, err
+	}
+	if len(b) < endSize || binary.LittleEndian.Uint32(b[endChecksumAt:]) != crc32.Checksum(b[:endChecksumAt], castagnoli) {
+		return syncedEnd{}, nil
+	}
+	return syncedEnd{wal: binary.LittleEndian.Uint64(b), length: binary.LittleEndian.Uint64(b[8:])}, nil
+}
+
+// ForgetEnd makes Check accept a closed database that lacks its last writes.
+func ForgetEnd(fs vfs.FS, dir string) error {
+	switch err := fs.Remove(fs.PathJoin(dir, endFile)); {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return syncAndClose(fs.OpenDir(dir))
+}
