@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -47,6 +48,7 @@ type Server struct {
 	health    *health.Server
 	draining  <-chan struct{}
 	drain     *context.CancelFunc // closes draining; a pointer, because Server must stay comparable
+	extras    *sync.WaitGroup     // the tracker of accidents and the sampler of logs
 }
 
 // MaxMessage is the largest request or response in bytes. A plan for a million partitions fits.
@@ -94,7 +96,7 @@ func New(o Options) *Server {
 	running, drain := context.WithCancel(context.Background())
 	s := &Server{
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
-		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: &drain,
+		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: &drain, extras: &sync.WaitGroup{},
 	}
 	broker := cmp.Or(o.Broker, &Broker{})
 	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
@@ -105,8 +107,8 @@ func New(o Options) *Server {
 		tracker.Rules = groupLags.Cache.Rules
 		if o.Metrics != nil {
 			o.Metrics.MustRegister(tracker.Counter)
-			go tracker.Run(running)
-			go groupLags.SampleLogs(running)
+			s.extras.Go(func() { tracker.Run(running) })
+			s.extras.Go(func() { groupLags.SampleLogs(running) })
 		}
 	}
 	planner := &plans.Planner{Inspector: inspector, Broker: broker.info}
@@ -158,9 +160,12 @@ const drainTimeout = 300 * time.Millisecond
 // Drain reports the server as unhealthy, ends the streams and stops the server. It waits for calls in flight, but at
 // most for drainTimeout and only until ctx is done. Then it returns even if gRPC has not stopped yet, because a silent
 // client can delay that for two minutes.
+//
+// Until ctx is done, it also waits for the work in the background, which uses the coordinator and the Broker.
 func (s *Server) Drain(ctx context.Context) {
 	s.health.Shutdown()
 	(*s.drain)()
+	defer s.awaitExtras(ctx)
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	stopped := make(chan struct{})
@@ -174,6 +179,18 @@ func (s *Server) Drain(ctx context.Context) {
 	case <-ctx.Done():
 		go s.followers.Stop()
 		go s.Stop()
+	}
+}
+
+func (s *Server) awaitExtras(ctx context.Context) {
+	ended := make(chan struct{})
+	go func() {
+		s.extras.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-ctx.Done():
 	}
 }
 
