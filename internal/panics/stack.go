@@ -46,15 +46,19 @@ var (
 	stateful = []string{"coordinator", "storage"}
 	// helpers lists the exceptions. Handlers call them too, and they change state only when a shard or a log calls them.
 	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
+	// extras are exceptions too. No client depends on their state, and they load it again after a panic.
+	extras = []string{"coordinator/internal/watcher"}
 )
 
 func interruptsState(frames []runtime.Frame) bool {
-	return slices.ContainsFunc(frames, func(f runtime.Frame) bool { return isIn(f, stateful) && !isIn(f, helpers) })
+	return slices.ContainsFunc(frames, func(f runtime.Frame) bool { return isIn(f, stateful) && !isIn(f, helpers) && !isIn(f, extras) })
 }
 
 // isIn reports whether a frame belongs to one of some folders.
 func isIn(f runtime.Frame, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
-		return strings.HasPrefix(f.Function, module+name+".") || strings.HasPrefix(f.Function, module+name+"/")
+		rest, isBelow := strings.CutPrefix(f.Function, module+name)
+		rest = strings.TrimPrefix(rest, "_test") // a package includes its tests
+		return isBelow && (strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "/"))
 	})
 }

@@ -4,9 +4,12 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
 
@@ -26,4 +29,17 @@ func TestPanicFreesItsView(t *testing.T) {
 	for range maxRenders + 1 {
 		h.get("/bug").expect(http.StatusInternalServerError, "kcoord has hit a bug")
 	}
+}
+
+func TestPanicFailsOnePlan(t *testing.T) {
+	panicstest.Expect(t, 2, 0)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPlans()
+		defer p.cancel()
+		for _, to := range []string{"3.9", "4.0"} { // the missing client causes panics
+			if state := p.get(t.Context(), nil, planKey{to: to}, time.Time{}); state.Error != panics.ErrRecovered.Error() {
+				t.Errorf("the plan for %s: %+v", to, state)
+			}
+		}
+	})
 }

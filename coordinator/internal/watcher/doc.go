@@ -19,6 +19,7 @@
 // An event is stored in one step with the state of its group, and that state has the position up to which it is complete.
 // A round stores the other changed groups, and then the positions that the partitions had at its start. The next start reads
 // from there, and skips the records that a group already has. So every failure has the same remedy: load the state again.
+// That includes a panic, unless it interrupts a shard or the history's store.
 //
 // # The coordinator is the truth
 //

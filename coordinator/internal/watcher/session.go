@@ -51,12 +51,14 @@ type session struct {
 	describer
 	facts
 
-	fatal error // ends the session
+	fatal error      // ends the session
+	ended chan error // gets one error, from endSession
 }
 
 func (w *Watcher) runSession(ctx context.Context) error {
 	s := &session{Watcher: w, groups: make([]map[string]*group, w.o.Shards), out: outbox{budget: sampleBudget}, describer: newDescriber()}
 	s.decoder.finish, s.results, s.busy = s.finish, make(chan fetched, maxFetches), map[int32]bool{}
+	s.ended = make(chan error, 1)
 	if err := s.load(ctx); err != nil {
 		return err
 	}
@@ -70,16 +72,18 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	var fetches sync.WaitGroup
 	defer fetches.Wait()
 	defer cancel()
-	swept := make(chan error, 1)
-	fetches.Go(func() {
-		if err := panics.Catch(func() { (&sweeper{s: s}).run(fetching) }); err != nil {
-			swept <- err
-		}
-	})
+	fetches.Go(func() { w.guard(func() { (&sweeper{s: s}).run(fetching) }) })
+	err := panics.Try(func() error { return s.loop(ctx, fetching, &fetches) })
+	w.locked(func() { w.endSession(cmp.Or(err, ctx.Err())) }) // readers must not see the session while its requests end
+	return err
+}
+
+// loop runs until ctx ends or the session fails. Requests use the context fetching.
+func (s *session) loop(ctx, fetching context.Context, fetches *sync.WaitGroup) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for {
-		err := s.work(fetching, &fetches)
+		err := s.work(fetching, fetches)
 		if err == nil {
 			s.learnTopicIDs(ctx)
 			select {
@@ -87,8 +91,8 @@ func (w *Watcher) runSession(ctx context.Context) error {
 				err = s.receive(ctx, f)
 			case all := <-s.descriptions:
 				s.applyDescriptions(all)
-			case err = <-swept:
-			case <-w.wake:
+			case err = <-s.ended:
+			case <-s.wake:
 			case <-ticker.C:
 				s.authors.prune(s.currentAt())
 				err = s.stepRound(ctx)

@@ -106,13 +106,13 @@ func nameIn(partition int32, partitions int) string {
 // pollIfStalled leaves the log if a partition has stalled.
 func (s *session) pollIfStalled(ctx context.Context) error {
 	found := stall{topicID: s.progress.topicID, began: time.Now(), pause: minStall}
-	s.mu.RLock()
-	for _, p := range s.partitions {
-		if p.stalled != nil {
-			found.reason, found.partition, found.offset = fmt.Errorf("%w: %w", errStalled, p.stalled), p.number, p.Offset
+	s.readLocked(func() {
+		for _, p := range s.partitions {
+			if p.stalled != nil {
+				found.reason, found.partition, found.offset = fmt.Errorf("%w: %w", errStalled, p.stalled), p.number, p.Offset
+			}
 		}
-	}
-	s.mu.RUnlock()
+	})
 	if found.reason == nil {
 		return nil
 	}

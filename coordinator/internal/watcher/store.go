@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -181,7 +182,7 @@ func (s *session) load(ctx context.Context) error {
 	var damage error
 	for i := range s.groups {
 		s.groups[i] = map[string]*group{}
-		err := s.o.History.ScanWatched(ctx, i, func(key, value []byte) error {
+		decode := func(key, value []byte) error {
 			c := newReader(value, s.decoder.intern)
 			switch id, isGroup := bytes.CutPrefix(key, history.WatchedGroups()); {
 			case isGroup:
@@ -195,6 +196,9 @@ func (s *session) load(ctx context.Context) error {
 			}
 			damage = cmp.Or(damage, c.err())
 			return ctx.Err()
+		}
+		err := s.o.History.ScanWatched(ctx, i, func(key, value []byte) error {
+			return panics.Try(func() error { return decode(key, value) }) // a panic must not reach storage
 		})
 		if err != nil {
 			return err

@@ -53,6 +53,8 @@ func (w *Watcher) Verify(ctx context.Context, ids ...string) error {
 // affect the others. The error says why some groups are missing.
 func (w *Watcher) ScanVerified(ctx context.Context, ids []string, visit func(lag.Scanned)) error {
 	began := now()
+	var s *session
+	w.readLocked(func() { s = w.session })
 	var groups []*group
 	byLeader := map[int32][]string{}
 	for _, id := range ids {
@@ -71,8 +73,8 @@ func (w *Watcher) ScanVerified(ctx context.Context, ids []string, visit func(lag
 		verifying.Go(func() error { return panics.Try(func() error { return w.Verify(ctx, some...) }) })
 	}
 	err := verifying.Wait()
-	w.visitCopies(groups, func(g *group) bool { return g.askedAt >= began || g.partition != polled && g.wasRefused() }, visit)
-	return err
+	isVerified := func(g *group) bool { return g.askedAt >= began || (g.partition != polled && g.wasRefused()) }
+	return cmp.Or(w.visitCopies(s, groups, isVerified, visit), err)
 }
 
 // scope says for which groups a comparison asks for the members.

@@ -106,13 +106,15 @@ func (w *Watcher) read(id string, see func(*group)) {
 	if w == nil {
 		return
 	}
-	w.mu.RLock()
-	defer w.mu.RUnlock()
-	if w.session != nil {
-		if g := w.session.find(id); g != nil && g.isListed() {
-			see(g)
+	w.guard(func() {
+		w.mu.RLock()
+		defer w.mu.RUnlock()
+		if w.session != nil {
+			if g := w.session.find(id); g != nil && g.isListed() {
+				see(g)
+			}
 		}
-	}
+	})
 }
 
 // Current returns a sample of a group's offsets, or nothing if the watcher does not have the group.
@@ -137,35 +139,40 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 		return nil
 	}
 	s, groups, err := w.groupsIn(shard)
-	w.visitCopies(groups, func(g *group) bool { return g.partition == polled || s.partitions[g.partition].isCurrent() }, visit)
-	return err
+	isCurrent := func(g *group) bool { return g.partition == polled || s.partitions[g.partition].isCurrent() }
+	return cmp.Or(w.visitCopies(s, groups, isCurrent, visit), err)
 }
 
-// visitCopies calls isCurrent under the lock, and visit without it.
-func (w *Watcher) visitCopies(groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) {
+// visitCopies calls isCurrent under the lock, and visit without it. It fails if the groups' session has ended.
+func (w *Watcher) visitCopies(s *session, groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) (err error) {
 	const groupsPerLock = 256
 	var copies []lag.Scanned
 	var offsets []lag.Offset
 	for some := range slices.Chunk(groups, groupsPerLock) {
 		copies, offsets = copies[:0], offsets[:0]
 		topics := w.o.Catalog()
-		w.mu.RLock()
-		for _, g := range some {
-			if g.isListed() && isCurrent(g) {
-				first, c := len(offsets), g.summary()
-				offsets = g.appendOffsets(offsets)
-				c.Offsets = offsets[first:len(offsets):len(offsets)]
-				c.Readers = g.readers(topics)
-				copies = append(copies, c)
+		w.readLocked(func() {
+			if w.session != s {
+				err = w.problem
+				return
 			}
-		}
-		w.mu.RUnlock()
+			for _, g := range some {
+				if g.isListed() && isCurrent(g) {
+					first, c := len(offsets), g.summary()
+					offsets = g.appendOffsets(offsets)
+					c.Offsets = offsets[first:len(offsets):len(offsets)]
+					c.Readers = g.readers(topics)
+					copies = append(copies, c)
+				}
+			}
+		})
 		for _, c := range copies {
 			if isOwn, _, _ := w.o.Owner(c.ID); !isOwn {
 				visit(c)
 			}
 		}
 	}
+	return err
 }
 
 func (w *Watcher) groupsIn(shard int) (*session, []*group, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -105,9 +104,7 @@ func (w *Watcher) run(ctx context.Context) {
 		} else {
 			backoff.Pause = time.Second
 		}
-		w.locked(func() {
-			w.session, w.problem = nil, fmt.Errorf("kcoord does not watch the broker's groups at the moment: %w", err)
-		})
+		w.locked(func() { w.endSession(err) })
 		if time.Since(began) > backoff.Max {
 			backoff.Pause = time.Second
 		}
@@ -117,18 +114,12 @@ func (w *Watcher) run(ctx context.Context) {
 	}
 }
 
-func (w *Watcher) locked(f func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	f()
-}
-
 func (w *Watcher) shardOf(id string) int { return int(entity.Partition(id, w.o.Shards)) }
 
 // Announce notes a request that changes a group at the broker. It does not wait.
 func (w *Watcher) Announce(group string, p *history.Passage) {
 	if w != nil && p != nil {
-		w.authors.announce(group, p)
+		w.guard(func() { w.authors.announce(group, p) })
 	}
 }
 
@@ -197,7 +188,7 @@ func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
 	case <-w.done:
 	case <-ctx.Done():
 	}
-	if err := w.Status().Problem; err != nil {
+	if err := panics.Try(func() error { return w.Status().Problem }); err != nil { // moves call this without a guard
 		return err
 	}
 	return errors.New("kcoord has not read the broker's latest commits yet")

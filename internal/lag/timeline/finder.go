@@ -249,7 +249,7 @@ func (r *round) send(brokers Brokers) {
 	r.found = make([]map[Partition]Record, len(r.times))
 	var wg sync.WaitGroup
 	for i, times := range r.times {
-		wg.Go(func() { r.found[i] = brokers.Search(ctx, times) })
+		wg.Go(func() { _ = panics.Catch(func() { r.found[i] = brokers.Search(ctx, times) }) }) // missing partitions count as failed
 	}
 	if len(r.spans) > 0 {
 		r.chunks = brokers.Read(ctx, r.spans)

@@ -159,18 +159,27 @@ func (t *Tracker) round(ctx context.Context, n *coordinator.Node, do func(*term)
 	if t.Node != nil && n != t.Node() {
 		return nil
 	}
-	t.mu.Lock()
 	if t.term == nil || t.term.node != n {
-		t.term = &term{node: n, groups: map[string]*group{}, results: map[string]*lag.Accident{}}
+		t.beginTerm(n)
 	}
 	m := t.term
-	t.mu.Unlock()
-	return panics.Try(func() error {
+	err := panics.Try(func() error {
 		t.takeNews(m)
 		t.compareCommits(ctx, m)
 		t.takeNews(m) // with the stored starts
 		return do(m)
 	})
+	if errors.Is(err, panics.ErrRecovered) { // the round may have lost news, so read the history again
+		t.beginTerm(n)
+	}
+	return err
+}
+
+// REQUIRES: roundLock held.
+func (t *Tracker) beginTerm(n *coordinator.Node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.term = &term{node: n, groups: map[string]*group{}, results: map[string]*lag.Accident{}}
 }
 
 func (t *Tracker) takeNews(m *term) {
@@ -241,7 +250,13 @@ func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (ha
 	var reading errgroup.Group
 	reading.SetLimit(readers)
 	for _, g := range batch {
-		reading.Go(func() error { return panics.Try(func() error { return t.read(ctx, m, g, logs) }) })
+		reading.Go(func() error {
+			err := panics.Try(func() error { return t.read(ctx, m, g, logs) })
+			if errors.Is(err, panics.ErrRecovered) {
+				t.setResult(m, g.id, unread)
+			}
+			return err
+		})
 	}
 	err := reading.Wait()
 	for _, g := range batch {

@@ -119,18 +119,21 @@ func (w *window) enqueueChanged(ctx context.Context, q Query) (err error) {
 		}
 	}
 	now := time.Now().UnixMilli()
-	w.cursor, err = w.node.ChangedGroups(ctx, history.Query{Since: q.Since, Until: q.Until}, w.cursor, func(id string) {
+	var changed []string // a panic in the callback would end the process
+	cursor, err := w.node.ChangedGroups(ctx, history.Query{Since: q.Since, Until: q.Until}, w.cursor, func(id string) { changed = append(changed, id) })
+	for _, id := range changed {
 		g := w.groups[id]
 		if g == nil {
 			if q.Pattern != nil && !q.Pattern.MatchString(id) {
-				return
+				continue
 			}
 			g = &group{id: id}
 			w.groups[id] = g
 		}
 		g.changedAt = now
 		w.enqueue(g)
-	})
+	}
+	w.cursor = cursor
 	return err
 }
 

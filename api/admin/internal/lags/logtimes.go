@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/lag/timeline"
-	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // LogTimes asks the brokers for the timestamps of records. It implements timeline.Brokers.
@@ -17,12 +16,7 @@ type LogTimes struct {
 }
 
 // Search sends ListOffsets, which needs the right Describe on the topics.
-func (b LogTimes) Search(ctx context.Context, times map[timeline.Partition]int64) (found map[timeline.Partition]timeline.Record) {
-	_ = panics.Catch(func() { found = b.search(ctx, times) }) // missing partitions count as failed
-	return found
-}
-
-func (b LogTimes) search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
+func (b LogTimes) Search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for topic, numbers := range byTopic(times) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // Reread implements lag.Rereader.
@@ -41,11 +42,13 @@ func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag
 		err = cmp.Or(err, readAgain(inspect.Of(s.node).ReadAgain).visit(ctx, all, shares, visit))
 	}
 	for shard, ids := range own {
-		err = cmp.Or(err, s.node.ScanSomeGroups(shard, ids, func(g group.Scanned) {
-			if !g.IsUnreadable {
-				visit(scanned(g))
+		var panicked error
+		scanErr := s.node.ScanSomeGroups(shard, ids, func(g group.Scanned) {
+			if !g.IsUnreadable && panicked == nil {
+				panicked = panics.Catch(func() { visit(scanned(g)) })
 			}
-		}))
+		})
+		err = cmp.Or(panicked, err, scanErr)
 	}
 	return err
 }

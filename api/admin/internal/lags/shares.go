@@ -1,6 +1,7 @@
 package lags
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // oldBrokerPause is the time between two lists at brokers without share groups, which answer with all their groups.
@@ -30,12 +32,15 @@ func (s *shareGroups) refresh(ctx context.Context, b cluster.Brokers) {
 	list := func() *BrokerList { return s.list(b) }
 	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharePatience)
 	defer cancel()
-	l := s.lists.get(ctx, list)
-	if l == nil || len(l.shares) > 0 {
-		l = s.lists.getNew(patient, list)
-	}
-	if l == nil {
-		l = &BrokerList{BrokerGroups: inspect.BrokerGroups{Err: errSharesPending}}
+	var l *BrokerList
+	err := panics.Catch(func() {
+		l = s.lists.get(ctx, list)
+		if l == nil || len(l.shares) > 0 {
+			l = s.lists.getNew(patient, list)
+		}
+	})
+	if l == nil || err != nil {
+		l = &BrokerList{BrokerGroups: inspect.BrokerGroups{Err: cmp.Or(err, errSharesPending)}}
 	}
 	s.latest.Store(l)
 }

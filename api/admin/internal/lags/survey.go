@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
 const (
@@ -147,7 +148,10 @@ func (s *Service) recentFacts(ctx context.Context, node *coordinator.Node) (*lag
 		return s.ListAtBroker(context.Background(), inspect.GroupFilter{}, true) // each of its steps has a time limit
 	}
 	listed := make(chan *BrokerList, 1)
-	go func() { listed <- s.brokerGroups.get(ctx, list) }()
+	go func() {
+		defer close(listed)
+		_ = panics.Catch(func() { listed <- s.brokerGroups.get(ctx, list) }) // the list then counts as not ready
+	}()
 	snapshot := s.Cache.Best(ctx, Source(node, s.Logs))
 	return snapshot, <-listed
 }

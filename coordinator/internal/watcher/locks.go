@@ -1,0 +1,45 @@
+package watcher
+
+import (
+	"fmt"
+
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// locked calls a function that changes the state. If it panics, the session ends before a reader can see half a change.
+func (w *Watcher) locked(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	isComplete := false
+	defer func() {
+		if !isComplete {
+			w.endSession(panics.ErrRecovered)
+		}
+	}()
+	change()
+	isComplete = true
+}
+
+func (w *Watcher) readLocked(read func()) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	read()
+}
+
+// guard ends the session if f panics, and then returns. A panic that passed through a caller in the coordinator would end
+// the process.
+func (w *Watcher) guard(f func()) {
+	if err := panics.Catch(f); err != nil {
+		w.locked(func() { w.endSession(err) })
+	}
+}
+
+// endSession hides the session from readers, and tells its goroutine to load the state again.
+//
+// REQUIRES: mu held.
+func (w *Watcher) endSession(cause error) {
+	if w.session != nil {
+		w.session.ended <- cause
+	}
+	w.session, w.problem = nil, fmt.Errorf("kcoord does not watch the broker's groups at the moment: %w", cause)
+}
