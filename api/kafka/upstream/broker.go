@@ -167,7 +167,10 @@ func (b *Broker) run(ctx context.Context) {
 			b.versions.Store(resp)
 		}
 	}
-	l.onConnect = b.o.OnConnect
+	l.onConnect = func() {
+		b.topics.connections++
+		b.o.OnConnect()
+	}
 	defer l.close()
 	b.second = b.newSecondLink()
 	defer b.second.close()

@@ -18,10 +18,14 @@
 // deleted in two cases:
 //
 //   - Two complete responses in a row do not contain it (five, if they contain no topics at all), and the broker then
-//     answers a question for its name with UNKNOWN_TOPIC_OR_PARTITION. All responses must come from the same cluster.
+//     answers a question for its name with UNKNOWN_TOPIC_OR_PARTITION. All responses must come from the same cluster,
+//     and other brokers must agree. A response does not count if it has lost __consumer_offsets, or if it is empty and the
+//     broker may have restarted.
 //   - Its name has another topic id than before. The old topic may have been deleted long ago: kcoord may have just
 //     started, and learned the old id from a broker that lags. So only offsets that do not belong to the new id are
 //     deleted.
+//
+// Both can still be wrong, so the coordinator puts the offsets back if the topic returns with the same id.
 //
 // A new topic of the same name is hidden until OnDeleted has succeeded, and commits to it must be retried. So its first
 // offsets are written after the old ones have been deleted.

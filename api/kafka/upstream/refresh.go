@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -56,7 +58,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	}
 	b.reportDeleted(ctx, replaced, "topics were deleted and created again")
 	if len(suspects) > 0 {
-		b.confirmDeleted(ctx, l, suspects)
+		b.confirmDeleted(ctx, l, resp.Brokers, suspects)
 	}
 	if !b.isReady {
 		b.isReady = true
@@ -80,19 +82,22 @@ func (b *Broker) logDown(err error) {
 var errNoBrokers = errors.New("upstream: the Metadata response contains no brokers")
 
 // confirmDeleted asks by name for topics that complete responses did not contain.
-func (b *Broker) confirmDeleted(ctx context.Context, l *link, suspects []string) {
+func (b *Broker) confirmDeleted(ctx context.Context, l *link, brokers []kmsg.MetadataResponseBroker, suspects []string) {
 	suspects = suspects[:min(len(suspects), maxNamed)] // the next refresh confirms the others
 	if b.gateway() {
 		absent := b.absentEverywhere(ctx, suspects)
 		if len(absent) < len(suspects) { // this broker may lag, so refresh from another one next
 			l.moveOn()
 		}
-		if suspects = absent; len(suspects) == 0 {
-			return
-		}
+		suspects = absent
+	} else {
+		suspects = b.absentAtNeighbour(ctx, brokers, suspects)
+	}
+	if len(suspects) == 0 {
+		return
 	}
 	resp, err := l.metadata(ctx, suspects, nil)
-	if err != nil {
+	if err != nil || b.topics.fromOtherCluster(resp) {
 		return // the next refresh tries again
 	}
 	replaced, deleted := b.topics.updateSuspects(resp, suspects)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -136,6 +137,33 @@ func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string 
 	})
 	if err != nil {
 		return nil
+	}
+	return left
+}
+
+// neighbourWait limits the question to another broker, because the questions of clients wait behind it.
+const neighbourWait = 500 * time.Millisecond
+
+// absentAtNeighbour returns those of the names that another broker does not show either. A sidecar asks only one, because
+// all sidecars ask. If none answers, it returns all names: a live broker cannot be reached while its sidecar is down.
+func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataResponseBroker, names []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, neighbourWait)
+	defer cancel()
+	own, _ := b.Cluster()
+	left := slices.Clone(names)
+	for _, br := range brokers {
+		if br.NodeID == own.NodeID {
+			continue
+		}
+		l := b.linkTo(hostPort(br.Host, br.Port))
+		resp, err := l.metadata(ctx, names, nil)
+		l.close()
+		if err == nil {
+			found, _ := parseTopics(resp, &unknownTopics{})
+			return slices.DeleteFunc(left, func(name string) bool {
+				return slices.ContainsFunc(found, func(t *Topic) bool { return t.Name == name })
+			})
+		}
 	}
 	return left
 }

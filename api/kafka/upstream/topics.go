@@ -53,10 +53,12 @@ type Topics struct {
 
 	// Only Broker.run uses these fields, with one exception: other goroutines may read the fields down and missing while
 	// they hold mu.
-	cluster   string
-	refreshed time.Time
-	down      error // the error of the latest refresh, or nil
-	missing   map[string]*missingTopic
+	cluster     string
+	refreshed   time.Time
+	down        error // the error of the latest refresh, or nil
+	missing     map[string]*missingTopic
+	connections int     // counts the connections over which the view was refreshed
+	listing     listing // of the latest refresh
 	// refreshTook is the duration of the latest successful refresh.
 	refreshTook time.Duration
 	// catalogChanges contains the changes for the next catalog, by name. A deleted topic is the zero value.
@@ -67,7 +69,23 @@ type Topics struct {
 type missingTopic struct {
 	topic     *Topic
 	since     time.Time
-	responses int // the number of such responses in a row
+	responses int     // the number of such responses in a row
+	lastSeen  listing // of the latest refresh before the topic vanished
+}
+
+// listing describes a response about all topics.
+type listing struct {
+	connection      int
+	isEmpty         bool
+	hasOffsetsTopic bool
+}
+
+// isIncomplete reports whether a broker seems to lack its metadata, compared with an earlier listing. After a restart with
+// ZooKeeper, a broker lists no topics until the controller has sent them.
+func (l listing) isIncomplete(earlier listing) bool {
+	hasLostOffsetsTopic := earlier.hasOffsetsTopic && !l.hasOffsetsTopic
+	mayHaveRestarted := l.connection != earlier.connection
+	return hasLostOffsetsTopic || (l.isEmpty && mayHaveRestarted)
 }
 
 func (t *Topics) init(b *Broker) {

@@ -121,6 +121,7 @@ func TestDeleted(t *testing.T) {
 		return func(b *broker) { b.odd = f }
 	}
 	none := func(*broker) {}
+	offsets := Topic{"__consumer_offsets", id(9), 1}
 	full := func(f func(*kmsg.MetadataResponse)) func(*broker) { // changes only responses about all topics
 		return odd(func(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
 			if req.Topics == nil {
@@ -143,6 +144,19 @@ func TestDeleted(t *testing.T) {
 		{"missing in one response", []func(*broker){remove("a")}, ""},
 		{"the last ones, in three responses", []func(*broker){remove("a", "b"), none, none}, ""},
 		{"the last ones, in five responses", []func(*broker){remove("a", "b"), none, none, none, none}, "a b"},
+		{"no topics after a restart", append([]func(*broker){func(b *broker) {
+			clear(b.topics)
+			b.conns[0].Close()
+		}}, slices.Repeat([]func(*broker){none}, 20)...), ""},
+		{"missing together with __consumer_offsets", []func(*broker){add(offsets), remove("a", offsets.Name), none, none, none, none, none}, ""},
+		{"still missing when __consumer_offsets is back", []func(*broker){add(offsets), remove("a", offsets.Name), add(offsets), none}, "a"},
+		{"deleted later than __consumer_offsets", []func(*broker){add(offsets), remove(offsets.Name), remove("a"), none}, "a"},
+		{"another cluster answers the question by name", []func(*broker){remove("a"), odd(func(req *kmsg.MetadataRequest, r *kmsg.MetadataResponse) bool {
+			if req.Topics != nil {
+				r.ClusterID = new("other")
+			}
+			return true
+		}), none}, ""},
 		{"flapping", []func(*broker){without("a"), odd(nil), without("a"), odd(nil), without("a"), odd(nil)}, ""},
 		{"missing, but found by name", []func(*broker){without("a"), none, none, none, none, none}, ""},
 		{"missing in responses without topics", []func(*broker){full(func(r *kmsg.MetadataResponse) { r.Topics = nil }), none, none, none, none, none, none}, ""},
@@ -343,4 +357,23 @@ func TestNodeID(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSidecarAsksAnotherBrokerBeforeADeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, d := newFleet(3, Topic{"a", id(1), 1}, Topic{"b", id(2), 1}), &deletions{}
+		up := f[1].open(t, Options{NodeID: new(int32(1)), DialTo: f.dial, OnDeleted: d.deleted})
+		<-up.Ready()
+		f.down(2, true)
+		f[1].with(func() { delete(f[1].topics, "a") })
+		time.Sleep(time.Minute) // fake time
+		if d.String() != "" {
+			t.Fatalf("deleted %q, which broker 3 still has", d)
+		}
+		f.down(3, true)
+		time.Sleep(time.Minute)
+		if d.String() != "a" {
+			t.Fatalf("deleted %q without other brokers, want a", d)
+		}
+	})
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
 // parseTopics returns the topics of a response that exist, and the names of those that do not. If the response has
@@ -85,15 +87,22 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, changes u
 	t.verification.isSuspended = false
 	clear(t.verification.askedAt)
 
+	t.listing = listing{connection: t.connections, isEmpty: len(present) == 0, hasOffsetsTopic: present[txn.OffsetsTopic]}
 	need := confirmAfter
-	if len(present) == 0 {
+	if t.listing.isEmpty {
 		need = confirmAfterNoTopic
 	}
 	for name, m := range t.missing {
-		if present[name] {
+		switch {
+		case present[name]:
 			delete(t.missing, name)
-		} else if m.responses++; m.responses >= need {
-			suspects = append(suspects, name)
+		case t.listing.isIncomplete(m.lastSeen):
+			m.responses = min(m.responses, 0)
+		default:
+			m.responses++
+			if m.responses >= need {
+				suspects = append(suspects, name)
+			}
 		}
 	}
 	slices.Sort(suspects)
@@ -203,7 +212,7 @@ func (t *Topics) show(topic *Topic, replaced map[string][16]byte) {
 // REQUIRES: mu held.
 func (t *Topics) hide(name string) {
 	if topic := t.remove(name); topic != nil {
-		t.missing[name] = &missingTopic{topic: topic, since: time.Now()}
+		t.missing[name] = &missingTopic{topic: topic, since: time.Now(), lastSeen: t.listing}
 	}
 }
 
