@@ -211,7 +211,7 @@ func Open(o Options) (*Node, error) {
 		versions.Close()
 		return nil, fmt.Errorf("coordinator: reading the stored date: %w", err)
 	}
-	n.topics = topicids.New(topicids.Options{Catalog: o.Catalog, Topics: o.Topics, Backend: o.Backend, Shards: n.groups, Versions: versions, Log: o.Log})
+	n.topics = topicids.New(topicids.Options{Catalog: o.Catalog, Topics: o.Topics, Backend: o.Backend, Shards: n.groups, Versions: versions, Space: o.Space, Log: o.Log})
 	n.openOwners()
 	runMirror := n.openMirror()
 	for i := range n.groups {
@@ -247,6 +247,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.done.Go(func() { n.topics.Run(n.ctx) })
 	n.done.Go(func() { n.calendar.Run(n.ctx) })
+	n.done.Go(func() { n.topics.RunExpiry(n.ctx) })
 	n.done.Go(n.keepOpen)
 	n.done.Go(n.runChecks)
 	n.done.Go(n.logRebalances)

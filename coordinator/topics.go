@@ -2,8 +2,8 @@ package coordinator
 
 import "context"
 
-// Topics gives access to the topics of the cluster. If it also has the method Verify of upstream.Topics, the node notices
-// at once that a topic was created again.
+// Topics gives access to the topics of the cluster. If it also has the methods Verify and Ask of upstream.Topics, the node notices
+// at once that a topic was created again or has returned.
 type Topics interface {
 	// ClusterID returns the id of the cluster. It does not wait.
 	ClusterID() string
@@ -20,6 +20,7 @@ type Topics interface {
 
 // DeleteTopicOffsets deletes the offsets of deleted topics in every group that has some. For the argument
 // topics, see group.DeleteTopicOffsets. It returns the number of deleted offsets once the deletions are durable.
+// If a topic returns with the same id, the node puts its offsets back.
 func (n *Node) DeleteTopicOffsets(topics map[string][16]byte) (offsets int, err error) {
 	return n.topics.DeleteOffsets(topics)
 }

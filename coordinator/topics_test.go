@@ -63,6 +63,7 @@ type topicTest struct {
 	*testing.T
 	backend *memlog.Backend
 	node    *Node
+	catalog func() *group.Catalog // may be nil
 }
 
 // restart crashes the node and opens the next one. Without topics, that one behaves like an earlier release.
@@ -74,8 +75,8 @@ func (t *topicTest) restart(topics Topics) {
 	time.Sleep(time.Millisecond) // fake time
 	var err error
 	t.node, err = Open(Options{
-		Backend: t.backend, Shards: 2, TxnShards: 1, Topics: topics,
-		Group:      group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute},
+		Backend: t.backend, Shards: 2, TxnShards: 1, Topics: topics, Catalog: t.catalog,
+		Group:      group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute, MetadataMaxChars: 10, LegacyTxnCommit: group.AllowLegacy, MaxSessionTimeout: 10 * time.Hour, MaxSize: 10},
 		Downgrades: t.TempDir(), Checkpoint: func(string) (int64, error) { return 0, nil },
 	})
 	if err != nil {

@@ -7,6 +7,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	switch {
 	case e.members == nil:
+		e.dropSetAside(out) // the group may have expired without these offsets
 		return deleteReply(e.id, groupIDNotFound)
 	case !e.members.Empty():
 		return deleteReply(e.id, nonEmptyGroup)
@@ -18,6 +19,7 @@ func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 			m.counts.OffsetsDeleted += int64(m.deleteOffset(g, topic, partition, out))
 		})
 	}
+	e.dropSetAside(out)
 	m.deleteGroup(e, out)
 	m.counts.GroupsDeleted++
 	return deleted

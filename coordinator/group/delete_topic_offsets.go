@@ -1,9 +1,11 @@
 package group
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 )
 
 func (m *Machine) findTopics(r FindTopics) (found TopicsFound) {
@@ -35,10 +37,14 @@ func hasTopic(g *state.Group, topics map[string][16]byte) (has bool) {
 	return has
 }
 
-// deleteTopicOffsets deletes a group's offsets of deleted topics, including pending offsets. It works for groups of all
-// kinds and in all states.
 func (m *Machine) deleteTopicOffsets(e *entry, r DeleteTopicOffsets, out *output) DeletedOffsets {
-	var done DeletedOffsets
+	done := m.removeTopicOffsets(e, setaside.Remove{Topics: r.Topics, Until: r.Until}, out)
+	return DeletedOffsets{Offsets: done.Offsets}
+}
+
+// removeTopicOffsets deletes a group's offsets of deleted topics, and sets them aside. It works for groups of all kinds
+// and in all states.
+func (m *Machine) removeTopicOffsets(e *entry, r setaside.Remove, out *output) (done setaside.Result) {
 	g := m.hard.Group(e.id)
 	if g == nil || e.quarantined {
 		return done
@@ -57,13 +63,29 @@ func (m *Machine) deleteTopicOffsets(e *entry, r DeleteTopicOffsets, out *output
 			pending[state.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = true
 		}
 	})
+	kept := map[string][]int32{}
 	g.EachPartition(func(topic string, partition int32) {
-		o, _ := g.Offset(topic, partition)
-		_, isDeleted := r.Topics[topic]
-		if isDeleted && !isCurrent(topic, o) && !pending[state.TopicPartition{Topic: topic, Partition: partition}] {
-			done.Offsets += m.deleteOffset(g, topic, partition, out)
+		o, isCommitted := g.Offset(topic, partition)
+		newID, isDeleted := r.Topics[topic]
+		if !isDeleted || isCurrent(topic, o) || pending[state.TopicPartition{Topic: topic, Partition: partition}] {
+			return
+		}
+		oldID, canReturn := r.OldIDs[topic]
+		if canReturn && newID == [16]byte{} && g.HasPending(topic, partition) {
+			done.HasPending = true
+			if kept[topic] == nil {
+				kept[topic] = []int32{} // isHidden needs the record
+			}
+			return
+		}
+		done.Offsets += m.deleteOffset(g, topic, partition, out)
+		if canReturn && isCommitted && !isOtherTopic(o.TopicID, oldID) {
+			kept[topic] = append(kept[topic], partition)
 		}
 	})
+	for _, topic := range slices.Sorted(maps.Keys(kept)) {
+		m.setAside(e, setaside.Topic{Name: topic, ID: r.OldIDs[topic]}, kept[topic], out)
+	}
 	m.counts.OffsetsDeleted += int64(done.Offsets)
 	if done.Offsets > 0 {
 		m.checkSoon(e)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
@@ -68,8 +69,10 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 		ev.By, ev.Detail, isOfGroup = r.By, r.Detail, false
 	case DeleteOffsets:
 		ev.By, isOfGroup = r.By, false
-	case DeleteTopicOffsets:
+	case DeleteTopicOffsets, setaside.Remove:
 		ev.Detail, isOfGroup = history.TopicDeleted.Phrase(), false
+	case setaside.PutBack:
+		ev.Detail, isOfGroup = history.TopicReturned.Phrase(), false
 	default:
 		isOfGroup = false
 	}

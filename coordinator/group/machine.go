@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/classic"
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/internal/history"
@@ -137,7 +138,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		m.check(e, out)
 		out.Reply(in.Token, Checked{})
 		return
-	case DeleteTopicOffsets:
+	case DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire:
 		op.run(in.Req)
 		m.remember(e, in.Req, out)
 		return

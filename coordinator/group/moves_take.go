@@ -176,6 +176,7 @@ func (m *Machine) discard(e *entry, _ Discard, out *output) Done {
 	if g := m.hard.Group(e.id); g != nil {
 		g.EachPartition(func(topic string, partition int32) { m.deleteOffset(g, topic, partition, out) })
 	}
+	e.dropSetAside(out)
 	m.deleteGroup(e, out)
 	m.isUnlimited = true
 	return Done{}

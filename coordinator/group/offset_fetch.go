@@ -68,7 +68,9 @@ func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseG
 		mem = &FetchMemory{}
 	}
 	if r.Topics == nil {
-		return mem.all(g, r)
+		resp := mem.all(g, r)
+		resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return m.isHidden(e, t.Topic) })
+		return resp
 	}
 	n := 0
 	for i := range r.Topics {
@@ -78,14 +80,18 @@ func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseG
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		mem.topics = append(mem.topics, kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID})
+		visible := g
+		if m.isHidden(e, t.Topic) {
+			visible = nil
+		}
 		for _, p := range t.Partitions {
 			o := state.Offset{Offset: -1, LeaderEpoch: -1}
-			if g != nil {
-				if c, has := g.Offset(t.Topic, p); has && !isOtherTopic(c.TopicID, t.TopicID) {
+			if visible != nil {
+				if c, has := visible.Offset(t.Topic, p); has && !isOtherTopic(c.TopicID, t.TopicID) {
 					o = c
 				}
 			}
-			mem.offset(g, r, t.Topic, p, &o)
+			mem.offset(visible, r, t.Topic, p, &o)
 		}
 	}
 	resp.Topics = mem.topics

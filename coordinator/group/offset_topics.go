@@ -3,18 +3,25 @@ package group
 import (
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
 // TopicsInDoubt returns the names in a request that may mean a newer topic than the one of the group's offsets. Those are
 // the topics whose offsets a Fetch would return, and those in which a commit does not continue from the committed
-// offset. The group must be loaded.
+// offset. A Fetch also concerns the topics that may have returned. The group must be loaded.
 func (m *Machine) TopicsInDoubt(req Request) (names []string) {
 	id, _ := req.Entity()
 	g := m.hard.Group(id)
 	switch r := req.(type) {
 	case Fetch:
-		return fetchedTopics(g, r)
+		names = fetchedTopics(g, r)
+		for _, aside := range m.dir.Find(id).setAsideTopics() {
+			if r.Topics == nil || slices.ContainsFunc(r.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool { return t.Topic == aside.Name }) {
+				names = append(names, aside.Name)
+			}
+		}
 	case Commit:
 		for i := range r.Topics {
 			t := &r.Topics[i]

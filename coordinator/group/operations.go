@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
 )
 
@@ -19,7 +20,7 @@ type operation struct {
 // both a handler and a refusal.
 func (o *operation) run(req Request) {
 	switch req.(type) {
-	case Commit, TxnCommit, Fetch, DeleteTopicOffsets:
+	case Commit, TxnCommit, Fetch, DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire:
 	default:
 		o.m.ownMembers(o.e)
 	}
@@ -53,6 +54,12 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).deleteOffsets, refuseDeleteOffsets)
 	case DeleteTopicOffsets:
 		answer(o, r, (*Machine).deleteTopicOffsets, refuseDeleteTopicOffsets)
+	case setaside.Remove:
+		answer(o, r, (*Machine).removeTopicOffsets, refuseSetAside)
+	case setaside.PutBack:
+		answer(o, r, (*Machine).putBack, refuseSetAside)
+	case setaside.Expire:
+		answer(o, r, (*Machine).expireSetAside, refuseSetAside)
 	case SetOffsets:
 		answer(o, r, (*Machine).setOffsets, refuseSetOffsets)
 	case Describe:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -30,7 +31,7 @@ func (m *Machine) Limit(req Request) int {
 		return maxDeletion
 	case SetOffsets:
 		return math.MaxInt // maySetOffsets applies the limit, because a dry run has no records
-	case machine.Rewrite, Marker, Check, ownership.Request, history.Put:
+	case machine.Rewrite, Marker, Check, ownership.Request, history.Put, setaside.Remove, setaside.PutBack, setaside.Expire:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}
 	return m.maxBatch()

@@ -18,6 +18,8 @@ const (
 	RestoredTo    // the plan that brings back the offsets of a time
 
 	TopicDeleted   // offsets were deleted together with their topic
+	TopicReturned  // kcoord has put such offsets back
+	TopicMissing   // like TopicDeleted, but the topic exists; only plans give an event this origin
 	NewerAtBroker  // a restored group continues from the broker's offsets
 	MayHaveExpired // a deletion at the broker that cannot be told from an expiry
 	LostAtBroker   // __consumer_offsets was truncated
@@ -52,6 +54,8 @@ var origins = [...]struct {
 	GroupRestored:  {phrase: "restore of the group", isRepair: true, reversedBy: undoOfOne, isByClient: true},
 	RestoredTo:     {phrase: "restore to ", isRepair: true, reversedBy: anyUndo, isByClient: true},
 	TopicDeleted:   {phrase: "the topic was deleted", reversedBy: noUndo},
+	TopicReturned:  {phrase: "the topic has returned", reversedBy: noUndo},
+	TopicMissing:   {phrase: "the topic was missing", reversedBy: undoOfOne},
 	NewerAtBroker:  {phrase: "the broker had newer offsets after a restore", reversedBy: undoOfOne},
 	MayHaveExpired: {phrase: "or expired", reversedBy: anyUndo, isByClient: true},
 	LostAtBroker:   {phrase: "the brokers have lost the latest commits", reversedBy: anyUndo},

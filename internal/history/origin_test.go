@@ -9,6 +9,7 @@ func TestStoredPhrases(t *testing.T) {
 		"\x01\x10\x04R\x14restore of the group":                            GroupRestored,
 		"\x01\x10\x04R\x23restore to 2023-11-14T22:13:20.000Z":             RestoredTo,
 		"\x01\x10\x08R\x15the topic was deleted":                           TopicDeleted,
+		"\x01\x10\x04R\x16the topic has returned":                          TopicReturned,
 		"\x01\x10\x0cR\x0aor expired":                                      MayHaveExpired,
 		"\x01\x10\x04R\x28the brokers have lost the latest commits":        LostAtBroker,
 		"\x01\x10\x04R\x2f__consumer_offsets has no record of this change": NotInLog,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -67,6 +68,16 @@ func (s *State) Record(label string) []byte {
 		return r.value
 	}
 	return nil
+}
+
+// HasRecordWith reports whether the label of any private record begins with a prefix.
+func (s *State) HasRecordWith(prefix string) bool {
+	for r := s.records; r != nil; r = r.next {
+		if strings.HasPrefix(r.label, prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // find returns the link to a record, or the nil link at the end of the list.

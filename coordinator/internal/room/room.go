@@ -7,6 +7,7 @@ package room
 
 import (
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -56,6 +57,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 			return diskspace.Blocked
 		}
 	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
+		setaside.Remove, setaside.PutBack, setaside.Expire,
 		group.Drain, group.Marker, txn.End, txn.Abort, txn.MarkersDone, txn.PartitionsDeleted, ownership.Write:
 		return diskspace.Blocked
 	case ownership.Log:

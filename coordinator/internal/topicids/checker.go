@@ -1,12 +1,13 @@
-// Package topicids deletes the offsets of deleted topics.
+// Package topicids removes the offsets of deleted topics, and puts them back if a topic returns. See package setaside.
 //
 // A topic can be deleted and created again while no coordinator runs, and many offset records have no topic id. So the
 // node stores the id of each topic name. If the brokers show another id, the node deletes the old topic's offsets, and
-// then stores the new id. Commits and fetches for the topic wait until then.
+// then stores the new id. Commits and fetches for the topic wait until then. They also wait while offsets are put back.
 package topicids
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,13 +15,17 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/diskspace"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -33,12 +38,18 @@ type Topics interface {
 	Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error)
 }
 
+// asker is an optional method of coordinator.Topics. It fails unless a broker answers.
+type asker interface {
+	Ask(ctx context.Context, names []string, ids [][16]byte) error
+}
+
 const (
 	topicWait    = time.Second // how long a request waits for a check of the topics
 	topicBackoff = time.Second // the pause after a failed check
+	catalogPoll  = time.Second // how often the checker looks for a new catalog
 )
 
-var errTopicReplaced = fmt.Errorf("%w: the offsets of an earlier topic of the same name are not deleted yet", shard.ErrLoading)
+var errTopicReplaced = fmt.Errorf("%w: a topic was created again or has returned, and its offsets are not ready yet", shard.ErrLoading)
 
 // Options are the parts of the node that a Checker uses.
 type Options struct {
@@ -47,6 +58,7 @@ type Options struct {
 	Backend  storage.Backend
 	Shards   shards.Groups
 	Versions *upgrade.Versions
+	Space    *diskspace.Disk // may be nil
 	Log      zerolog.Logger
 }
 
@@ -54,17 +66,19 @@ type Options struct {
 type Checker struct {
 	o        Options
 	stored   topicLog
-	deleting sync.Mutex         // held from the decision to delete offsets until the new ids are stored
+	opened   time.Time
 	checked  chan struct{}      // closed after the first check, or after topicWait
 	requests chan chan struct{} // starts a check, which closes the received channel at its end
 	stopped  chan struct{}      // closed when Run returns
 	rareLog  zerolog.Logger     // writes one line a minute
+
+	changing sync.Mutex // held from the decision to remove offsets or to put them back, until the ids and marks are stored
 }
 
 // New returns a checker. It knows no ids before Open.
 func New(o Options) *Checker {
 	return &Checker{
-		o: o, checked: make(chan struct{}), requests: make(chan chan struct{}), stopped: make(chan struct{}),
+		o: o, opened: time.Now(), checked: make(chan struct{}), requests: make(chan chan struct{}), stopped: make(chan struct{}),
 		rareLog: o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute}),
 	}
 }
@@ -101,7 +115,7 @@ func (c *Checker) IDOfOffsets(name string) (id [16]byte, isReplaced bool) {
 	return id, false
 }
 
-// Run checks the topics at the start, and whenever a request has another id than the stored one.
+// Run checks the topics at the start, after each change of the catalog, and whenever a request has to wait for a check.
 func (c *Checker) Run(ctx context.Context) {
 	defer close(c.stopped)
 	if c.o.Topics == nil {
@@ -109,19 +123,32 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 	release := sync.OnceFunc(func() { close(c.checked) })
 	defer time.AfterFunc(topicWait, release).Stop()
-	for {
-		err := c.checkTopics(ctx)
+	for ctx.Err() == nil {
+		catalog := c.o.Catalog()
+		err := errors.Join(c.checkTopics(ctx), c.putBack())
 		release()
-		requests, retry := c.requests, (<-chan time.Time)(nil)
 		if err != nil {
-			requests, retry = nil, time.After(topicBackoff)
-		}
-		select {
-		case done := <-requests:
+			_ = wait.Sleep(ctx, topicBackoff) // the loop ends with the context
+		} else if done := c.awaitChange(ctx, catalog); done != nil {
 			release = sync.OnceFunc(func() { close(done) })
-		case <-retry:
+		}
+	}
+}
+
+// awaitChange waits until the topics need another check. If a request waits for that check, it returns the request's channel.
+func (c *Checker) awaitChange(ctx context.Context, checked *group.Catalog) (done chan struct{}) {
+	tick := time.NewTicker(catalogPoll)
+	defer tick.Stop()
+	for {
+		select {
+		case done = <-c.requests:
+			return done
 		case <-ctx.Done():
-			return
+			return nil
+		case <-tick.C:
+			if c.o.Catalog() != checked && room.CheckReserve(c.o.Space) == nil {
+				return nil
+			}
 		}
 	}
 }
@@ -138,7 +165,7 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 	for name, id := range ids {
 		if !c.stored.see(cluster, name, id) {
 			replaced[name] = id
-		} else if lacksIDs {
+		} else if stored, _ := c.stored.get(name); lacksIDs && stored.until < c.opened.UnixMilli() {
 			c.stored.extend(name, began) // covers the offsets that an earlier release has accepted
 		}
 	}
@@ -155,8 +182,8 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 
 // replaceTopics deletes the offsets that belong to the stored ids of topics, if the brokers agree on the new ids.
 func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) error {
-	c.deleting.Lock()
-	defer c.deleting.Unlock()
+	c.changing.Lock()
+	defer c.changing.Unlock()
 	confirmed, err := c.o.Topics.Confirm(ctx, ids)
 	if err != nil {
 		return err
@@ -166,7 +193,7 @@ func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) er
 		stored, _ := c.stored.get(name)
 		until[name] = time.UnixMilli(stored.until)
 	}
-	offsets, err := c.deleteTopicOffsets(confirmed, until)
+	offsets, err := c.removeOffsets(confirmed, until)
 	if offsets > 0 {
 		c.o.Log.Info().Strs("topics", slices.Sorted(maps.Keys(confirmed))).Int("offsets", offsets).
 			Msg("deleted the offsets of topics that were deleted and created again")
@@ -175,45 +202,6 @@ func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) er
 		return fmt.Errorf("the brokers disagree about the ids of %d topics", len(ids)-len(confirmed))
 	}
 	return err
-}
-
-// DeleteOffsets implements coordinator.Node.DeleteTopicOffsets.
-func (c *Checker) DeleteOffsets(topics map[string][16]byte) (offsets int, err error) {
-	c.deleting.Lock()
-	defer c.deleting.Unlock()
-	return c.deleteTopicOffsets(topics, nil)
-}
-
-// REQUIRES: deleting held.
-func (c *Checker) deleteTopicOffsets(topics map[string][16]byte, until map[string]time.Time) (offsets int, err error) {
-	// If the new id is already stored, the offsets belong to the new topic. An earlier leader may have seen it first.
-	topics = maps.Clone(topics)
-	maps.DeleteFunc(topics, func(name string, id [16]byte) bool {
-		stored, ok := c.stored.get(name)
-		return ok && stored.id == id
-	})
-	if len(topics) == 0 {
-		return 0, nil
-	}
-	for _, s := range c.o.Shards {
-		ids, err := groupsWith(s, topics)
-		if err != nil {
-			return offsets, err
-		}
-		deleted, err := shards.AskEach(s, ids, func(id string) group.Request {
-			return group.DeleteTopicOffsets{Group: id, Topics: topics, Until: until}
-		})
-		for _, d := range deleted {
-			offsets += d.(group.DeletedOffsets).Offsets
-		}
-		if err != nil {
-			return offsets, err
-		}
-	}
-	if c.o.Topics == nil {
-		return offsets, nil
-	}
-	return offsets, c.stored.replace(c.o.Topics.ClusterID(), topics)
 }
 
 // Await fails if the stored offsets belong to earlier topics than those of a request. It first waits for a check.
@@ -268,8 +256,8 @@ func (c *Checker) hasStoredTopics(req group.Request) bool {
 	return ok
 }
 
-// isStoredTopic returns false if a name has another stored id. The id is zero if the request has none. Offsets stay
-// readable while the brokers are down.
+// isStoredTopic returns false if a name has another stored id, or if its offsets are set aside. The id is zero if the request
+// has none. Offsets stay readable while the brokers are down.
 func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) bool {
 	if id == ([16]byte{}) {
 		var err error
@@ -277,14 +265,17 @@ func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) b
 			return err == nil
 		}
 	}
-	stored, _ := c.stored.get(name)
-	return stored.isCurrent && stored.id == id || c.stored.see(c.o.Topics.ClusterID(), name, id)
+	if c.stored.isReady(name, id) {
+		return true
+	}
+	return c.stored.see(c.o.Topics.ClusterID(), name, id) && !c.stored.isSetAside(name, id)
 }
 
-// findTopicID asks the brokers only for names with a stored id, because a new topic may have just taken the name. The
+// findTopicID asks the brokers only for names that may have offsets, because a topic may have just taken the name. The
 // first question of a request sets the deadline for all of them.
 func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error) {
-	if _, isStored := c.stored.get(name); !isStored {
+	hasMarks := c.stored.hasMarks(name)
+	if _, isStored := c.stored.get(name); !isStored && !hasMarks {
 		return c.o.Topics.ID(name), nil
 	}
 	if deadline.IsZero() {
@@ -292,5 +283,15 @@ func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), *deadline)
 	defer cancel()
-	return c.o.Topics.AskID(ctx, name)
+	id, err := c.o.Topics.AskID(ctx, name)
+	if err != nil || id != [16]byte{} || !hasMarks {
+		return id, err
+	}
+	// AskID succeeds while the brokers are down. But a consumer that wrongly gets no offset may skip records.
+	if topics, canAsk := c.o.Topics.(asker); canAsk {
+		if err := topics.Ask(ctx, []string{name}, nil); err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return id, err
+		}
+	}
+	return c.o.Topics.ID(name), nil
 }

@@ -5,7 +5,10 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -31,4 +34,26 @@ func groupsWith(s *shards.Group, topics map[string][16]byte) ([]string, error) {
 	})
 	slices.Sort(ids)
 	return ids, err
+}
+
+// groupsWithSetAside returns the wanted topics whose offsets the groups of a shard have set aside, by group. It loads no group.
+func groupsWithSetAside(s *shards.Group, isWanted func(setaside.Topic) bool) (map[string][]setaside.Topic, error) {
+	byGroup := map[string][]setaside.Topic{}
+	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
+		if t, ok := setaside.ParseLabel(label); ok && isWanted(t) {
+			byGroup[id] = append(byGroup[id], t)
+		}
+	})
+	return byGroup, err
+}
+
+// askGroups sends a request of package setaside to some groups of a shard, and adds up the results.
+func askGroups(s *shards.Group, ids []string, request func(id string) group.Request) (sum setaside.Result, _ error) {
+	responses, err := shards.AskEach(s, ids, request)
+	for _, resp := range responses {
+		result := resp.(setaside.Result)
+		sum.Offsets += result.Offsets
+		sum.HasPending = sum.HasPending || result.HasPending
+	}
+	return sum, err
 }

@@ -5,17 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/storage"
 )
 
-// topicShard holds one record for each topic name. Kafka's clients never see it. Earlier releases replicate it, but do
+// topicShard holds one record for each topic name, and the marks. Kafka's clients never see it. Earlier releases replicate it, but do
 // not read it.
 const topicShard = upgrade.LedgerShard - 1
 
@@ -44,7 +46,7 @@ func decodeTopic(value []byte) (t storedTopic, ok bool) {
 	return storedTopic{id: [16]byte(value), until: int64(binary.BigEndian.Uint64(value[16:])), cluster: string(value[24:])}, true
 }
 
-// topicLog is the log of topicShard. Only replace waits for a sync or reports an error. If another record is lost,
+// topicLog is the log of topicShard. Only new ids and marks wait for a sync, or report an error. If another record is lost,
 // offsets of a deleted topic may stay, but none is deleted wrongly.
 type topicLog struct {
 	backend storage.Backend
@@ -52,10 +54,11 @@ type topicLog struct {
 	mu     sync.RWMutex
 	log    storage.Log
 	byName map[string]storedTopic
+	marks  map[string][][16]byte // the marked ids of each name
 }
 
 func (l *topicLog) open(backend storage.Backend) error {
-	l.backend, l.byName = backend, map[string]storedTopic{}
+	l.backend, l.byName, l.marks = backend, map[string]storedTopic{}, map[string][][16]byte{}
 	if err := l.reopen(); err != nil {
 		return err
 	}
@@ -68,11 +71,28 @@ func (l *topicLog) open(backend storage.Backend) error {
 		if t, ok := decodeTopic(r.Value); ok && isTopic {
 			l.byName[name] = t
 		}
+		if t, isMark := setaside.ParseLabel(strings.TrimPrefix(string(r.Key), markKeyPrefix)); isMark && r.Value != nil {
+			l.marks[t.Name] = append(l.marks[t.Name], t.ID)
+		}
 		return nil
 	})
 }
 
-// reopen makes all appended records durable, and recovers the log after a failed append.
+// sync makes all appended records durable, or fails.
+//
+// REQUIRES: mu held.
+func (l *topicLog) sync() error {
+	end := l.log.End()
+	if err := l.reopen(); err != nil {
+		return err
+	}
+	if l.log.End() < end {
+		return errors.New("the write has failed")
+	}
+	return nil
+}
+
+// reopen waits for all appended records, and recovers the log after a failed append.
 func (l *topicLog) reopen() error {
 	log, err := l.backend.Open(topicShard, func(storage.Offset, error) {})
 	if err == nil {
@@ -82,8 +102,8 @@ func (l *topicLog) reopen() error {
 }
 
 // REQUIRES: mu held.
-func (l *topicLog) append(name string, value []byte) error {
-	return l.log.Append([]storage.Record{{Key: []byte(topicKeyPrefix + name), Value: value, Time: time.Now()}})
+func (l *topicLog) append(key string, value []byte) error {
+	return l.log.Append([]storage.Record{{Key: []byte(key), Value: value, Time: time.Now()}})
 }
 
 func (l *topicLog) get(name string) (storedTopic, bool) {
@@ -91,6 +111,14 @@ func (l *topicLog) get(name string) (storedTopic, bool) {
 	defer l.mu.RUnlock()
 	t, ok := l.byName[name]
 	return t, ok
+}
+
+// isReady reports whether the brokers have shown an id for a name, and the groups have the offsets of that topic.
+func (l *topicLog) isReady(name string, id [16]byte) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	t := l.byName[name]
+	return t.isCurrent && t.id == id && !slices.Contains(l.marks[name], id)
 }
 
 // see notes the id that the brokers show for a name. It returns false if the name has another stored id. Ids of another
@@ -101,7 +129,7 @@ func (l *topicLog) see(cluster, name string, id [16]byte) bool {
 	t, ok := l.byName[name]
 	if !ok || t.cluster != cluster {
 		t = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster}
-		_ = l.append(name, t.encode())
+		_ = l.append(topicKeyPrefix+name, t.encode())
 	}
 	if t.id != id {
 		return false
@@ -118,7 +146,7 @@ func (l *topicLog) extend(name string, committed time.Time) {
 	if t := l.byName[name]; t.isCurrent && t.until < committed.UnixMilli() {
 		t.until = committed.UnixMilli()
 		l.byName[name] = t
-		_ = l.append(name, t.encode())
+		_ = l.append(topicKeyPrefix+name, t.encode())
 	}
 }
 
@@ -134,11 +162,11 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 			next[name] = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster, isCurrent: true}
 			value = next[name].encode()
 		}
-		if err = l.append(name, value); err != nil {
+		if err = l.append(topicKeyPrefix+name, value); err != nil {
 			break
 		}
 	}
-	if err = errors.Join(err, l.reopen()); err != nil {
+	if err = errors.Join(err, l.sync()); err != nil {
 		return fmt.Errorf("%w: storing topic ids: %w", shard.ErrFailed, err)
 	}
 	for name := range ids {

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
 
-// verifier is the optional method of coordinator.Topics.
+// verifier is an optional method of coordinator.Topics.
 type verifier interface {
 	Verify(ctx context.Context, names []string) error
 }
@@ -42,12 +42,13 @@ func (c *Checker) Verify(req group.Request) error {
 	if !c.updateIDs(req) {
 		return errTopicReplaced
 	}
-	return c.await(func() bool { return c.hasStoredTopics(req) && !slices.ContainsFunc(names, c.isReplaced) })
+	return c.await(func() bool { return c.hasStoredTopics(req) && !slices.ContainsFunc(names, c.awaitsCheck) })
 }
 
-func (c *Checker) isReplaced(name string) bool {
+// awaitsCheck reports whether the offsets of a name are about to be removed or put back.
+func (c *Checker) awaitsCheck(name string) bool {
 	_, isReplaced := c.IDOfOffsets(name)
-	return isReplaced
+	return isReplaced || c.stored.isSetAside(name, c.o.Topics.ID(name))
 }
 
 func (c *Checker) topicsInDoubt(req group.Request) (names []string, err error) {

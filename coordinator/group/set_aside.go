@@ -1,0 +1,144 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// setAsideTopics returns the topics whose offsets the group has set aside.
+func (e *entry) setAsideTopics() (topics []setaside.Topic) {
+	if !e.own.HasRecordWith(setaside.LabelPrefix) {
+		return nil // Labels allocates
+	}
+	for _, label := range e.own.Labels() {
+		if t, ok := setaside.ParseLabel(label); ok {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+func (e *entry) readSetAside(t setaside.Topic) setaside.Record {
+	return setaside.Decode(e.own.Record(t.Label()))
+}
+
+// writeSetAside deletes the record if the value is nil.
+func (e *entry) writeSetAside(t setaside.Topic, value []byte, out *output) {
+	out.Record(private(ownership.Key(e.id, t.Label()), value))
+}
+
+// setAside adds committed offsets to the record of their topic.
+func (m *Machine) setAside(e *entry, t setaside.Topic, partitions []int32, out *output) {
+	rec := e.readSetAside(t)
+	rec.Since = m.now.UnixMilli()
+	for _, partition := range partitions {
+		o, _ := m.hard.Group(e.id).Offset(t.Name, partition)
+		kept := setaside.Offset{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata)}
+		if !o.Expires.IsZero() {
+			kept.Expires = o.Expires.UnixMilli()
+		}
+		rec.Offsets[partition] = kept
+	}
+	e.writeSetAside(t, rec.Encode(), out)
+}
+
+// isHidden reports whether a topic seems deleted, so that clients must not see the offsets that a transaction has kept.
+func (m *Machine) isHidden(e *entry, topic string) bool {
+	if !e.own.HasRecordWith(setaside.LabelPrefix) {
+		return false
+	}
+	_, exists := m.consumers.Catalog().ByName(topic)
+	return !exists && e.own.Record(setaside.Topic{Name: topic, ID: m.topicID(topic)}.Label()) != nil
+}
+
+// putBack commits offsets again. Their retention time begins again, because the group may have expired without them.
+func (m *Machine) putBack(e *entry, r setaside.PutBack, out *output) (done setaside.Result) {
+	if e.quarantined {
+		return done
+	}
+	for _, t := range r.Topics {
+		recs, hasPending := m.missingOffsets(e, t)
+		if hasPending {
+			done.HasPending = true
+			continue
+		}
+		for _, rec := range recs {
+			out.Record(rec)
+		}
+		done.Offsets += len(recs)
+		e.writeSetAside(t, nil, out)
+	}
+	if done.Offsets > 0 {
+		m.create(e)
+		m.checkSoon(e)
+	}
+	return done
+}
+
+// missingOffsets returns the offsets that are set aside, unless their partitions have newer ones. It fails if one of them has
+// a pending offset, which a later record would supersede.
+func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Record, hasPending bool) {
+	g, offsets := m.hard.Group(e.id), e.readSetAside(t).Offsets
+	for _, partition := range slices.Sorted(maps.Keys(offsets)) {
+		if g != nil {
+			if _, hasNewer := g.Offset(t.Name, partition); hasNewer {
+				continue
+			}
+			if g.HasPending(t.Name, partition) {
+				return nil, true
+			}
+		}
+		kept := offsets[partition]
+		o := state.Offset{Offset: kept.Offset, LeaderEpoch: kept.LeaderEpoch, Metadata: string(kept.Metadata), Committed: m.now}
+		if kept.Expires != 0 {
+			o.Expires = time.UnixMilli(kept.Expires).UTC()
+		} else {
+			o.TopicID = t.ID // records with an expiry time cannot store it
+		}
+		recs = append(recs, state.Record{Kind: state.KindOffset, Group: e.id, Topic: t.Name, Partition: partition, Offset: o})
+	}
+	return recs, false
+}
+
+// expireSetAside restarts the retention time of the records that members wait for, and deletes the expired ones.
+func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setaside.Result {
+	for _, t := range e.setAsideTopics() {
+		rec := e.readSetAside(t)
+		// The last member may have left just before the next check.
+		expires := time.UnixMilli(rec.Since).Add(setaside.ExpiryInterval).Add(m.cfg.Retention).UnixMilli()
+		for _, o := range rec.Offsets {
+			expires = max(expires, o.Expires)
+		}
+		switch {
+		case m.mayBeRead(e, t.Name):
+			rec.Since = m.now.UnixMilli()
+			e.writeSetAside(t, rec.Encode(), out)
+		case expires <= m.now.UnixMilli() && m.until(time.UnixMilli(expires), m.cfg.Retention) <= 0:
+			e.writeSetAside(t, nil, out)
+		}
+	}
+	return setaside.Result{}
+}
+
+// mayBeRead reports whether the group's members would keep the offsets of a topic from expiring.
+func (m *Machine) mayBeRead(e *entry, topic string) bool {
+	if e.members == nil || e.members.Empty() {
+		return false
+	}
+	_, isPaused := m.expiresAt(e, state.Offset{})
+	return isPaused || isSubscribed(e.members, topic)
+}
+
+// dropSetAside keeps a group from coming back with its topic.
+func (e *entry) dropSetAside(out *output) {
+	for _, t := range e.setAsideTopics() {
+		e.writeSetAside(t, nil, out)
+	}
+}
+
+func refuseSetAside[Req any](Req, int16) setaside.Result { return setaside.Result{} }

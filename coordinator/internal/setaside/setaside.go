@@ -1,0 +1,114 @@
+// Package setaside has the requests and the stored form for the offsets of topics that seem deleted.
+//
+// No answer of a broker proves a deletion: it can lack a topic for any time, or show an outdated id. So the step that deletes
+// a group's offsets of such a topic also copies them into a private record of the group. Clients do not see that record. If
+// the topic returns with the same id, the offsets are put back.
+//
+// A partition with a pending offset keeps its records, because its transaction may still commit. The group hides these
+// offsets while the topic is absent. They are removed when they expire, or when a new topic needs the name.
+//
+// The record expires no earlier than its offsets would have. It ends sooner if somebody deletes the group or gives it back.
+// Until then it keeps the group's name with kcoord, so a return needs no question about the owner.
+//
+// # Stored form
+//
+// The label is "setaside.", the 16 bytes of the topic id, and the topic's name. The value is a Record in JSON.
+package setaside
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// Topic tells a topic from others of the same name.
+type Topic struct {
+	Name string
+	ID   [16]byte
+}
+
+// LabelPrefix begins the labels of the records.
+const LabelPrefix = "setaside."
+
+// Label returns the label of the topic's private record.
+func (t Topic) Label() string { return LabelPrefix + string(t.ID[:]) + t.Name }
+
+// ParseLabel is the reverse of Topic.Label. It returns false for the labels of other records.
+func ParseLabel(label string) (t Topic, ok bool) {
+	rest, ok := strings.CutPrefix(label, LabelPrefix)
+	if !ok || len(rest) < len(t.ID) {
+		return t, false
+	}
+	copy(t.ID[:], rest)
+	t.Name = rest[len(t.ID):]
+	return t, true
+}
+
+// Record has one group's offsets of one topic.
+type Record struct {
+	// Since is the start of the retention time, in Unix milliseconds.
+	Since   int64            `json:"since"`
+	Offsets map[int32]Offset `json:"offsets"` // by partition
+}
+
+// Offset is a committed offset.
+type Offset struct {
+	Offset      int64  `json:"offset"`
+	LeaderEpoch int32  `json:"epoch"`
+	Metadata    []byte `json:"metadata,omitempty"` // it need not be UTF-8
+	Expires     int64  `json:"expires,omitempty"`  // in Unix milliseconds, if the commit had its own retention time
+}
+
+// Encode returns the stored form.
+func (r Record) Encode() []byte {
+	value, _ := json.Marshal(r) // cannot fail for these types
+	return value
+}
+
+// Decode is the reverse of Encode. A missing or unreadable value has no offsets.
+func Decode(value []byte) Record {
+	var r Record
+	if json.Unmarshal(value, &r) != nil || r.Offsets == nil {
+		return Record{Offsets: map[int32]Offset{}}
+	}
+	return r
+}
+
+// Remove is like group.DeleteTopicOffsets, but sets the offsets aside. The response is a Result.
+type Remove struct {
+	Group  string
+	Topics map[string][16]byte
+	Until  map[string]time.Time
+	// OldIDs has the ids of the topics that seem deleted. A topic without an id cannot be recognized if it returns, so only
+	// the history keeps its offsets.
+	OldIDs map[string][16]byte
+}
+
+// PutBack gives a group its offsets of topics that have returned. Offsets that were committed since then stay. The response
+// is a Result.
+type PutBack struct {
+	Group  string
+	Topics []Topic
+}
+
+// Expire deletes a group's records whose retention time is over. The response is a Result.
+type Expire struct{ Group string }
+
+// ExpiryInterval is the time between two Expire requests for a group.
+const ExpiryInterval = time.Hour
+
+// Result says how many offsets a request has removed or put back.
+type Result struct {
+	Offsets int
+	// HasPending means that the request has left out partitions, because an open transaction has offsets for them.
+	HasPending bool
+}
+
+// Entity implements group.Request.
+func (r Remove) Entity() (string, bool) { return r.Group, true }
+
+// Entity implements group.Request.
+func (r PutBack) Entity() (string, bool) { return r.Group, true }
+
+// Entity implements group.Request.
+func (r Expire) Entity() (string, bool) { return r.Group, true }

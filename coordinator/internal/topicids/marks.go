@@ -1,0 +1,91 @@
+package topicids
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
+	"github.com/kcoord/kcoord/coordinator/shard"
+)
+
+// A mark is a record in topicShard. It says that groups may have set offsets of a topic aside. It is durable before the first
+// group does so, and is deleted after the last one has got them back. So a start need not search the groups.
+
+// markKeyPrefix is followed by setaside.Topic.Label.
+const markKeyPrefix = "kcoord."
+
+// markValue only tells a mark from a tombstone.
+var markValue = []byte{1}
+
+func (l *topicLog) isSetAside(name string, id [16]byte) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return slices.Contains(l.marks[name], id)
+}
+
+func (l *topicLog) hasMarks(name string) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return len(l.marks[name]) > 0
+}
+
+func (l *topicLog) allSetAside() (all []setaside.Topic) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for name, ids := range l.marks {
+		for _, id := range ids {
+			all = append(all, setaside.Topic{Name: name, ID: id})
+		}
+	}
+	return all
+}
+
+func (l *topicLog) markSetAside(ids map[string][16]byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var added []setaside.Topic
+	for name, id := range ids {
+		if !slices.Contains(l.marks[name], id) {
+			added = append(added, setaside.Topic{Name: name, ID: id})
+		}
+	}
+	if err := l.writeMarks(added, markValue); err != nil {
+		return err
+	}
+	for _, t := range added {
+		l.marks[t.Name] = append(l.marks[t.Name], t.ID)
+	}
+	return nil
+}
+
+func (l *topicLog) unmarkSetAside(topics []setaside.Topic) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// After an error the tombstones may be durable. So the marks leave memory anyway, and the next removal writes them again.
+	for _, t := range topics {
+		l.marks[t.Name] = slices.DeleteFunc(l.marks[t.Name], func(id [16]byte) bool { return id == t.ID })
+		if len(l.marks[t.Name]) == 0 {
+			delete(l.marks, t.Name)
+		}
+	}
+	return l.writeMarks(topics, nil)
+}
+
+// writeMarks waits until the records are durable.
+//
+// REQUIRES: mu held.
+func (l *topicLog) writeMarks(topics []setaside.Topic, value []byte) (err error) {
+	if len(topics) == 0 {
+		return nil
+	}
+	for _, t := range topics {
+		if err = l.append(markKeyPrefix+t.Label(), value); err != nil {
+			break
+		}
+	}
+	if err = errors.Join(err, l.sync()); err != nil {
+		return fmt.Errorf("%w: storing the ids of deleted topics: %w", shard.ErrFailed, err)
+	}
+	return nil
+}

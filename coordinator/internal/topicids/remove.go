@@ -1,0 +1,71 @@
+package topicids
+
+import (
+	"maps"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/room"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
+)
+
+// DeleteOffsets implements coordinator.Node.DeleteTopicOffsets.
+func (c *Checker) DeleteOffsets(topics map[string][16]byte) (offsets int, err error) {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	return c.removeOffsets(topics, nil)
+}
+
+// removeOffsets sets the offsets of topics aside, and then stores their new ids.
+//
+// REQUIRES: changing held.
+func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]time.Time) (offsets int, err error) {
+	req := setaside.Remove{Topics: map[string][16]byte{}, Until: until, OldIDs: map[string][16]byte{}}
+	for name, id := range topics {
+		stored, isStored := c.stored.get(name)
+		if isStored && stored.id == id {
+			continue // the offsets belong to the new topic, which an earlier leader has seen first
+		}
+		req.Topics[name] = id
+		if isStored {
+			req.OldIDs[name] = stored.id
+		}
+	}
+	if len(req.Topics) == 0 {
+		return 0, nil
+	}
+	if err := room.CheckReserve(c.o.Space); err != nil {
+		return 0, err
+	}
+	hasPending := false
+	for _, s := range c.o.Shards {
+		done, err := c.removeInShard(s, req)
+		offsets += done.Offsets
+		hasPending = hasPending || done.HasPending
+		if err != nil {
+			return offsets, err
+		}
+	}
+	if c.o.Topics == nil {
+		return offsets, nil
+	}
+	if hasPending { // absent topics keep their stored ids, so that new topics of these names do not get the remaining offsets
+		maps.DeleteFunc(req.Topics, func(_ string, newID [16]byte) bool { return newID == [16]byte{} })
+	}
+	return offsets, c.stored.replace(c.o.Topics.ClusterID(), req.Topics)
+}
+
+func (c *Checker) removeInShard(s *shards.Group, req setaside.Remove) (done setaside.Result, _ error) {
+	ids, err := groupsWith(s, req.Topics)
+	if err != nil || len(ids) == 0 {
+		return done, err
+	}
+	if err := c.stored.markSetAside(req.OldIDs); err != nil {
+		return done, err
+	}
+	return askGroups(s, ids, func(id string) group.Request {
+		req.Group = id
+		return req
+	})
+}
