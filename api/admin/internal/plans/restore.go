@@ -46,8 +46,7 @@ type restorePlanner struct {
 	isOneOfMany bool
 }
 
-// planRestore returns the plan for a request, with its warnings.
-func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
+func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, isForced: req.Force, current: map[entity.TopicPartition]*cluster.Offset{}}
 	p.isOneOfMany = req.isOneOfMany
 	p.result = &RestorePlan{Plan: Plan{Group: p.group}, Warnings: f.Warnings}

@@ -1,0 +1,97 @@
+package plans
+
+import (
+	"maps"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+)
+
+// kcoord removes the offsets of a topic that seems deleted, and usually puts them back if the topic returns. This file lets plans
+// cover the rest: the group was given back meanwhile, the topic has no id, or the operator knows that a new topic has the same records.
+
+// planRestore returns the plan for a request, with its warnings.
+func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
+	events, names := withoutReturned(f.Events)
+	f.Events = events
+	if len(names) == 0 {
+		return planFromEvents(req, f)
+	}
+	topics, err := f.Topics(names)
+	if err != nil && status.Code(err) != codes.PermissionDenied { // the rights on a deleted topic are often revoked
+		return nil, err
+	}
+	f.Events = withReversibleRemovals(events, func(c history.Change) bool {
+		return restore.IdentityOf(c.Before.TopicID, topics[c.Topic].ID) == restore.SameTopic
+	})
+	plan, err := planFromEvents(req, f)
+	if status.Code(err) != codes.NotFound || len(topics) == 0 {
+		return plan, err
+	}
+
+	// Nothing else can be meant, so --force accepts any topic of that name.
+	f.Events = withReversibleRemovals(events, func(c history.Change) bool {
+		_, exists := topics[c.Topic]
+		return exists
+	})
+	forced := *req
+	forced.Force = true
+	plan, forcedErr := planFromEvents(&forced, f)
+	switch {
+	case forcedErr != nil:
+		return nil, err
+	case req.Force:
+		return plan, nil
+	}
+	return nil, status.Error(codes.NotFound, status.Convert(err).Message()+"; to use the offsets of a deleted topic for the topic that has its name now, add --force")
+}
+
+// isRemoval is false for the broker's groups, whose coordinator knows of each deletion.
+func isRemoval(e *history.Event) bool {
+	return e.Origin() == history.TopicDeleted && e.Source == history.Coordinated
+}
+
+// withoutReturned leaves out the removals that kcoord has reversed itself. It also returns the topics of the other removals.
+func withoutReturned(events []history.Event) (rest []history.Event, removed []string) {
+	type topic struct {
+		name string
+		id   [16]byte
+	}
+	hasReturned, names := map[topic]bool{}, map[string]bool{}
+	for _, e := range slices.Backward(events) {
+		switch {
+		case e.Origin() == history.TopicReturned:
+			for _, c := range e.Changes {
+				hasReturned[topic{c.Topic, c.After.TopicID}] = true
+			}
+			continue
+		case isRemoval(&e):
+			e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return hasReturned[topic{c.Topic, c.Before.TopicID}] })
+			for _, c := range e.Changes {
+				names[c.Topic] = true
+			}
+		}
+		rest = append(rest, e)
+	}
+	slices.Reverse(rest)
+	return rest, slices.Sorted(maps.Keys(names))
+}
+
+// withReversibleRemovals moves some removed offsets to events that an undo can reverse.
+func withReversibleRemovals(events []history.Event, isReversible func(history.Change) bool) (all []history.Event) {
+	for _, e := range events {
+		if isRemoval(&e) && slices.ContainsFunc(e.Changes, isReversible) {
+			missing := e
+			missing.Detail = history.TopicMissing.Phrase()
+			missing.Changes = slices.DeleteFunc(slices.Clone(e.Changes), func(c history.Change) bool { return !isReversible(c) })
+			e.Changes = slices.DeleteFunc(slices.Clone(e.Changes), isReversible)
+			all = append(all, missing)
+		}
+		all = append(all, e)
+	}
+	return all
+}
