@@ -42,6 +42,8 @@ type broker struct {
 	dropsDials bool          // a dial waits until its context ends
 	password   string        // empty: no SASL
 
+	// mark returns the error code for a marker. Without it, WriteTxnMarkers gets an empty response.
+	mark func(m kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32) int16
 	// closesAt selects the ApiVersions requests after which the broker closes the connection. It may be nil.
 	closesAt func(version int16) bool
 }
@@ -200,6 +202,10 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 			}
 			resp.(*kmsg.DescribeProducersResponse).Topics = append(resp.(*kmsg.DescribeProducersResponse).Topics, out)
 		}
+	case *kmsg.WriteTxnMarkersRequest:
+		if b.mark != nil {
+			b.writeMarkers(req, resp.(*kmsg.WriteTxnMarkersResponse))
+		}
 	case *kmsg.InitProducerIDRequest:
 		resp := resp.(*kmsg.InitProducerIDResponse)
 		resp.ProducerID, resp.ErrorCode = b.nextID, b.noIDs
@@ -216,6 +222,20 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		}
 	}
 	return resp
+}
+
+func (b *broker) writeMarkers(req *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse) {
+	for _, m := range req.Markers {
+		written := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
+		for _, t := range m.Topics {
+			out := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				out.Partitions = append(out.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: b.mark(m, t.Topic, p)})
+			}
+			written.Topics = append(written.Topics, out)
+		}
+		resp.Markers = append(resp.Markers, written)
+	}
 }
 
 func (b *broker) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
