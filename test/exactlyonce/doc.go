@@ -28,5 +28,7 @@
 // TestCoordinatorBrokers runs the workers beside two data brokers and three coordinator brokers. It kills and restarts
 // sidecars and brokers in a fixed order, and a plain producer must see no error.
 //
+// TestZooKeeperRestart runs them through a sidecar, while Kafka 3.9.1 restarts and lists no topics for some time.
+//
 // faults_test.go lists the faults. The fault "lose-data" tests the checks: it deletes kcoord's data, so the run must fail.
 package exactlyonce
