@@ -52,9 +52,9 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	node.Configure(s.current.Group) // the settings may have changed meanwhile
+	node.ConfigureMirror(mirrorConfig(s.current.Mirror)) // first, because restored groups are already being compared
+	node.Configure(s.current.Group)                      // the settings may have changed meanwhile
 	node.LimitTxns(s.current.Txn.MaxTimeout, s.current.Txn.Expiration)
-	node.ConfigureMirror(mirrorConfig(s.current.Mirror))
 	node.ConfigureHistory(s.historyConfig(s.current))
 	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
 	s.nodes.latest.Store(node)

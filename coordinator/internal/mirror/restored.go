@@ -30,6 +30,17 @@ func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
 // WrittenBefore returns the time just after the mirror's latest acknowledged commit. The note may be nil.
 func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(encoded).written + 1) }
 
+// sameWrite is by how much the broker's time of a commit may differ from the time in the note.
+const sameWrite = 2 * time.Second
+
+// MayBeNoted reports whether a commit at the broker has the time of one of the note's latest writes, or the note has no such
+// time. Otherwise it is another commit, or the clocks differ.
+func MayBeNoted(encoded []byte, committed time.Time) bool {
+	n := decodeNote(encoded)
+	matches := func(at int64) bool { return committed.Sub(time.UnixMilli(at)).Abs() <= sameWrite }
+	return n.written == 0 || matches(n.written) || slices.ContainsFunc(n.sent, func(w write) bool { return matches(w.at) })
+}
+
 // SinceBypass returns the offsets at the broker that have changed since that round.
 func SinceBypass(encoded []byte, atBroker []cluster.Offset) []cluster.Offset {
 	n := decodeNote(encoded)
@@ -50,6 +61,9 @@ func Covering(encoded []byte, own, atBroker []cluster.Offset) []byte {
 	n.copies, n.left = copies, left
 	return n.encode()
 }
+
+// IsTurnedOn reports whether the settings turn the mirror on. It is false until the first call of Configure.
+func (m *Mirror) IsTurnedOn() bool { return m.config.Load().Enabled }
 
 // IsTurnedOff reports whether the settings turn the mirror off. It is false until the first call of Configure.
 func (m *Mirror) IsTurnedOff() bool {

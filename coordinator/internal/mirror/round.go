@@ -134,7 +134,7 @@ func (r *round) finish(ctx context.Context) {
 // isJustTaken reports whether late requests can explain the bypass. A late commit may be ahead of kcoord's offset until
 // its client has repeated it.
 func (r *round) isJustTaken() bool {
-	since := time.Since(time.UnixMilli(r.note.taken))
+	since := time.Since(time.UnixMilli(r.note.taken)).Abs()
 	if o, ok := r.foreign(); ok {
 		first, _ := find(r.note.atTake, o)
 		return since < lateCommits && o.Offset >= first.Offset
@@ -232,7 +232,7 @@ func (r *round) adopt(now time.Time) {
 	if r.Exists {
 		r.note.deleted = 0
 	}
-	if now.Sub(time.UnixMilli(r.note.taken)) > lateCommits {
+	if now.Sub(time.UnixMilli(r.note.taken)).Abs() > lateCommits {
 		r.note.taken, r.note.atTake = 0, nil
 	}
 	r.note.forgetOldWrites(now)
@@ -242,7 +242,7 @@ func (r *round) adopt(now time.Time) {
 func (r *round) write(ctx context.Context, now time.Time) error {
 	steps, before := r.visits(), r.note
 	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
-	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)) > min(r.broker.retention/4, 24*time.Hour)
+	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)).Abs() > min(r.broker.retention/4, 24*time.Hour)
 	// A reset may lead back to the copied offset. A restore can only notice it by the newer commit time.
 	mayHaveReset := r.hasReset || max(r.note.written, r.note.refreshed) < min(r.Committed.UnixMilli(), r.m.missed.Load())
 	changed := make([]cluster.Offset, 0, len(r.Offsets))

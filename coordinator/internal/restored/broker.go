@@ -16,7 +16,7 @@ import (
 // groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
 // known bypass do not count as a use.
 func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []cluster.Offset, isInUse bool, err error) {
-	broker, err := c.coordinatorOf(ctx, name)
+	broker, err := c.coordinatorOf(ctx, name, c.mayBeMirrored(ctx, own))
 	if broker == nil {
 		return nil, false, err
 	}
@@ -37,6 +37,21 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownG
 		return nil, true, nil
 	}
 	return there, false, err
+}
+
+// mayBeMirrored reports whether the brokers may have a copy of a group although they list no __consumer_offsets, as after
+// their restart. A group without a note may have been copied after the backup.
+func (c *Comparer) mayBeMirrored(ctx context.Context, own ownGroup) bool {
+	if c.Mirror.IsTurnedOff() {
+		return false
+	}
+	if own.Record != nil || len(own.offsets) == 0 {
+		return own.Record != nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, live, err := c.Owners.Cluster.Topic(ctx, own.offsets[0].Topic)
+	return live == nil || errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
 // offsetsAtBroker returns the offsets from which consumers would continue. It fails if the broker hides a topic of own.

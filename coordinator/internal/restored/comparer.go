@@ -38,8 +38,11 @@ type Options struct {
 type Comparer struct {
 	Options
 
-	hasNames [2]atomic.Pointer[bool] // by kind: see mayHaveNames
-	warnedAt sync.Map                // by message: a time.Time
+	// These fields are by kind: see mayHaveNames.
+	hasNames [2]atomic.Bool
+	lackedAt [2]atomic.Pointer[time.Time]
+
+	warnedAt sync.Map // by message: a time.Time
 }
 
 // Around returns a Mover for the names of a kind. It leaves all other phases to moves.
@@ -113,10 +116,13 @@ func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
 var errUnreadable = errors.New("it has records that cannot be read")
 
 // mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
-// their internal topic, which may never succeed. The answer is kept, because later names are newer than the restore.
+// their internal topic, which may never succeed. That answer is kept only briefly, because a broker may be starting.
 func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, error) {
-	if known := c.hasNames[kind].Load(); known != nil {
-		return *known, nil
+	if c.hasNames[kind].Load() {
+		return true, nil
+	}
+	if at := c.lackedAt[kind].Load(); at != nil && time.Since(*at) < time.Second {
+		return false, nil
 	}
 	_, live, err := c.Owners.Cluster.Topic(ctx, entity.Topic(kind))
 	if live == nil {
@@ -130,19 +136,25 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, er
 		}
 		may = len(cluster.ListedIDs(all...)) > 0
 	}
-	c.hasNames[kind].Store(&may)
+	c.hasNames[kind].Store(may)
+	if !may {
+		c.lackedAt[kind].Store(new(time.Now()))
+	}
 	return may, nil
 }
 
 // requestTimeout limits each request to a broker. The driver repeats the whole phase.
 const requestTimeout = 10 * time.Second
 
-// coordinatorOf returns a name's coordinator, or nil if the brokers cannot have the name.
-func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name) (kmsg.Requestor, error) {
+// coordinatorOf returns a name's coordinator, or nil if the brokers cannot have the name. With mustAsk, a missing
+// internal topic does not prove that.
+func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name, mustAsk bool) (kmsg.Requestor, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if may, err := c.mayHaveNames(limited, name.Kind); !may {
-		return nil, err
+	if !mustAsk {
+		if may, err := c.mayHaveNames(limited, name.Kind); !may {
+			return nil, err
+		}
 	}
 	found, err := c.Owners.Cluster.Locate(limited, name.Kind, []string{name.ID})
 	if err == nil {

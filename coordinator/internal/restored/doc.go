@@ -21,10 +21,10 @@
 //	the broker has the transactional id, and not from a take       the broker keeps it
 //	otherwise                                                      the log counts
 //
-// The commit times in the broker's __consumer_offsets tell whether its group has changed since the restored group's latest
-// commit and the mirror's latest write. The mirror's note then tells newer offsets from copies that were still in flight.
-// If such a copy looks like a reset, the lower offset counts. An offset that the broker lacks stays, because it may have
-// expired there.
+// The mirror's note gives the order: an offset at the broker that the note lacks was written later. If it is lower than the
+// restored one, it always counts. If it is higher, it may come from a bypass, so it counts only if its commit time is also
+// after the end of the log. A lower offset that the note has is a lagging copy only if it has the time of the noted write.
+// Otherwise it counts as a reset. An offset that the broker lacks stays, because it may have expired there.
 //
 // The phase is safe to repeat: each of its steps leads to the same decision.
 package restored

@@ -101,6 +101,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 		return nil, true, nil
 	}
 	const wasBypassed = "a restored group was bypassed before the restored log ended, so the broker's higher offsets do not count"
+	const seemsOlder = "the broker's higher offsets of a restored group seem older than the restored log, and do not count: the group was bypassed, or the clocks differ"
 	isNotLower := func(o cluster.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
 		// A later change may come from the same client, or from a reset after the operator has ended the bypass.
@@ -113,12 +114,25 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	isHigher := func(o cluster.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
 	}
+	// An offset that the group lacks counts too, because auto.offset.reset could skip records.
+	skipNothing := slices.DeleteFunc(slices.Clone(differing), func(o cluster.Offset) bool {
+		return isHigher(o) || (isNotLower(o) && offsetIn(unnoted, o) < 0)
+	})
+	hasHigher := slices.ContainsFunc(unnoted, isHigher)
 	switch committedThere, err := c.Commits.LatestTime(ctx, name.ID, later(committed, p.servedUntil)); {
-	case err == nil && committedThere.Before(committed): // an older copy, the source of an import, or a bypass
-		return nil, own.Record == nil || len(unnoted) == 0, nil
-	case err == nil && committedThere.Before(p.servedUntil) && own.Exists && slices.ContainsFunc(unnoted, isNotLower):
-		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
-		return slices.DeleteFunc(differing, isNotLower), false, nil
+	case err == nil && committedThere.Before(committed):
+		isImported := own.Record == nil && !c.Mirror.IsTurnedOn()
+		isOlderCopy := len(unnoted) == 0 && mirror.MayBeNoted(own.Record, committedThere)
+		if isImported || isOlderCopy {
+			return nil, true, nil
+		}
+		if hasHigher {
+			c.audit(zerolog.WarnLevel, name).Msg(seemsOlder)
+		}
+		return skipNothing, own.Record == nil || !hasHigher, nil
+	case err == nil && committedThere.Before(p.servedUntil) && hasHigher:
+		c.audit(zerolog.WarnLevel, name).Msg(seemsOlder)
+		return skipNothing, false, nil
 	case err == nil: // a reset may have led back to an offset that the note has
 		return slices.DeleteFunc(differing, func(o cluster.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, commitlog.ErrNoCommit):

@@ -76,6 +76,30 @@ func TestACopyThatFollowsTheLatestCommit(t *testing.T) {
 	}
 }
 
+func TestWrongClocksSkipNothing(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	for name, c := range map[string]struct{ copied, there, want offsets }{
+		"a reset":                    {offsets{0: 50}, offsets{0: 5}, offsets{0: 5}},
+		"a reset to the noted copy":  {offsets{0: 5}, offsets{0: 5}, offsets{0: 5}},
+		"a reset without a note":     {nil, offsets{0: 5}, offsets{0: 5}},
+		"a copy from before a reset": {offsets{0: 90}, offsets{0: 90}, offsets{0: 50}},
+		"a new partition":            {offsets{0: 50}, offsets{0: 50, 1: 7}, offsets{0: 50, 1: 7}},
+	} {
+		for _, ahead := range []time.Duration{time.Minute, -time.Minute, year, -year} {
+			inWorld(t, fmt.Sprint(name, " ", ahead), func(w *world) {
+				w.backUp("g", offsets{0: 50}, nil)
+				if note := mirror.Covering(nil, listOf(c.copied), listOf(c.copied)); note != nil {
+					note = binary.AppendVarint(note[:len(note)-1], time.Now().UnixMilli()) // the time of the write
+					w.store(g, ownership.Write{Name: g, Records: []ownership.Record{{Label: mirror.Label, Value: note}}})
+				}
+				w.restore(func(b *broker) { b.offsets["g"], b.committed = c.there, time.Now().Add(-ahead) })
+				w.ConfigureMirror(coordinator.MirrorConfig{Enabled: true, Interval: time.Second, Rate: 250})
+				w.expectOffsets("g", c.want)
+			})
+		}
+	}
+}
+
 func TestNewerOffsetsDoNotExpireWithTheRestoredGroup(t *testing.T) {
 	inWorld(t, "classic", func(w *world) {
 		m := w.joinClassic("")
@@ -197,8 +221,23 @@ func TestNamesWaitForTheBrokerAcrossRestarts(t *testing.T) {
 }
 
 func TestBrokersWithoutInternalTopics(t *testing.T) {
-	inWorld(t, "new cluster", func(w *world) {
+	for _, copied := range []offsets{nil, {0: 1000}} {
+		inWorld(t, fmt.Sprint("a starting broker, copied: ", copied), func(w *world) {
+			w.backUp("g", offsets{0: 1000}, copied)
+			w.restore(func(b *broker) { b.offsets["g"], b.lacksTopics, b.isStarting = offsets{0: 5}, true, copied == nil })
+			w.expectHeld("g")
+			w.change(func(b *broker) { b.lacksTopics = false })
+			w.expectOffsets("g", offsets{0: 5})
+		})
+	}
+	inWorld(t, "a new cluster that cannot create them", func(w *world) {
 		w.backUp("g", offsets{0: 1000}, offsets{0: 1000})
+		w.restore(func(b *broker) { b.lacksTopics = true })
+		w.ConfigureMirror(coordinator.MirrorConfig{Interval: time.Second, Rate: 250})
+		w.expectOffsets("g", offsets{0: 1000})
+	})
+	inWorld(t, "the mirror has never worked", func(w *world) {
+		w.backUp("g", offsets{0: 1000}, nil)
 		w.initProducer()
 		w.restore(func(b *broker) { b.lacksTopics = true })
 		w.expectOffsets("g", offsets{0: 1000})

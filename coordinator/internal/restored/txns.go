@@ -27,7 +27,12 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 	case !own.Exists && p.wasMoving:
 		return ownership.Broker, nil
 	}
-	there, err := c.txnAtBroker(ctx, name)
+	status, err := c.Owners.Inspect(ctx, name)
+	if err != nil {
+		return ownership.Nobody, err
+	}
+	handover := status.Records[ownership.Handover]
+	there, err := c.txnAtBroker(ctx, name, handover != nil)
 	switch {
 	case isDenied(err), errors.Is(err, cluster.ErrUnsupported):
 		// No record can be skipped. A producer that the broker has is fenced, like all others.
@@ -35,9 +40,8 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 	case err != nil || there == nil:
 		return ownership.Kcoord, err
 	}
-	status, err := c.Owners.Inspect(ctx, name)
-	if err != nil || own.Exists && isLeftOver(there, status.Records[ownership.Handover]) {
-		return ownership.Kcoord, err
+	if own.Exists && isLeftOver(there, handover) {
+		return ownership.Kcoord, nil
 	}
 	next := txn.Producer{ID: txn.ProducerID(there.ProducerID), Epoch: txn.Epoch(there.ProducerEpoch)}
 	result, err := as[txn.Result](c.Txn(txn.Release{TransactionalID: name.ID, Next: next}))
@@ -65,8 +69,8 @@ var errOpen = errors.New("its restored transaction has not ended yet")
 type brokersTxn = kmsg.DescribeTransactionsResponseTransactionState
 
 // txnAtBroker returns nil if the broker does not have an id.
-func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name) (*brokersTxn, error) {
-	broker, err := c.coordinatorOf(ctx, name)
+func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere bool) (*brokersTxn, error) {
+	broker, err := c.coordinatorOf(ctx, name, wasThere)
 	if broker == nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ type broker struct {
 	txns      map[string]kmsg.DescribeTransactionsResponseTransactionState
 	committed time.Time // of all offsets
 
-	isDown, lacksTopics                bool
+	isDown, lacksTopics, isStarting    bool
 	deniesNames, deniesLog, hidesTopic bool
 }
 
@@ -189,6 +189,9 @@ func (w *world) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Respo
 func (b *broker) newFake() *clustertest.Broker {
 	fake := clustertest.New()
 	if b.lacksTopics {
+		if !b.isStarting {
+			fake.Topics["t"] = clustertest.Topic{ID: [16]byte{1}, Partitions: 2}
+		}
 		fake.Logs = nil
 		return fake
 	}
