@@ -178,7 +178,12 @@ func (o *operations) hangingCommands() (commands []string) {
 				return fmt.Errorf("not searched: %q", resp.GetNotAsked())
 			}
 			for _, h := range resp.GetHanging() {
-				commands = append(commands, h.GetAbort())
+				command := h.GetAbort()
+				if command == "" { // the backup has a commit, but the workers have gone on since then
+					command = fmt.Sprintf("kcoord txns abort --topic %s --partition %d --producer-id %d --producer-epoch %d --yes",
+						h.GetTopic(), h.GetPartition(), h.GetProducerId(), h.GetProducerEpoch())
+				}
+				commands = append(commands, command)
 			}
 			return err
 		})
