@@ -48,7 +48,7 @@ func ReadMembership(folder string) (*Membership, error) {
 		return nil, err
 	}
 	if meta[restoreKey] != "" {
-		return nil, usererror.Errorf("%s is being restored, or its restore was interrupted: finish `kcoord downgrade restore` or `kcoord quorum recover` first", folder)
+		return nil, usererror.Errorf("%s is being restored, or its restore was interrupted: finish `kcoord backup restore`, `kcoord downgrade restore` or `kcoord quorum recover` first", folder)
 	}
 	m, err := parseMembership(meta)
 	if err != nil {

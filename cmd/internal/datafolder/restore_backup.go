@@ -42,24 +42,36 @@ func isMissing(path string) bool {
 // the only voter of a new quorum instead, and RestoreBackup returns its membership.
 //
 // The log is put in place last. After an earlier crash, kcoord refuses to start and the restore can be repeated.
-func RestoreBackup(folder string, file io.Reader, node int32) (d backup.Description, m *Membership, err error) {
+func RestoreBackup(folder string, file io.Reader, node int32) (backup.Description, *Membership, error) {
+	return restoreInto(folder, node, func(s *Staged) (d backup.Description, err error) {
+		err = s.log.Import(func(add func(key, value []byte) error) (err error) {
+			d, err = backup.Read(file, add)
+			return err
+		})
+		return d, err
+	})
+}
+
+// restoreInto is RestoreBackup for any source. Without a time of its save, the log is complete up to its latest record.
+func restoreInto(folder string, node int32, fill func(*Staged) (backup.Description, error)) (d backup.Description, m *Membership, err error) {
 	if err := CheckUnused(folder); err != nil {
 		return d, nil, err
 	}
 	if isMissing(folder) {
 		defer func() { _ = os.Remove(folder) }() // succeeds only if nothing was restored
 	}
-	s, err := stage(folder, func(s *Staged) error {
+	s, err := stage(folder, func(s *Staged) (err error) {
 		if err := CheckUnused(folder); err != nil { // again, with the lock
 			return err
 		}
-		return s.log.Import(func(add func(key, value []byte) error) (err error) {
-			d, err = backup.Read(file, add)
-			return err
-		})
+		d, err = fill(s)
+		return err
 	})
 	if err != nil {
 		return d, nil, err
+	}
+	if d.Saved == 0 {
+		d.Contents, d.Saved = s.Contents, s.Contents.LatestRecord
 	}
 	if node >= 0 {
 		m = newQuorum(node)

@@ -24,12 +24,12 @@ import (
 type Command struct {
 	Save    saveCommand    `cmd:"" help:"Save a backup of a running kcoord or quorum."`
 	Verify  verifyCommand  `cmd:"" help:"Check a backup and describe it."`
-	Restore restoreCommand `cmd:"" help:"Make a new data folder from a backup. With quorum.node.id, it begins a new quorum."`
+	Restore restoreCommand `cmd:"" help:"Make a new data folder from a backup, or declare that a folder is a disk snapshot. With quorum.node.id, it begins a new quorum."`
 }
 
 // backupInput are the arguments of the commands that read a backup.
 type backupInput struct {
-	File   string `arg:"" placeholder:"FILE" help:"The backup, or - for stdin."`
+	File   string `arg:"" placeholder:"FILE" help:"The backup, or - for stdin. A restore also accepts a copy of a data folder."`
 	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table, wide, json or yaml."`
 }
 

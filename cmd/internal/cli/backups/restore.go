@@ -19,34 +19,21 @@ type restoreCommand struct {
 	cli.StorageFlags
 }
 
-// Run makes a new data folder from the backup.
+// Run makes a data folder from a backup or a snapshot.
 func (r *restoreCommand) Run(ctx context.Context) error {
 	c, err := r.Load()
 	if err != nil {
 		return err
 	}
-	node, err := restoredNode(c)
+	restore, source := r.restoreFile, "backup"
+	if r.File != "-" && datafolder.IsSnapshot(r.File) {
+		restore, source = r.restoreSnapshot, "snapshot"
+	}
+	d, m, err := restore(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := datafolder.CheckUnused(c.Data); err != nil {
-		return err
-	}
-	var d summary
-	if r.size() > 0 { // a stream is verified while it is staged
-		if d, err = r.verify(ctx); err != nil {
-			return err
-		}
-	}
-	var m *datafolder.Membership
-	err = r.read(ctx, "restoring", func(in io.Reader) (err error) {
-		d.Description, m, err = datafolder.RestoreBackup(c.Data, in, node)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	text := fmt.Sprintf("Restored the backup of %s into %s.\n%s", cli.UTCTime(d.Saved), table.Plain(c.Data), d.contentsText())
+	text := fmt.Sprintf("Restored the %s of %s into %s.\n%s", source, cli.UTCTime(d.Saved), table.Plain(c.Data), d.contentsText())
 	if d.Shards != c.Shards || d.TxnShards != c.TxnShards {
 		text += fmt.Sprintf("The folder needs the settings %s=%d and %s=%d.\n", datafolder.ShardsFile, d.Shards, datafolder.TxnShardsFile, d.TxnShards)
 	}
@@ -54,6 +41,37 @@ func (r *restoreCommand) Run(ctx context.Context) error {
 		Backup    backup.Description `yaml:"backup"`
 		NewQuorum *cli.NewQuorum     `yaml:"new_quorum"`
 	}{d.Description, cli.NewQuorumOf(m)}, text+cli.NextSteps(m, len(c.Quorum.Voters) > 0, afterStart(d.Contents)))
+}
+
+func (r *restoreCommand) restoreFile(ctx context.Context, c config.Config) (d summary, m *datafolder.Membership, err error) {
+	node, err := restoredNode(c)
+	if err != nil {
+		return d, nil, err
+	}
+	if err := datafolder.CheckUnused(c.Data); err != nil {
+		return d, nil, err
+	}
+	if r.size() > 0 { // a stream is verified while it is staged
+		if d, err = r.verify(ctx); err != nil {
+			return d, nil, err
+		}
+	}
+	err = r.read(ctx, "restoring", func(in io.Reader) (err error) {
+		d.Description, m, err = datafolder.RestoreBackup(c.Data, in, node)
+		return err
+	})
+	return d, m, err
+}
+
+func (r *restoreCommand) restoreSnapshot(_ context.Context, c config.Config) (d summary, m *datafolder.Membership, err error) {
+	node := int32(c.Quorum.NodeID)
+	if !datafolder.IsFormatted(c.Data) || datafolder.CheckUnused(c.Data) == nil { // otherwise the folder has the id
+		if node, err = restoredNode(c); err != nil {
+			return d, nil, err
+		}
+	}
+	d.Description, m, err = datafolder.RestoreSnapshot(c.Data, r.File, node)
+	return d, m, err
 }
 
 // afterStart returns the advice for clients. A backup without names, such as that of a watch, needs none.
