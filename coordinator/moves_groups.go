@@ -36,10 +36,19 @@ func (n *Node) newGroupMover() *moves.Groups {
 // TakeGroups moves groups from the broker to kcoord. A dry run only checks them. Calls of report do not overlap, and
 // each group gets a last one unless TakeGroups fails. If ctx ends, no further move begins, and the logged ones go on.
 func (n *Node) TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
+	return n.takeGroups(ctx, groups, moves.TakeCommand{DryRun: dryRun}, report)
+}
+
+// ForceTakeGroups is like TakeGroups, but also takes the groups whose transactional commits kcoord may refuse.
+func (n *Node) ForceTakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
+	return n.takeGroups(ctx, groups, moves.TakeCommand{DryRun: dryRun, Force: true}, report)
+}
+
+func (n *Node) takeGroups(ctx context.Context, groups []string, c moves.TakeCommand, report func(MoveReport)) error {
 	if err := room.Check(n.o.Space); err != nil {
 		return err
 	}
-	return n.groupMover.Take(ctx, groups, dryRun, report)
+	return n.groupMover.Take(ctx, groups, c, report)
 }
 
 // GiveBackGroups moves groups from kcoord to the broker. Otherwise it is like TakeGroups.

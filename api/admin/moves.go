@@ -59,7 +59,7 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 		return status.Errorf(codes.FailedPrecondition, "nothing can be moved: %v", err)
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
-	move, by := mover(m.node(), kind, req.GetNow()), auditCaller(stream.Context())
+	move, by := mover(m.node(), kind, req), auditCaller(stream.Context())
 	ctx, cancel := context.WithCancel(history.WithActor(stream.Context(), actorOf(stream.Context())))
 	defer cancel()
 
@@ -89,11 +89,11 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	return reports.send(stream, m.draining)
 }
 
-func mover(n *coordinator.Node, kind audit.Move, now bool) func(context.Context, []string, bool, func(coordinator.MoveReport)) error {
+func mover(n *coordinator.Node, kind audit.Move, req *adminpb.MovesRequest) func(context.Context, []string, bool, func(coordinator.MoveReport)) error {
 	switch {
-	case kind.IsTxn && now && kind.ToBroker:
+	case kind.IsTxn && req.GetNow() && kind.ToBroker:
 		return n.GiveBackTxnsNow
-	case kind.IsTxn && now:
+	case kind.IsTxn && req.GetNow():
 		return n.TakeTxnsNow
 	case kind.IsTxn && kind.ToBroker:
 		return n.GiveBackTxns
@@ -101,6 +101,8 @@ func mover(n *coordinator.Node, kind audit.Move, now bool) func(context.Context,
 		return n.TakeTxns
 	case kind.ToBroker:
 		return n.GiveBackGroups
+	case req.GetForce():
+		return n.ForceTakeGroups
 	}
 	return n.TakeGroups
 }

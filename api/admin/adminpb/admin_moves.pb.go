@@ -29,7 +29,9 @@ type MovesRequest struct {
 	Groups           []string `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
 	TransactionalIds []string `protobuf:"bytes,3,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
 	// Only for transactional ids: do not wait for their producers. A running producer then gets one abortable error.
-	Now           bool `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
+	Now bool `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
+	// Only for a take of groups: also take those whose transactional commits kcoord may refuse, because they name no member.
+	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -88,6 +90,13 @@ func (x *MovesRequest) GetTransactionalIds() []string {
 func (x *MovesRequest) GetNow() bool {
 	if x != nil {
 		return x.Now
+	}
+	return false
+}
+
+func (x *MovesRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
 	}
 	return false
 }
@@ -338,12 +347,13 @@ var File_admin_moves_proto protoreflect.FileDescriptor
 
 const file_admin_moves_proto_rawDesc = "" +
 	"\n" +
-	"\x11admin_moves.proto\x12\x0fkcoord.admin.v1\"u\n" +
+	"\x11admin_moves.proto\x12\x0fkcoord.admin.v1\"\x8b\x01\n" +
 	"\fMovesRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12+\n" +
 	"\x11transactional_ids\x18\x03 \x03(\tR\x10transactionalIds\x12\x10\n" +
-	"\x03now\x18\x04 \x01(\bR\x03now\"B\n" +
+	"\x03now\x18\x04 \x01(\bR\x03now\x12\x14\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force\"B\n" +
 	"\rMovesResponse\x121\n" +
 	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\xe1\x01\n" +
 	"\n" +

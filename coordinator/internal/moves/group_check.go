@@ -59,7 +59,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 			return rep, errPending(txn)
 		}
 	}
-	rep.Detail, err = checkTxnCommits(id, t.source, taken, seen.TxnCommits)
+	rep.Detail, err = t.checkTxnCommits(id, taken, seen.TxnCommits)
 	return rep, cmp.Or(obstacle, err)
 }
 

@@ -65,15 +65,15 @@ type GroupOptions struct {
 type Groups struct {
 	GroupOptions
 
-	mu      sync.Mutex
-	sources map[string]*source       // of the groups that are being taken
-	soon    map[string]bool          // the groups that GiveBackSoon works on
-	actors  map[string]history.Actor // the operators that wait for moves, by group
+	mu     sync.Mutex
+	takes  map[string]*taking       // of the groups that are being taken
+	soon   map[string]bool          // the groups that GiveBackSoon works on
+	actors map[string]history.Actor // the operators that wait for moves, by group
 }
 
 // NewGroups returns the mover of groups.
 func NewGroups(o GroupOptions) *Groups {
-	return &Groups{GroupOptions: o, sources: map[string]*source{}, soon: map[string]bool{}, actors: map[string]history.Actor{}}
+	return &Groups{GroupOptions: o, takes: map[string]*taking{}, soon: map[string]bool{}, actors: map[string]history.Actor{}}
 }
 
 // actor returns the operator behind a group's move. That is unknown after a restart or a failover.

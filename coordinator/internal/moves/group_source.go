@@ -2,6 +2,7 @@ package moves
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,19 +22,14 @@ type source struct {
 	groups  *state.Groups
 	// writers has an entry for each wanted group. It contains the producer of each partition's latest offset, if that
 	// came in a transaction.
-	writers map[string]map[state.TopicPartition]txnWrite
-}
-
-type txnWrite struct {
-	producer  int64
-	committed time.Time
+	writers map[string]map[state.TopicPartition]int64
 }
 
 func newSource(reader *topiclog.Reader, ids []string) *source {
-	s := &source{reader: reader, groups: state.NewGroups(), writers: map[string]map[state.TopicPartition]txnWrite{}}
+	s := &source{reader: reader, groups: state.NewGroups(), writers: map[string]map[state.TopicPartition]int64{}}
 	s.scanner.Streaming = true
 	for _, id := range ids {
-		s.writers[id] = map[state.TopicPartition]txnWrite{}
+		s.writers[id] = map[state.TopicPartition]int64{}
 	}
 	return s
 }
@@ -60,7 +56,7 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 		switch tp := (state.TopicPartition{Topic: rec.Topic, Partition: rec.Partition}); {
 		case rec.Kind != state.KindOffset:
 		case txn.Kind == storage.Pending:
-			s.writers[rec.Group][tp] = txnWrite{txn.Producer, rec.Offset.Committed}
+			s.writers[rec.Group][tp] = txn.Producer
 		default:
 			delete(s.writers[rec.Group], tp)
 		}
@@ -69,22 +65,8 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 }
 
 // producers returns the producers whose transactions have written a group's latest offsets.
-func (s *source) producers(id string) (all []int64) {
-	for _, w := range s.writers[id] {
-		all = append(all, w.producer)
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// latestTxnCommit returns when a transaction last wrote one of a group's latest offsets, or the zero time.
-func (s *source) latestTxnCommit(id string) (latest time.Time) {
-	for _, w := range s.writers[id] {
-		if w.committed.After(latest) {
-			latest = w.committed
-		}
-	}
-	return latest
+func (s *source) producers(id string) []int64 {
+	return slices.Compact(slices.Sorted(maps.Values(s.writers[id])))
 }
 
 // forget frees a group that is no longer wanted.

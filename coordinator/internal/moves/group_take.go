@@ -36,8 +36,14 @@ const (
 	maxRelease = time.Minute
 )
 
+// TakeCommand is an operator's request.
+type TakeCommand struct {
+	DryRun bool
+	Force  bool // also take the groups whose transactional commits kcoord may refuse
+}
+
 // Take moves groups from the broker to kcoord. It reads each partition of __consumer_offsets once.
-func (m *Groups) Take(ctx context.Context, ids []string, dryRun bool, report func(Report)) error {
+func (m *Groups) Take(ctx context.Context, ids []string, c TakeCommand, report func(Report)) error {
 	if err := m.Owners.Check(); err != nil || len(ids) == 0 {
 		return err
 	}
@@ -59,7 +65,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, dryRun bool, report fun
 		}
 	}
 	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
-		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), dryRun: dryRun, reporter: r}
+		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), TakeCommand: c, reporter: r}
 		return t.run(ctx, byPartition[p])
 	})
 }
@@ -88,8 +94,8 @@ func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, erro
 type taking struct {
 	*Groups
 	*reporter
+	TakeCommand
 	source *source
-	dryRun bool
 }
 
 // run takes groups, one after the other. Those that are not ready yet get another round.
@@ -98,7 +104,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
 	}
 	err := t.source.catchUp(ctx)
-	if err == nil && !t.dryRun {
+	if err == nil && !t.DryRun {
 		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
 	}
 	attempts := map[string]int{}
@@ -117,7 +123,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 				continue
 			case obstacle != nil:
 				t.refuse(rep, obstacle)
-			case t.dryRun:
+			case t.DryRun:
 				t.send(rep, Planned, "no rebalance"+rep.Detail+t.optionalRights(ctx, rep))
 			default:
 				attempts[id]++
@@ -150,9 +156,9 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 	m := t.Groups
 	m.mu.Lock()
-	isBusy := m.sources[rep.Name] != nil
+	isBusy := m.takes[rep.Name] != nil
 	if !isBusy {
-		m.sources[rep.Name] = t.source
+		m.takes[rep.Name] = t
 	}
 	m.mu.Unlock()
 	if isBusy {
@@ -162,7 +168,7 @@ func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 	defer func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		delete(m.sources, rep.Name)
+		delete(m.takes, rep.Name)
 	}()
 	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
 }
@@ -170,13 +176,13 @@ func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 // copy is the phase that stores the group. It is undone instead of repeated, because requests wait.
 func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) ownership.Move {
 	m.mu.Lock()
-	s := m.sources[id]
+	t := m.takes[id]
 	m.mu.Unlock()
 	err := errors.New("the take was interrupted: run it again")
-	if s != nil && !move.IsResumed {
+	if t != nil && !move.IsResumed {
 		ctx, cancel := context.WithTimeout(ctx, maxCopy)
 		defer cancel()
-		err = m.store(ctx, id, s)
+		err = t.store(ctx, id)
 	}
 	if err != nil {
 		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: err.Error()}
@@ -188,7 +194,8 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 	return ownership.Move{Phase: releasing, Serves: ownership.Kcoord}
 }
 
-func (m *Groups) store(ctx context.Context, id string, s *source) error {
+func (t *taking) store(ctx context.Context, id string) error {
+	m, s := t.Groups, t.source
 	// A classic group is Stable only when its generation is in the log. So the state is asked for before the log is read.
 	began := time.Now()
 	described, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
@@ -218,7 +225,7 @@ func (m *Groups) store(ctx context.Context, id string, s *source) error {
 	}
 	taken, err := m.checkRecords(records, described, status.Askers)
 	if err == nil {
-		_, err = checkTxnCommits(id, s, taken, status.TxnCommits)
+		_, err = t.checkTxnCommits(id, taken, status.TxnCommits)
 	}
 	if err == nil && taken.Consumer != nil {
 		err = m.RequireConsumerGroups()

@@ -1,10 +1,12 @@
 package moves_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
@@ -28,13 +30,13 @@ func TestTakeChecksTxnCommits(t *testing.T) {
 		"nameless":                        refused,
 		"nameless pause":                  refused,
 		"nameless other":                  refused,
-		"nameless other pause":            `planned: no rebalance; transactional id "x" has committed`,
+		"nameless other pause":            refused,
 		"nameless named":                  noCost,
 		"nameless exempt":                 noCost,
 		"denied":                          noCost,
 		"nameless restart":                "refused: kcoord has not seen whether",
 		"nameless restart exempt":         noCost,
-		"nameless restart pause":          "planned: no rebalance; kcoord has not seen whether",
+		"nameless restart pause":          "refused: kcoord has not seen whether",
 		"nameless restart nameless-later": refused,
 		"named restart named-later":       noCost,
 	} {
@@ -70,9 +72,43 @@ func TestTakeChecksTxnCommits(t *testing.T) {
 			heartbeat.Reset(10 * time.Second)
 			if strings.HasPrefix(want, "refused") {
 				w.expect(take, `add "g=allow" to transaction.offset.commit.legacy.groups`)
+				w.owner("g", m.id)
+				w.expect(forceTake, "moved")
 			} else {
 				w.expect(take, "moved")
 			}
 		})
 	}
+}
+
+var forceTake command = (*coordinator.Node).ForceTakeGroups
+
+// TestTakeOfStoppedGroups has groups whose commits have not passed through kcoord.
+func TestTakeOfStoppedGroups(t *testing.T) {
+	inWorld(t, "three groups", func(w *world) {
+		w.config.LegacyTxnCommit, w.config.LegacyTxnCommitOf = group.DenyLegacy, map[string]group.LegacyPolicy{"exempt": group.AllowLegacy}
+		w.kcoord.Configure(w.config)
+		w.must(outsider("plain").commit(w.broker, 5))
+		commitInTxn(w.broker, "exempt", 5)
+		commitInTxn(w.broker, "g", 5)
+		endTxn(w.broker, true)
+		expect := func(c command, dryRun bool, want string) {
+			got := map[string]coordinator.MoveStatus{}
+			w.must(c(w.kcoord, w.t.Context(), []string{"exempt", "g", "plain"}, dryRun, func(r coordinator.MoveReport) {
+				got[r.Name] = r.Status
+				if r.Status == coordinator.MovePlanned && strings.Contains(r.Detail, "would refuse") != (r.Name == "g") {
+					w.t.Errorf("the plan for %s: %s", r.Name, r.Detail)
+				}
+			}))
+			if fmt.Sprint(got) != "map["+want+"]" {
+				w.t.Errorf("got %v, want %s", got, want)
+			}
+		}
+		expect(take, true, "exempt:planned g:refused plain:planned")
+		expect(forceTake, true, "exempt:planned g:planned plain:planned")
+		expect(take, false, "exempt:moved g:refused plain:moved")
+		w.expectOwner(w.broker, 5)
+		expect(forceTake, false, "exempt:unchanged g:moved plain:unchanged")
+		w.expectOwner(w.kcoord, 5)
+	})
 }

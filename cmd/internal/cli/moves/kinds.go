@@ -11,7 +11,7 @@ import (
 )
 
 // Groups is the Kind of kcoord groups.
-type Groups struct{}
+type Groups struct{ force bool }
 
 func (Groups) noun() string { return "group" }
 
@@ -23,8 +23,8 @@ func (Groups) list(ctx context.Context, api cli.API, pattern string) (names []st
 	return append(names, resp.GetDeletedGroups()...), resp.GetBrokerUnknown(), err
 }
 
-func (Groups) request(to string, names []string) *adminpb.MovesRequest {
-	return &adminpb.MovesRequest{To: to, Groups: names}
+func (g Groups) request(to string, names []string) *adminpb.MovesRequest {
+	return &adminpb.MovesRequest{To: to, Groups: names, Force: g.force}
 }
 
 func (Groups) columns() []string { return []string{"GROUP", "STATE", ">MEMBERS", ">OFFSETS", "TYPE"} }

@@ -31,20 +31,23 @@ type Kind interface {
 	row(r *adminpb.MoveReport) []string
 }
 
-// Take moves names from the broker to kcoord.
-type Take[K Kind] struct{ Flags }
-
-// Run prints the plan and applies it.
-func (t *Take[K]) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return (&move{Flags: t.Flags, admin: a, kind: *new(K), to: admin.OwnerKcoord, owner: "kcoord"}).run(ctx)
+// Take moves groups from the broker to kcoord.
+type Take struct {
+	Flags
+	Force bool `help:"Also take groups whose transactions may name no member. kcoord refuses such commits, which ends some applications."`
 }
 
-// GiveBack moves names from kcoord to the broker.
-type GiveBack[K Kind] struct{ Flags }
+// Run prints the plan and applies it.
+func (t *Take) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return (&move{Flags: t.Flags, admin: a, kind: Groups{t.Force}, to: admin.OwnerKcoord, owner: "kcoord"}).run(ctx)
+}
+
+// GiveBack moves groups from kcoord to the broker.
+type GiveBack struct{ Flags }
 
 // Run prints the plan and applies it.
-func (g *GiveBack[K]) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return (&move{Flags: g.Flags, admin: a, kind: *new(K), to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
+func (g *GiveBack) Run(ctx context.Context, a *cli.AdminFlags) error {
+	return (&move{Flags: g.Flags, admin: a, kind: Groups{}, to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
 }
 
 // TxnFlags are the arguments of the commands that move transactional ids.

@@ -20,7 +20,7 @@ import (
 
 type stream = grpc.ServerStreamingServer[adminpb.MovesResponse]
 
-// server is an admin API whose broker has the groups g0, g1 and so on. It refuses to move the group "bad\n".
+// server is an admin API whose broker has the groups g0, g1 and so on. It refuses to move the group "bad\n" without force.
 type server struct {
 	adminpb.UnimplementedGroupsServer
 	adminpb.UnimplementedMovesServer
@@ -46,7 +46,7 @@ func (s *server) PlanMoves(req *adminpb.MovesRequest, out stream) error {
 	resp := &adminpb.MovesResponse{}
 	for _, name := range req.GetGroups() {
 		r := &adminpb.MoveReport{Name: name, Status: "planned", Detail: "no rebalance"}
-		if name == "bad\n" {
+		if name == "bad\n" && !req.GetForce() {
 			r.Status, r.Detail = "refused", "member \x1b[31m is elsewhere"
 		}
 		resp.Moves = append(resp.Moves, r)
@@ -57,6 +57,9 @@ func (s *server) PlanMoves(req *adminpb.MovesRequest, out stream) error {
 func (s *server) ApplyMoves(req *adminpb.MovesRequest, out stream) error {
 	for _, name := range req.GetGroups() {
 		steps := []*adminpb.MoveReport{{Name: name, Status: "running", Detail: "copying"}, {Name: name, Status: "moved", HeldMs: 7}}
+		if name == "bad\n" && !req.GetForce() {
+			steps[1].Status = "refused"
+		}
 		if err := out.Send(&adminpb.MovesResponse{Moves: steps}); err != nil {
 			return err
 		}
@@ -126,7 +129,7 @@ func TestTake(t *testing.T) {
 		if c.isInterrupted {
 			ctx = interrupted
 		}
-		if code, text := c.run(ctx, t, (&Take[Groups]{allGroups}).Run, c.output); code != c.code || !regexp.MustCompile(c.want).Match(text) {
+		if code, text := c.run(ctx, t, (&Take{Flags: allGroups}).Run, c.output); code != c.code || !regexp.MustCompile(c.want).Match(text) {
 			t.Errorf("%s: exit code %d, and this output:\n%.2000s", name, code, text)
 		}
 	}
@@ -134,8 +137,20 @@ func TestTake(t *testing.T) {
 
 func TestGiveBackWarnsIfTheBrokersListIsIncomplete(t *testing.T) {
 	s := server{groups: 1, brokerUnknown: "no answer"}
-	code, text := s.run(t.Context(), t, (&GiveBack[Groups]{allGroups}).Run, "")
+	code, text := s.run(t.Context(), t, (&GiveBack{allGroups}).Run, "")
 	if code != 0 || !regexp.MustCompile(`^kcoord: warning: .*copies of deleted groups.*: no answer\n`).Match(text) {
 		t.Errorf("exit code %d, and this output:\n%s", code, text)
+	}
+}
+
+func TestForcedTake(t *testing.T) {
+	s := server{groups: 1, hasBad: true}
+	for _, change := range []cli.ChangeFlags{{Yes: true}, {DryRun: true}} {
+		for force, want := range map[bool]int{false: 3, true: 0} {
+			take := &Take{Flags: Flags{Patterns: allGroups.Patterns, ChangeFlags: change}, Force: force}
+			if code, text := s.run(t.Context(), t, take.Run, ""); code != want {
+				t.Errorf("%+v: exit code %d, and this output:\n%s", take, code, text)
+			}
+		}
 	}
 }
