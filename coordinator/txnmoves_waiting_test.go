@@ -339,6 +339,22 @@ func TestAGiveBackWaitsForTheLateInitOfATake(t *testing.T) {
 	})
 }
 
+// TestALateInitOutlastsAJumpOfTheClock stops the node for a while, which looks like a next leader whose clock is ahead.
+func TestALateInitOutlastsAJumpOfTheClock(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		time.Sleep(10 * time.Minute)
+		s.broker.set(func() { s.broker.losesInit = true })
+		s.expectMove((*Node).TakeTxnsNow, MoveDone, "")
+		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+		s.Close()
+		time.Sleep(10 * time.Minute)
+		s.open()
+		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+		time.Sleep(2 * time.Minute)
+		s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
+	})
+}
+
 func TestOnlyTheCurrentProducerDisprovesABypass(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.broker.state, s.broker.started = "Ongoing", time.Now().UnixMilli()+1

@@ -37,7 +37,10 @@ func (m *Txns) describeAtBroker(ctx context.Context, id string) (txnFacts, error
 		return txnFacts{}, explainTxn(err, "Describe")
 	}
 	all := resp.TransactionStates
-	if len(all) != 1 || all[0].ErrorCode == kerr.TransactionalIDNotFound.Code {
+	if len(all) != 1 {
+		return txnFacts{}, errors.New("the broker's answer lacks this transactional id: try again")
+	}
+	if all[0].ErrorCode == kerr.TransactionalIDNotFound.Code {
 		return txnFacts{}, errNoTxn
 	}
 	t := all[0]
@@ -125,13 +128,29 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 	if _, err := m.note(txn.NoteMove{TransactionalID: id, Init: &sent}); err != nil {
 		return nil, err
 	}
+	previous := m.initSentAt(id)
+	m.sentInits.Store(id, sent.At)
 	resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, found[0].NodeID))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer
 	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
+	if earlier.At.IsZero() {
+		m.sentInits.Delete(id)
+	} else {
+		m.sentInits.Store(id, previous)
+	}
 	return resp, err
+}
+
+// initSentAt returns the latest time at which a logged InitProducerId can have been sent, on the monotonic clock. The time in
+// the log may be from a clock that was wrong, or has jumped since.
+func (m *Txns) initSentAt(id string) time.Time {
+	if at, isOwn := m.sentInits.Load(id); isOwn {
+		return at.(time.Time)
+	}
+	return m.Started
 }
 
 // lateInit returns the broker's producer, and the InitProducerId of kcoord that may still arrive. That is zero if there is
@@ -146,7 +165,7 @@ func (m *Txns) lateInit(ctx context.Context, id string) (current txn.Producer, l
 	notes, err := m.note(txn.NoteMove{TransactionalID: id})
 	sent := notes.Init
 	hasArrived := !sent.IsUntraceable && f.producer != sent.Before && f.producer != state.NoProducer
-	if !hasArrived && time.Since(sent.At).Abs() < lateFor {
+	if !hasArrived && time.Since(m.initSentAt(id)) < lateFor {
 		late = sent
 	}
 	return f.producer, late, err
@@ -157,7 +176,7 @@ func (m *Txns) checkNoLateInit(ctx context.Context, id string) error {
 	_, late, err := m.lateInit(ctx, id)
 	if err == nil && !late.At.IsZero() {
 		return fmt.Errorf("an earlier InitProducerId of kcoord has no answer, and could still fence the producer at the broker: try again in %v",
-			time.Until(late.At.Add(lateFor)).Round(time.Second))
+			time.Until(m.initSentAt(id).Add(lateFor)).Round(time.Second))
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,6 +55,7 @@ type Txns struct {
 
 	checkedAt atomic.Pointer[time.Time] // when checkCluster last succeeded
 	failed    failures
+	sentInits sync.Map // by id: when this node sent an InitProducerId that has no answer
 }
 
 // TxnCommand is an operator's request.
