@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 )
@@ -53,14 +54,19 @@ func (m *Groups) lookUp(ctx context.Context, id string, q cluster.Query) (cluste
 	return p, nil
 }
 
-// checkNoOffsets fails if the broker serves offsets of a group that has no records. The broker leaves out the topics that
+// checkComplete fails if the broker serves an offset that a group's records lack. The broker leaves out the topics that
 // kcoord's account may not describe.
-func (m *Groups) checkNoOffsets(ctx context.Context, id string) error {
+func (m *Groups) checkComplete(ctx context.Context, records *state.Group) error {
+	id := records.ID()
 	offsets, err := cluster.FetchGroup(ctx, m.coordinatorOf(id), id, cluster.IgnorePending)
 	if err != nil {
 		return explainGroup(err)
 	}
-	if len(offsets) > 0 { // its first commit may just have arrived
+	isMissing := func(o cluster.Offset) bool {
+		_, has := records.Offset(o.Topic, o.Partition)
+		return !has
+	}
+	if slices.ContainsFunc(offsets, isMissing) { // its first commit may just have arrived
 		return notYet{errors.New("its partition of " + txn.OffsetsTopic + " lacks its offsets: try again, or copy them with kcoord offsets import")}
 	}
 	return nil

@@ -59,6 +59,9 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 			return rep, errPending(txn)
 		}
 	}
+	if err := t.checkComplete(ctx, records); err != nil {
+		return rep, err
+	}
 	rep.Detail, err = t.checkTxnCommits(id, taken, seen.TxnCommits)
 	return rep, cmp.Or(obstacle, err)
 }
@@ -74,10 +77,8 @@ func (m *Groups) records(ctx context.Context, s *source, id string, described cl
 	if described.Type != cluster.ClassicGroup {
 		return nil, errNotAtBroker
 	}
-	if err := m.checkNoOffsets(ctx, id); err != nil {
-		return nil, err
-	}
-	return state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}}), nil
+	empty := state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}})
+	return empty, m.checkComplete(ctx, empty)
 }
 
 // checkRecords returns the group as kcoord would store it, and the obstacle to that.

@@ -9,10 +9,13 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
+// listTimeout limits a question to all brokers, because a client waits.
+const listTimeout = 500 * time.Millisecond
+
 // list returns the names that brokers without the internal topic list. Kafka has none then, so errors do not count. Other
 // implementations of its protocol keep their names elsewhere.
 func list(ctx context.Context, s cluster.Sender, kind entity.Kind, live []int32) map[string]bool {
-	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -45,7 +44,9 @@ type lookup struct {
 	cluster *cluster.Client
 	log     zerolog.Logger
 
-	hasTopic atomic.Bool // the brokers' internal topic exists or is not needed, or kcoord may not describe it
+	// Only the queue of any broker uses these two fields.
+	absentUntil time.Time // see confirmAbsence
+	hasTopic    bool      // the brokers' internal topic has existed or is not needed, or kcoord may not describe it
 
 	mu       sync.Mutex
 	queues   map[int32]*queue
@@ -209,20 +210,28 @@ func (l *lookup) take(q *queue) (batch []query) {
 // locate passes each query to the queue of its coordinator. It does not ask for coordinators while the brokers lack their
 // internal topic: they would try to create it, which takes time and may never succeed.
 func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error {
-	if !l.hasTopic.Load() {
+	if !l.hasTopic {
 		_, live, err := l.cluster.Topic(ctx, entity.Topic(l.kind))
 		switch {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			isAbsent, err := l.confirmAbsence(ctx, live)
+			if err != nil {
+				return err
+			}
+			if !isAbsent {
+				break
+			}
 			listed := list(ctx, l.cluster, l.kind, live)
-			l.hasTopic.Store(len(listed) > 0) // these brokers need no topic, and their lists may be long
+			l.hasTopic = len(listed) > 0 // these brokers need no topic, and their lists may be long
 			for _, one := range batch {
 				one.done <- cluster.Finding{Has: listed[one.id]}
 			}
 			return nil
 		case live == nil:
 			return err
+		default:
+			l.hasTopic = true
 		}
-		l.hasTopic.Store(true)
 	}
 	found, err := l.cluster.Locate(ctx, l.kind, ids)
 	if err != nil {
@@ -234,7 +243,6 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 		case err == nil && found[i].NodeID >= 0:
 			l.enqueue(found[i].NodeID, one)
 		case err == nil, errors.Is(err, kerr.CoordinatorNotAvailable):
-			l.hasTopic.Store(false) // the cluster may have been set up again
 			one.done <- cluster.Finding{Err: kerr.CoordinatorNotAvailable}
 		default:
 			one.done <- cluster.Finding{Err: err}

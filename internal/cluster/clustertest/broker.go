@@ -105,6 +105,8 @@ func (b *Broker) answer(req kmsg.Request) kmsg.Response {
 		return b.findCoordinator(req)
 	case *kmsg.DescribeConfigsRequest:
 		return b.describeConfigs(req)
+	case *kmsg.DescribeLogDirsRequest:
+		return b.describeLogDirs(req)
 	case *kmsg.DescribeProducersRequest:
 		return b.describeProducers(req)
 	case *kmsg.ListTransactionsRequest:
@@ -200,6 +202,20 @@ func (b *Broker) describeConfigs(req *kmsg.DescribeConfigsRequest) kmsg.Response
 		resp.Resources = append(resp.Resources, r)
 	}
 	return resp
+}
+
+// describeLogDirs shows only the first partition of each topic.
+func (b *Broker) describeLogDirs(req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+	var dir kmsg.DescribeLogDirsResponseDir
+	for _, asked := range req.Topics {
+		if b.topic(asked.Topic).Partitions > 0 {
+			dir.Topics = append(dir.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: asked.Topic, Partitions: make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 1)})
+		}
+	}
+	if code := b.Refusals[kmsg.DescribeLogDirs]; code != 0 {
+		return &kmsg.DescribeLogDirsResponse{ErrorCode: code}
+	}
+	return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}
 }
 
 // describeProducers shows only the error codes.
