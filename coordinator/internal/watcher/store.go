@@ -188,6 +188,9 @@ func (s *session) load(ctx context.Context) error {
 			case isGroup:
 				g := &group{id: string(id), isStored: true}
 				c.group(g)
+				if g.latest > now() { // sequence numbers come from the clock, so they would reverse events with equal times
+					g.latest++
+				}
 				g.isStale, s.groups[i][g.id] = true, g
 			case bytes.Equal(key, progressKey()):
 				c.progress(&s.progress)

@@ -19,7 +19,13 @@ type Choice struct {
 }
 
 func unclear(reason string, candidates []*Batch) Choice {
-	return Choice{Unclear: reason, Candidates: candidates[max(len(candidates)-maxCandidates, 0):]}
+	return Choice{Unclear: reason, Candidates: Candidates(candidates)}
+}
+
+// Candidates returns the latest batches among which an operator can choose.
+func Candidates(all []*Batch) []*Batch {
+	selected := filter(all, (*Batch).isSelected)
+	return selected[max(len(selected)-maxCandidates, 0):]
 }
 
 func filter(all []*Batch, keep func(*Batch) bool) []*Batch {

@@ -4,6 +4,11 @@
 // moves an offset back or deletes it is an exact event. Between two events an offset only grows. So a position from before
 // a time is never ahead of the true position at that time, and a consumer that starts there skips nothing.
 //
+// # Order
+//
+// The log gives the order of events (history.InOrder), so an undo finds the latest change whatever the clock did. Only times
+// can order samples, or the events of different groups or owners. A Clock knows where the log contradicts these times.
+//
 // # Hindsight
 //
 // A tool resets offsets with the same request with which a consumer commits. So the state machine only records unusual

@@ -15,8 +15,10 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 type LogStarts func(topics []string) map[Partition]history.Position
 
 // Judge gives the commits among the events their final kinds, verdicts, doubts and standings. It removes those that no undo offers.
-// The argument current is a sample of the group's offsets now. Judge calls starts at most once.
+// The argument current is a sample of the group's offsets now. Judge calls starts at most once. The result has the
+// order of the log.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
+	events = history.InOrder(events)
 	moves, tracks := make([][]move, len(events)), map[Partition]track{}
 	for i := range events {
 		if e := &events[i]; e.Kind != history.Progress {

@@ -31,6 +31,7 @@ func IdentityOf(then, now [16]byte) Identity {
 // Brokers before Kafka 4.2 store no topic ids. But a coordinator deletes the offsets of a deleted topic, so the topic stays
 // the same while the partition has an offset without interruption.
 func Identities(events []history.Event, targets map[Partition]Target, current map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]Identity {
+	events = withRisingTimes(events)
 	var lostUntil time.Time
 	for _, e := range events {
 		if e.EndsLostTime() {

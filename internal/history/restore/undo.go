@@ -84,7 +84,7 @@ func oldestCoversAll(all []*change, open []int, current map[Partition]int64) boo
 		}
 	}
 	for _, i := range open[:len(open)-1] {
-		if all[i].Doubt != history.Possible || all[i].At.Sub(oldest.At) >= maxIncident {
+		if all[i].Doubt != history.Possible || all[i].At.Sub(oldest.At).Abs() >= maxIncident {
 			return false
 		}
 		for p, m := range all[i].moves {
@@ -128,7 +128,7 @@ func candidates(all []*change, chosen []int) (r Result) {
 func reverseOne(all []*change, i int, current map[Partition]int64) Result {
 	r := all[i].reverse(current)
 	if i+1 < len(all) {
-		if other := all[i+1]; other.Doubt != history.Possible && all[i].first().Sub(other.At) <= maxStagger && !other.touchesAny(all[i].moves) &&
+		if other := all[i+1]; other.Doubt != history.Possible && all[i].first().Sub(other.At).Abs() <= maxStagger && !other.touchesAny(all[i].moves) &&
 			len(other.reverse(current).Targets) > 0 && !other.onlyCreates() {
 			r.Nearby = other.event()
 		}
@@ -220,7 +220,7 @@ func (c *change) includes(e *change) bool {
 	bothAre := func(kinds ...history.Kind) bool {
 		return slices.Contains(kinds, c.Kind) && slices.Contains(kinds, e.Kind)
 	}
-	switch pause := c.first().Sub(e.At); {
+	switch pause := c.first().Sub(e.At).Abs(); {
 	case bothAre(history.Jump):
 		return pause <= maxStagger && (c.Doubt == e.Doubt || (c.Verdict != history.MuchFurther && e.Verdict != history.MuchFurther))
 	case pause > maxPause, c.Verdict == history.PastDeleted, e.Verdict == history.PastDeleted:

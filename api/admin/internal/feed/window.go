@@ -186,6 +186,7 @@ func (w *window) read(ctx context.Context, id string, q Query, logs inspect.LogR
 	asked := history.Query{Since: q.Since, Until: q.Until, Last: maxRebalances}
 	asked.Kinds = history.KindsOf(history.OffsetChanges, history.Moves, history.LostTimes, history.MemberEvents)
 	events, warnings, err := inspect.Of(w.node).Events(ctx, logs, id, asked)
+	slices.SortStableFunc(events, func(a, b history.Event) int { return a.At.Compare(b.At) })
 	r := reading{at: time.Now(), runs: runsOf(id, events)}
 	r.hasCommit = slices.ContainsFunc(events, func(e history.Event) bool { return e.IsCommit })
 	switch {

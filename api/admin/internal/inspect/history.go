@@ -74,9 +74,7 @@ func (in *Inspector) Events(ctx context.Context, topics LogRanges, id string, q 
 		return events, warnings, err
 	}
 	others, err := ReadHistory(ctx, in.Node(), id, q)
-	events = append(others, events...)
-	slices.SortStableFunc(events, func(a, b history.Event) int { return a.At.Compare(b.At) })
-	return events, warnings, err
+	return history.InOrder(append(others, events...)), warnings, err
 }
 
 // JudgedEvents returns all events that concern the offsets of a group, except its samples. If they are too many, it prefers those

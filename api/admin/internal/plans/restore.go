@@ -27,6 +27,7 @@ type restoreFacts struct {
 	Warnings  []string
 	// IsWatching means that the history covers the groups of the broker.
 	IsWatching bool
+	isRecorded bool // the history follows the group now
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
 	// Topics returns those of the topics that exist.
@@ -39,6 +40,7 @@ type restorePlanner struct {
 	wanted  inspect.Selection // empty: all
 	current map[entity.TopicPartition]*cluster.Offset
 	topics  map[string]restoreTopic // known once the targets are chosen
+	clock   restore.Clock
 	result  *RestorePlan
 
 	risks       []risk
@@ -49,6 +51,8 @@ type restorePlanner struct {
 func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, isForced: req.Force, current: map[entity.TopicPartition]*cluster.Offset{}}
 	p.isOneOfMany = req.isOneOfMany
+	p.clock.Now = latestValidTime()
+	p.clock.Add(f.Events)
 	p.result = &RestorePlan{Plan: Plan{Group: p.group}, Warnings: f.Warnings}
 	offsets := map[entity.TopicPartition]int64{}
 	for _, o := range f.Committed {
@@ -78,6 +82,9 @@ func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if req.Moment == BeforeLatestChange || req.Moment == BeforeDeletion {
+		p.checkIsLatest(&r.Reverses)
 	}
 	if r.Reverses.Kind != 0 {
 		p.result.Reverses = r.Reverses
@@ -236,15 +243,16 @@ func (p *restorePlanner) deleted(offsets map[entity.TopicPartition]int64) (resto
 	return r, nil
 }
 
-// maxClockSkew is how far the caller's clock may be ahead.
-const maxClockSkew = time.Second
-
 func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int64) (restore.Result, error) {
+	p.Events = p.clock.Timeline(p.Events)
 	r := restore.At(p.Events, at, offsets)
 	isUnwanted := func(tp entity.TopicPartition) bool { return !p.wanted.Has(tp.Topic, tp.Number) }
 	maps.DeleteFunc(r.Targets, func(tp entity.TopicPartition, _ restore.Target) bool { return isUnwanted(tp) })
 	unknown := slices.DeleteFunc(r.Unknown, isUnwanted)
 	hole, isInHole := p.holeAt(at)
+	if !isInHole {
+		hole, isInHole = p.disorderAt(at, r.Targets)
+	}
 	switch now := time.Now(); {
 	case at.After(now.Add(maxClockSkew)):
 		return r, status.Errorf(codes.InvalidArgument, "%s is in the future: it is %s now, and times without a zone are in UTC", inspect.FormatEventTime(at), inspect.FormatEventTime(now))
@@ -286,7 +294,7 @@ func (p *restorePlanner) withUnknownMetadata(targets map[entity.TopicPartition]r
 		}
 	}
 	for tp, t := range targets {
-		usesMetadata := used[tp.Topic][tp.Number] || p.current[tp] != nil && p.current[tp].Metadata != ""
+		usesMetadata := used[tp.Topic][tp.Number] || (p.current[tp] != nil && p.current[tp].Metadata != "")
 		if usesMetadata && (t.IsSample || t.Committed.After(at)) {
 			found = append(found, tp)
 		}

@@ -99,6 +99,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	if g.IsMissing() && req.MayAskBroker && len(f.Events) > 0 && !g.IsAtBroker {
 		g.IsAtBroker = hasEndedAtBroker(f.Events)
 	}
+	f.isRecorded = !f.IsOff && (f.IsWatching || !g.IsAtBroker)
 	if g.IsAtBroker && !req.isOneOfMany {
 		f.Warnings = append(f.Warnings, inspect.SampledWarning(n)...)
 	}
@@ -161,8 +162,7 @@ func (pl *Planner) addSharedHistory(id string, f *restoreFacts) error {
 	if err != nil {
 		return err
 	}
-	f.Events = append(pauses, f.Events...)
-	slices.SortStableFunc(f.Events, func(a, b history.Event) int { return a.At.Compare(b.At) })
+	f.Events = history.InOrder(append(pauses, f.Events...))
 	f.StreamsTopics, err = n.StreamsTopics(id)
 	for topic := range f.StreamsTopics {
 		if hasLongerGroup(n, id, topic) {

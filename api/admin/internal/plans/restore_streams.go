@@ -33,6 +33,7 @@ func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]res
 	for _, t := range p.StreamsTopics {
 		wasKnown = wasKnown || t.SeenAt.Before(since)
 	}
+	wasKnown = wasKnown && !p.clock.MayBeTooLate(since)
 	switch {
 	case deleted != nil:
 		names := table.List(deleted, len(deleted), 5, func(name string) string { return name })

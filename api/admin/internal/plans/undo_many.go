@@ -28,7 +28,7 @@ type chosenChanges struct {
 // chooseChanges decides which changes an undo means. It also reads the groups that are not selected, because a batch would have
 // pauses without them.
 func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (map[string]chosenChanges, error) {
-	changes, gapEnds, err := pl.readChanges(ctx, req, ids, report)
+	h, err := pl.readChanges(ctx, req, ids, report)
 	if err != nil {
 		return nil, err
 	}
@@ -36,13 +36,22 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	var when string
 	switch {
 	case !req.Since.IsZero():
-		choice, when = restore.ChooseBetween(changes, req.Since, req.Until), " in that time"
+		choice, when = restore.ChooseBetween(slices.Clone(h.changes), req.Since, req.Until), " in that time"
 	case req.Each.Moment == BeforeChange:
-		choice, when = restore.ChooseAt(restore.Batches(changes), req.Each.Time), " at exactly "+inspect.FormatEventTime(req.Each.Time)
+		choice, when = restore.ChooseAt(restore.Batches(h.changes), req.Each.Time), " at exactly "+inspect.FormatEventTime(req.Each.Time)
 	default:
-		choice = restore.ChooseLatest(restore.Batches(changes))
+		choice = restore.ChooseLatest(restore.Batches(h.changes))
 	}
-	if err := report(Report{Reverses: choice.Batches, Candidates: choice.Candidates, Warnings: choiceWarnings(req, choice)}); err != nil {
+	warnings := choiceWarnings(req, choice)
+	if h.restsOnWrongTimes(req, choice) {
+		const cause = clockWentBack + "the order of the changes"
+		if !req.Each.Force {
+			refusal := status.Error(codes.FailedPrecondition, cause+": choose one row with --event TIME; to go by the times anyway, add --force")
+			return nil, cmp.Or(report(Report{Candidates: restore.Candidates(restore.Batches(h.changes))}), refusal)
+		}
+		warnings = append(warnings, cause)
+	}
+	if err := report(Report{Reverses: choice.Batches, Candidates: choice.Candidates, Warnings: warnings}); err != nil {
 		return nil, err
 	}
 	switch {
@@ -61,34 +70,48 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 			}
 		}
 	}
-	return chosen, report(Report{Warnings: slices.Concat(pl.warnOfUnnoticed(req, choice.Batches, chosen), warnOfGaps(gapEnds, choice.Batches[0], chosen))})
+	return chosen, report(Report{Warnings: slices.Concat(pl.warnOfUnnoticed(req, choice.Batches, chosen), warnOfGaps(h.gapEnds, choice.Batches[0], chosen))})
 }
 
-// readChanges also returns the end of the latest gap in the history of each selected group that has one.
-func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (all []restore.GroupChange, gapEnds map[string]time.Time, _ error) {
+// manyHistories is the summary of the histories of all groups.
+type manyHistories struct {
+	changes []restore.GroupChange
+	gapEnds map[string]time.Time // the end of the latest gap of each selected group that has one
+	clock   restore.Clock
+}
+
+func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
 	var mu sync.Mutex
-	gapEnds = map[string]time.Time{}
+	h := &manyHistories{gapEnds: map[string]time.Time{}}
 	progress := Report{Step: "reading the history", Total: len(ids)}
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
 			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // the plans have the warnings
 			isSelected := req.selects(id)
-			for _, e := range events {
-				if isSelected && e.EndsLostTime() {
-					mu.Lock()
-					gapEnds[id] = e.At
-					mu.Unlock()
-				}
+			if isSelected {
+				mu.Lock()
+				defer mu.Unlock()
+				h.addTimes(id, events)
 			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), err
 		})
 		progress.Done += len(some)
 		if err := cmp.Or(err, report(progress)); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		all = append(all, slices.Concat(changes...)...)
+		h.changes = append(h.changes, slices.Concat(changes...)...)
 	}
-	return all, gapEnds, nil
+	return h, nil
+}
+
+func (h *manyHistories) addTimes(id string, events []history.Event) {
+	h.clock.Now = latestValidTime()
+	h.clock.Add(events)
+	for _, e := range events {
+		if e.EndsLostTime() && e.At.After(h.gapEnds[id]) {
+			h.gapEnds[id] = e.At
+		}
+	}
 }
 
 // undoChosen finds the targets for one of many groups.

@@ -1,0 +1,90 @@
+package history
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+func TestUndoAfterTheClockWentBack(t *testing.T) {
+	for name, isWatching := range map[string]bool{"coordinated": false, "watched": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(isWatching)
+			w.run(t, time.Hour, func() {
+				w.consume(60, "a", "b")
+				w.reset(60, 10, "a", "b")
+			})
+			w.run(t, time.Minute, func() {
+				began := time.Now()
+				w.expect(undo(), "a=60")
+				w.expect(restoreTo(began), wrongClock)
+				w.consume(20, "a", "b")
+				w.reset(20, 0, "a", "b")
+				w.expect(undo(), "a=20")
+				w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, wrongClock)
+				w.expectMany(&adminpb.PlanRestoresRequest{Each: undo(), SinceMs: began.UnixMilli()}, wrongClock)
+
+				// The page and the list show the last event as the latest one.
+				req := eventsRequest()
+				req.Group, req.Limit = "a", 1
+				if last := must(w.api.ListGroupEvents(w.t.Context(), req)).GetEvents()[0]; last.GetChanges()[0].GetBefore() != 20 {
+					w.t.Errorf("the last event is %v", last)
+				}
+			})
+		})
+	}
+}
+
+func TestPlansAfterTheClockHasCaughtUp(t *testing.T) {
+	w := newWorld(false)
+	w.run(t, time.Hour, func() {
+		w.consume(60, "a", "b")
+		w.reset(60, 10, "a", "b")
+		advance(time.Minute) // for a sample
+	})
+	var beforeReset, reset time.Time
+	w.run(t, time.Minute, func() {
+		w.consume(20, "a", "b")
+		beforeReset, reset = time.Now().Add(-time.Millisecond), time.Now()
+		w.reset(20, 0, "a", "b")
+		w.expect(restoreTo(beforeReset), "a=20")
+	})
+	w.run(t, 3*time.Hour, func() {
+		w.expect(undo(), "a=20")
+		w.expect(restoreTo(beforeReset), wrongClock)
+		w.expect(forced(restoreTo(beforeReset)), "a=20")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, wrongClock)
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo(), SinceMs: beforeReset.UnixMilli()}, wrongClock)
+		chosen := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: reset.UnixMilli()}}
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: chosen}, "a=20 b=20")
+
+		w.reset(0, 5, "a", "b")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=0 b=0")
+	})
+}
+
+// The sample of the offset 60 has a later time than the reset that has followed it.
+func TestOutdatedSample(t *testing.T) {
+	w := newWorld(false)
+	w.run(t, 0, func() {
+		w.consume(60, "a")
+		advance(time.Minute)
+	})
+	w.run(t, 20*time.Second, func() { w.reset(60, 10, "a") })
+	w.run(t, 3*time.Hour, func() { w.expect(restoreTo(time.Now()), wrongClock) })
+}
+
+func TestRestoreOfTheLatestDeletion(t *testing.T) {
+	w := newWorld(false)
+	deleteAt := func(offset int64) {
+		w.commit("a", offset)
+		must(w.api.DeleteGroup(w.t.Context(), &adminpb.DeleteGroupRequest{Group: "a"}))
+	}
+	w.run(t, time.Hour, func() { deleteAt(60) })
+	w.run(t, 0, func() {
+		deleteAt(20)
+		// This node knows no topic ids, so the plan needs force.
+		w.expect(forced(&adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}}), "a=20")
+	})
+}

@@ -1,0 +1,63 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Place is the place of a stored event in its shard's log. It comes from the Key.
+type Place struct {
+	At       time.Time // earlier than Event.At if the event was repeated
+	Sequence uint64
+}
+
+// IsOrdered reports whether the log gives the order of the event. That holds for those that a state machine has written.
+// The watcher orders its events by their times instead, which it keeps from going back.
+func (e *Event) IsOrdered() bool {
+	onlyHasStarts := len(e.Starts) > 0 && len(e.Changes) == 0
+	return !e.Place.At.IsZero() && e.Source == Coordinated && e.Kind != Restored && !onlyHasStarts
+}
+
+// OrderedTimes returns a time for each event of a group that agrees with the log. That is Event.At, unless the clock has
+// gone back since. Then it is the earliest time of a later event.
+func OrderedTimes(events []Event) []time.Time {
+	times := make([]time.Time, len(events))
+	var ordered []int
+	for i := range events {
+		times[i] = events[i].At
+		if events[i].IsOrdered() {
+			ordered = append(ordered, i)
+		}
+	}
+	slices.SortStableFunc(ordered, func(a, b int) int { return cmp.Compare(events[a].Place.Sequence, events[b].Place.Sequence) })
+	var next time.Time
+	for _, i := range slices.Backward(ordered) {
+		if at := events[i].Place.At; next.IsZero() || !at.After(next) {
+			next = at
+		} else {
+			times[i] = next
+		}
+	}
+	return times
+}
+
+// InOrder returns the events of a group, oldest first. If their times contradict the log, the log decides.
+func InOrder(events []Event) []Event {
+	times, indexes := OrderedTimes(events), make([]int, len(events))
+	for i := range indexes {
+		indexes[i] = i
+	}
+	compare := func(a, b int) int {
+		return cmp.Or(times[a].Compare(times[b]), cmp.Compare(events[a].Place.Sequence, events[b].Place.Sequence))
+	}
+	if slices.IsSortedFunc(indexes, compare) {
+		return events
+	}
+	slices.SortStableFunc(indexes, compare)
+	sorted := make([]Event, len(events))
+	for to, from := range indexes {
+		sorted[to] = events[from]
+	}
+	return sorted
+}
