@@ -126,6 +126,18 @@ func TestGroupOfTheBroker(t *testing.T) {
 	})
 }
 
+// The events come in the order of the log, and the clock has gone back between them.
+func TestBannerOfALossAtTheBrokers(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["PlanRestore"] = plan
+		h.answers["ListGroupEvents"] = events(
+			&pb.GroupEvent{AtMs: ago(time.Minute), Kind: "rewind"},
+			&pb.GroupEvent{AtMs: ago(2 * time.Minute), Kind: "reset", Source: new("log"), Detail: "__consumer_offsets has no record of this change"},
+		)
+		h.get("/group?id=a").expect(200, "Offsets were reset 2 min ago", "!an unknown client")
+	})
+}
+
 func TestGroupTotals(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{State: "Stable", Offsets: []*pb.PartitionOffset{
