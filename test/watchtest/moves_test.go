@@ -127,7 +127,9 @@ func TestBackup(t *testing.T) {
 	rig.MustRun(t, "backup", "restore", backup, "--data", n.Data())
 	n.Start()
 	g.expectChanges(n, "reset 100>20", "reset 20>10")
-	out := run(t, n, "offsets", "undo", "--pattern", g.id, "--pattern", own.id, "--since", savedAt, "--dry-run")
+	undo := []string{"offsets", "undo", "--pattern", g.id, "--pattern", own.id, "--since", savedAt, "--dry-run"}
+	rig.Expect(t, refusal(t, n, undo...), "the plan leaves out 1 group")
+	out := run(t, n, append(undo, "--force")...)
 	rig.Expect(t, out, `some groups has a gap .*"`+own.id)
 	g.undoLatest(n, 20)
 	own.expectChanges(n, "reset 100>20"+byTool, "restored")

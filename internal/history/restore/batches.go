@@ -119,6 +119,11 @@ func (b *Batch) Groups() (ids []string) {
 // IsExact reports whether the changes are known to belong together.
 func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
 
+// IsComplete reports whether the batch has all groups that its command has tried to change.
+func (b *Batch) IsComplete() bool {
+	return b.IsExact() && len(b.groups) >= int(b.Changes[0].By.Command.Groups)
+}
+
 // IsForMany reports whether the batch was meant for several groups, even if it has changed only one.
 func (b *Batch) IsForMany() bool { return len(b.groups) > 1 || b.Changes[0].By.Command.Groups > 1 }
 

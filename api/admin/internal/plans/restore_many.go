@@ -73,6 +73,8 @@ func (pl *Planner) PlanMany(ctx context.Context, req *RestoreMany, report func(R
 			return err
 		}
 		ids = slices.Sorted(maps.Keys(chosen))
+	} else if err := pl.reportUnknown(ctx, req, ids, report); err != nil {
+		return err
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return !req.selects(id) })
 	return pl.planEach(ctx, req, ids, chosen, report)

@@ -59,8 +59,8 @@ func TestRisks(t *testing.T) {
 		"a deleted changelog":          {events: events{reset}, internal: internal{"g-a-changelog": {}}, plan: "300/", risk: "deleted (g-a-changelog)"},
 		"a new changelog":              {events: events{reset}, internal: internal{"g-new-changelog": {FormerGoneAt: second(61)}}, plan: "300/", risk: "deleted (g-new-changelog)"},
 		"an intact changelog":          {events: events{reset}, internal: internal{"g-new-changelog": {}, "g-a-changelog": {GoneAt: second(9)}}, plan: "300/"},
-		"a changelog seen too late":    {events: events{reset}, internal: internal{"g-new-changelog": {SeenAt: second(70)}}, plan: "300/", warning: "cannot tell whether changelog"},
-		"only the metadata of Streams": {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, plan: "300/AgAAAYAAAAAA", warning: "cannot tell whether changelog"},
+		"a changelog seen too late":    {events: events{reset}, internal: internal{"g-new-changelog": {SeenAt: second(70)}}, plan: "300/", risk: "cannot tell whether changelog"},
+		"only the metadata of Streams": {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, plan: "300/AgAAAYAAAAAA", risk: "cannot tell whether changelog"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			topic := restoreTopic{ID: [16]byte{1}, Partitions: 1, Logs: map[int32]lag.Range{0: {Start: 10, End: 1000}}}

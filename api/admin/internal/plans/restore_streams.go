@@ -42,8 +42,10 @@ func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]res
 			advice: "if the topics belong to this group, let it read its input from the start, which computes the state again",
 		})
 	case !wasKnown && (len(internal) > 0 || p.hasStreamsMetadata()):
-		p.warn("the group seems to be a Streams application, and kcoord cannot tell whether changelog topics were deleted since it had these offsets: " +
-			"after kafka-streams-application-reset, it would go on with empty state stores")
+		p.risks = append(p.risks, risk{
+			cause:  fmt.Sprintf("group %q seems to be a Streams application, and kcoord cannot tell whether changelog topics were deleted since it had these offsets", p.group),
+			advice: "after kafka-streams-application-reset, let it read its input from the start, or it would go on with empty state stores",
+		})
 	}
 	return nil
 }

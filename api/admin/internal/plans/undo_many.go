@@ -70,7 +70,11 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 			}
 		}
 	}
-	return chosen, report(Report{Warnings: slices.Concat(pl.warnOfUnnoticed(req, choice.Batches, chosen), warnOfGaps(h.gapEnds, choice.Batches[0], chosen))})
+	omitted, warnings, err := pl.omittedByUndo(ctx, req, h, choice, func(id string) bool { return req.selects(id) && chosen[id].times == nil })
+	if err != nil {
+		return nil, err
+	}
+	return chosen, cmp.Or(report(Report{Warnings: warnings}), reportOmissions(req, omitted, report))
 }
 
 // manyHistories is the summary of the histories of all groups.
@@ -81,6 +85,10 @@ type manyHistories struct {
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
+	pauses, err := pl.Inspector.Node().HistoryPauses()
+	if err != nil {
+		return nil, inspect.HistoryStatus(ctx, err)
+	}
 	var mu sync.Mutex
 	h := &manyHistories{gapEnds: map[string]time.Time{}}
 	progress := Report{Step: "reading the history", Total: len(ids)}
@@ -91,7 +99,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 			if isSelected {
 				mu.Lock()
 				defer mu.Unlock()
-				h.addTimes(id, events)
+				h.addTimes(id, slices.Concat(pauses, events), req.Until)
 			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), err
 		})
@@ -104,11 +112,13 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	return h, nil
 }
 
-func (h *manyHistories) addTimes(id string, events []history.Event) {
+// addTimes ignores the gaps that begin after the time until, which may be zero.
+func (h *manyHistories) addTimes(id string, events []history.Event, until time.Time) {
 	h.clock.Now = latestValidTime()
 	h.clock.Add(events)
 	for _, e := range events {
-		if e.EndsLostTime() && e.At.After(h.gapEnds[id]) {
+		isLater := !until.IsZero() && e.Since.After(until)
+		if e.EndsLostTime() && !isLater && e.At.After(h.gapEnds[id]) {
 			h.gapEnds[id] = e.At
 		}
 	}

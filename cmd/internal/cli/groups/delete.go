@@ -40,6 +40,9 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err := a.Print(resp, t, ""); err != nil {
 		return err
 	}
+	if err := warnOfHistory(ctx, a, resp.GetGroups()); err != nil {
+		return err
+	}
 	if !d.Yes {
 		if err := checkDeletable(resp.GetGroups()); err != nil {
 			return err
@@ -49,6 +52,21 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return err
 	}
 	return d.delete(ctx, a)
+}
+
+// warnOfHistory warns if the history of the broker's groups is not exact, because a restore depends on it.
+func warnOfHistory(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.DescribedGroup) error {
+	i := slices.IndexFunc(groups, func(g *adminpb.DescribedGroup) bool { return g.GetAtBroker() && g.GetErrorCode() == 0 })
+	if i < 0 {
+		return nil
+	}
+	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: groups[i].GetGroup(), Kinds: []string{"progress"}, Limit: 1})
+		if isExact := err == nil && len(resp.GetWarnings()) == 0; !isExact { // the deletion has its own checks
+			cli.PrintWarnings([]string{"a restore may be incomplete: unless kcoord reads __consumer_offsets, it cannot save offsets that an ACL hides from its account"})
+		}
+		return nil
+	})
 }
 
 // groupsPerCall keeps a response below the admin API's limit, even if the groups fill a disk.

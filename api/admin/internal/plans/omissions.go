@@ -1,0 +1,146 @@
+package plans
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// An omission is a selected group that gets no plan, although the accident may have changed it. A warning gives the reason.
+// Scripts read no warnings, so each such group also gets a refusal, unless the request is forced.
+
+var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to accept that, add --force")
+
+// reportOmissions refuses each group once.
+func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) error {
+	if req.Each.Force || len(ids) == 0 {
+		return nil
+	}
+	var r Report
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		r.Groups = append(r.Groups, GroupPlan{Group: id, Refusal: errOmitted})
+	}
+	return report(r)
+}
+
+// reportUnknown reports the omissions of a restore to a time. Each of the sorted known groups gets its own result.
+func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []string, report func(Report) error) error {
+	ids, err := pl.unwatchedGroups(ctx, req)
+	if err != nil {
+		return err
+	}
+	isKnown := func(id string) bool {
+		_, has := slices.BinarySearch(known, id)
+		return has
+	}
+	return reportOmissions(req, slices.DeleteFunc(ids, isKnown), report)
+}
+
+// omittedByUndo returns the omissions of an undo, and the warnings that choiceWarnings and knownGroups do not give.
+func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyHistories, c restore.Choice, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
+	since := req.Since
+	if since.IsZero() {
+		since = c.Batches[0].First()
+	}
+	for id, end := range h.gapEnds {
+		if isLeftOut(id) && end.After(since) {
+			ids = append(ids, id)
+		}
+	}
+	if ids != nil {
+		slices.Sort(ids)
+		warnings = append(warnings, fmt.Sprintf("the history of some groups has a gap (%s), so the plan may lack their changes: %s", groupNames(ids), compareAdvice(since)))
+	}
+	if req.Since.IsZero() && c.Batches[0].IsComplete() {
+		return nil, warnings, nil
+	}
+	for _, b := range c.Nearby {
+		ids = append(ids, b.Groups()...)
+	}
+	unnoticed, more, err := pl.unnoticedGroups(ctx, req, c.Batches, isLeftOut)
+	if err != nil {
+		return nil, nil, err
+	}
+	unwatched, err := pl.unwatchedGroups(ctx, req)
+	ids = slices.DeleteFunc(slices.Concat(ids, unnoticed, unwatched), func(id string) bool { return !isLeftOut(id) })
+	return ids, append(warnings, more...), err
+}
+
+// compareAdvice has the command that shows the offsets just before a time.
+func compareAdvice(at time.Time) string {
+	return fmt.Sprintf("compare it with `%s`", shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(at.Add(-time.Second))))
+}
+
+// unwatchedGroups returns the selected groups of the broker, if kcoord keeps no history of them.
+func (pl *Planner) unwatchedGroups(ctx context.Context, req *RestoreMany) (ids []string, _ error) {
+	if req.Each.Force || inspect.IsWatching(pl.Inspector.Node()) {
+		return nil, nil
+	}
+	list, _ := pl.Inspector.ListAtBroker(ctx, inspect.GroupFilter{}, false)
+	if list.Err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "the plan may lack groups of the broker, which kcoord cannot list: %v; to go on anyway, add --force", list.Err)
+	}
+	for _, g := range list.Groups {
+		if req.selects(g.ID) {
+			ids = append(ids, g.ID)
+		}
+	}
+	return ids, nil
+}
+
+// unnoticedGroups returns the groups of the broker that another tool may have reset. Kafka's log names no senders, so a short step
+// forward in a group without members may have no event. A group whose latest commit is older was not reset.
+func (pl *Planner) unnoticedGroups(ctx context.Context, req *RestoreMany, batches []*restore.Batch, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
+	resets := slices.DeleteFunc(slices.Clone(batches), func(b *restore.Batch) bool { return b.IsExact() || !b.Changes[0].IsCommit })
+	n := pl.Inspector.Node()
+	if len(resets) == 0 || !inspect.IsWatching(n) {
+		return nil, nil, nil
+	}
+	before := resets[0].First()
+	var wentOn []string
+	isSelected := func(o lag.Offset) bool { return req.Each.Partitions.Has(o.Topic, o.Partition) }
+	visit := func(g lag.Scanned) {
+		switch {
+		case !isLeftOut(g.ID), g.Members > 0, !slices.ContainsFunc(g.Offsets, isSelected):
+		case slices.ContainsFunc(resets, func(b *restore.Batch) bool { return b.IsAround(g.Committed) }):
+			ids = append(ids, g.ID)
+			if g.Committed.Before(before) {
+				before = g.Committed
+			}
+		case g.Committed.After(resets[0].First()) && g.Committed.After(g.Rebalanced):
+			wentOn = append(wentOn, g.ID)
+		}
+	}
+	for shard := range int(n.Partitions()) {
+		if err := n.Watcher().Scan(shard, visit); err != nil {
+			return nil, nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes, so try again later: %v", err)
+		}
+	}
+	var examples string
+	if len(ids) > 0 {
+		slices.Sort(ids)
+		examples = fmt.Sprintf(" (these committed at the same time: %s)", groupNames(ids))
+	}
+	for _, id := range wentOn {
+		events, err := inspect.ReadHistory(ctx, n, id, history.Query{Kinds: restore.Evidence})
+		if err != nil {
+			return nil, nil, err
+		}
+		if !restore.IsNewer(events, resets[len(resets)-1].Last()) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, []string{fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress%s: %s", examples, compareAdvice(before))}, nil
+}
