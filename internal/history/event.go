@@ -33,7 +33,7 @@ type Event struct {
 	// Starts has log starts that an earlier commit has passed. Such an event has the kind Committed, and no changes.
 	// restore.Judge moves them to the Jump.
 	Starts []LogStart
-	// Place is set by a read of the history. It is zero for a sample.
+	// Place is set by a read of the history. See SetPlace.
 	Place Place
 	// Verdict, Doubt and Standing are never stored. They are results of restore.Judge.
 	Verdict  Verdict

@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -12,11 +13,23 @@ type Place struct {
 	Sequence uint64
 }
 
-// IsOrdered reports whether the log gives the order of the event. That holds for those that a state machine has written.
-// The watcher orders its events by their times instead, which it keeps from going back.
-func (e *Event) IsOrdered() bool {
-	onlyHasStarts := len(e.Starts) > 0 && len(e.Changes) == 0
-	return !e.Place.At.IsZero() && e.Source == Coordinated && e.Kind != Restored && !onlyHasStarts
+// SetPlace gives a stored event its Place, if a state machine has written it. Other keys have sequence numbers that say nothing
+// about the log. The watcher orders its events by their times instead, which it keeps from going back.
+func (e *Event) SetPlace(at time.Time, sequence uint64) {
+	if e.Source == Coordinated && e.Kind != Restored && len(e.Starts) == 0 {
+		e.Place = Place{at.UTC(), sequence}
+	}
+}
+
+// IsOrdered reports whether the log gives the order of the event.
+func (e *Event) IsOrdered() bool { return !e.Place.At.IsZero() }
+
+// rank orders events with equal times: samples come first, and the broker's events last.
+func (e *Event) rank() uint64 {
+	if e.Source != Coordinated {
+		return math.MaxUint64
+	}
+	return e.Place.Sequence
 }
 
 // OrderedTimes returns a time for each event of a group that agrees with the log. That is Event.At, unless the clock has
@@ -49,7 +62,7 @@ func InOrder(events []Event) []Event {
 		indexes[i] = i
 	}
 	compare := func(a, b int) int {
-		return cmp.Or(times[a].Compare(times[b]), cmp.Compare(events[a].Place.Sequence, events[b].Place.Sequence))
+		return cmp.Or(times[a].Compare(times[b]), cmp.Compare(events[a].rank(), events[b].rank()))
 	}
 	if slices.IsSortedFunc(indexes, compare) {
 		return events

@@ -131,16 +131,18 @@ func (r *reading) result() []history.Event {
 
 // exactEvents decodes the newest records first, until the older ones cannot be part of the result.
 func (r *reading) exactEvents() []history.Event {
-	var found []history.Event
+	type numbered struct {
+		history.Event
+		sequence uint64
+	}
+	var found []numbered
 	changes := 0
 	// cut sorts the events, newest first, and drops those that exceed a limit.
 	cut := func() {
-		slices.SortFunc(found, func(a, b history.Event) int {
-			return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.Place.Sequence, a.Place.Sequence))
-		})
+		slices.SortFunc(found, func(a, b numbered) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.sequence, a.sequence)) })
 		// Commits are many and minor, so they take at most half of a full result.
 		if room := maxChanges / 2; changes > maxChanges {
-			found = slices.DeleteFunc(found, func(e history.Event) bool {
+			found = slices.DeleteFunc(found, func(e numbered) bool {
 				if e.Kind != history.Committed {
 					return false
 				}
@@ -169,8 +171,8 @@ func (r *reading) exactEvents() []history.Event {
 		stored = records[i].appendEvents(stored[:0])
 		for _, s := range stored {
 			if e, ok := history.DecodeEvent(s.value); ok && asked.HasKind(e.Kind) && asked.Overlaps(e.At, e.At) && isWanted(e.At) {
-				e.Place = history.Place{At: time.UnixMilli(s.at), Sequence: s.sequence}
-				found, changes = append(found, e), changes+changesPerEvent+len(e.Changes)
+				e.SetPlace(time.UnixMilli(s.at), s.sequence)
+				found, changes = append(found, numbered{e, s.sequence}), changes+changesPerEvent+len(e.Changes)
 			}
 		}
 		if changes > maxChanges+maxChanges/4 || r.Last > 0 && len(found) > 2*r.Last {
@@ -178,8 +180,11 @@ func (r *reading) exactEvents() []history.Event {
 		}
 	}
 	cut()
-	slices.Reverse(found)
-	return found
+	events := make([]history.Event, len(found))
+	for i := range found {
+		events[len(found)-1-i] = found[i].Event
+	}
+	return events
 }
 
 // progress returns the samples. If they are too many, it thins them evenly and keeps the latest one.

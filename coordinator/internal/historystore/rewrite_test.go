@@ -44,6 +44,7 @@ func drawHistory(t *rapid.T) (records []record, events []history.Event, now time
 		events = append(events, e)
 		if e.Kind != history.Progress {
 			r, w := journal.Add(testName, e)
+			events[len(events)-1].Place = history.Place{At: now, Sequence: w.Sequence}
 			records = append(records, record{w.Key, r.Value})
 			continue
 		}
