@@ -38,7 +38,8 @@ func TestPanicUnderLock(t *testing.T) {
 func TestPanicFailsOneDescription(t *testing.T) {
 	panicstest.Expect(t, 1, 0)
 	var d description
-	if d.ask(t.Context(), lister{}); !errors.Is(d.err, panics.ErrRecovered) {
+	d.ask(t.Context(), lister{})
+	if !errors.Is(d.err, panics.ErrRecovered) {
 		t.Errorf("got %v", d.err)
 	}
 }
