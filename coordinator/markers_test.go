@@ -74,6 +74,19 @@ func TestNextTransactionWaitsForMissingMarker(t *testing.T) {
 			w.fatalf("code %d, and the new topic has the markers %v", p.code, w.partitions[0].producers)
 		}
 	})
+	inWorld(t, "an abort without records has a marker in flight", func(w *world) {
+		p := w.client("p", 1)
+		p.add(0)
+		w.delayMarkers(0)
+		p.end(false)
+		w.hide(0)
+		w.wait(2 * time.Second)
+		w.settle()
+		next := p.write(0)
+		w.deliverLate()
+		p.end(true)
+		w.expect("the next transaction", next, "commit")
+	})
 	inWorld(t, "a backup has a marker that was written later", func(w *world) {
 		p, x := begin(w)
 		w.save()

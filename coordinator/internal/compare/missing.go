@@ -141,11 +141,15 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ erro
 	return returned, nil
 }
 
-// sendMarkers skips the partitions that do not know the producer. They belong to a new topic of the same name, which would
-// refuse the producer's next sequence number after a marker.
+// sendMarkers skips the partitions of a commit that do not know the producer. They belong to a new topic of the same name,
+// which would refuse the producer's next sequence number after a marker. An abort may have no records in a partition, and
+// its marker must still fence late requests.
 func (c *Comparison) sendMarkers(d debt, survey marker.Survey) error {
-	known, _ := partitionsOf(survey.Producers[d.Producer.ID])
-	replaced := d.Topics.Within(survey.Answered).Without(known)
+	var replaced txn.Topics
+	if d.isCommit() {
+		known, _ := partitionsOf(survey.Producers[d.Producer.ID])
+		replaced = d.Topics.Within(survey.Answered).Without(known)
+	}
 	if due := d.Topics.Without(replaced).Without(survey.Unavailable); len(due) > 0 {
 		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Strs("partitions", partitionNames(due)).
 			Msg("missing partitions have returned, and get their transaction markers")
