@@ -2,7 +2,6 @@ package history
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 )
@@ -14,9 +13,12 @@ type Place struct {
 }
 
 // SetPlace gives a stored event its Place, if a state machine has written it. Other keys have sequence numbers that say nothing
-// about the log. The watcher orders its events by their times instead, which it keeps from going back.
+// about the log. The watcher orders its events by their times instead, which it keeps from going back. Their
+// sequence numbers only say which of them are older than an exception: see orderWatched.
 func (e *Event) SetPlace(at time.Time, sequence uint64) {
-	if e.Source == Coordinated && e.Kind != Restored && len(e.Starts) == 0 {
+	if e.Source != Coordinated {
+		e.Place.Sequence = sequence
+	} else if e.Kind != Restored && len(e.Starts) == 0 {
 		e.Place = Place{at.UTC(), sequence}
 	}
 }
@@ -27,7 +29,7 @@ func (e *Event) IsOrdered() bool { return !e.Place.At.IsZero() }
 // rank orders events with equal times: samples come first, and the broker's events last.
 func (e *Event) rank() uint64 {
 	if e.Source != Coordinated {
-		return math.MaxUint64
+		return 1<<63 | e.Place.Sequence
 	}
 	return e.Place.Sequence
 }
@@ -52,7 +54,23 @@ func OrderedTimes(events []Event) []time.Time {
 			times[i] = next
 		}
 	}
+	orderWatched(events, times)
 	return times
+}
+
+// orderWatched moves the watcher's events before each later event with the origin ClockWentBack.
+func orderWatched(events []Event, times []time.Time) {
+	for i := range events {
+		mark := &events[i]
+		if mark.Kind != Gap || mark.Origin() != ClockWentBack {
+			continue
+		}
+		for j := range events {
+			if e := &events[j]; e.Source != Coordinated && e.Place.Sequence < mark.Place.Sequence && times[j].After(mark.At) {
+				times[j] = mark.At
+			}
+		}
+	}
 }
 
 // InOrder returns the events of a group, oldest first. If their times contradict the log, the log decides.

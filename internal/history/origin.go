@@ -26,6 +26,7 @@ const (
 	NotInLog       // a broker's coordinator shows a change that its log lacks
 	LogDeleted     // the brokers have lost __consumer_offsets
 	WasOff         // a Gap during which history.enable was false
+	ClockWentBack  // a Gap that comes after watched events with later times
 
 	Compaction // any other Gap
 	Expiry
@@ -62,6 +63,7 @@ var origins = [...]struct {
 	NotInLog:       {phrase: "__consumer_offsets has no record of this change", reversedBy: anyUndo},
 	LogDeleted:     {phrase: "__consumer_offsets was deleted", reversedBy: anyUndo},
 	WasOff:         {phrase: "the history was off", reversedBy: noUndo},
+	ClockWentBack:  {phrase: "the clock has gone back", reversedBy: noUndo},
 	Compaction:     {reversedBy: noUndo},
 	Expiry:         {reversedBy: anyUndo},
 	HandedOver:     {reversedBy: noUndo, isByClient: true},
@@ -78,7 +80,7 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 		return Discarded
 	case kind == OffsetsExpired, kind == GroupExpired:
 		return Expiry
-	case kind == Gap && named != WasOff:
+	case kind == Gap && named != WasOff && named != ClockWentBack:
 		return Compaction
 	case hasAuthor && !named.IsRepair():
 		return Request

@@ -25,8 +25,7 @@
 // # Wrong dates
 //
 // Entries keep the date with which they were written. Package calendar says when they are certainly old enough to expire or
-// to be thinned. A sample can thus sort after a reset that has outdated it. Then the group's next position is lower than the
-// sample, and restore.At does not use it.
+// to be thinned. A sample can thus sort after a reset that has outdated it. Plans check for that: see restore.Clock.
 //
 // # Records that belong to no group
 //

@@ -31,3 +31,9 @@ func (l limits) isExpired(at int64) bool { return at < l.expiry || (l.future != 
 
 // Expiry returns the date before which entries have expired.
 func (k *Keeper) Expiry() time.Time { return time.UnixMilli(k.limits(0).expiry) }
+
+// LatestDate returns the latest date that it may be now, if the clock was right at some moment within a time.
+func (k *Keeper) LatestDate(within time.Duration) time.Time {
+	_, latest := k.dates.Range(within)
+	return latest
+}

@@ -41,6 +41,10 @@ type broker struct {
 	maxBatches int
 	latency    time.Duration
 
+	ahead time.Duration // of the clock that dates the records
+
+	listsNoTopics, listsOnePartition bool
+
 	recreations byte // of the topic
 
 	// The coordinator has all batches, but the log does not show those before starts, or those that were written during hidesBatches.
@@ -87,7 +91,7 @@ func (b *broker) append(group string, txn storage.Txn, records ...recordbatch.Re
 	b.fake = nil
 	p := entity.Partition(group, partitions)
 	for i := range records {
-		records[i].Offset, records[i].Timestamp, records[i].Headers = b.ends[p]+int64(i), time.Now().UnixMilli(), []byte{0}
+		records[i].Offset, records[i].Timestamp, records[i].Headers = b.ends[p]+int64(i), time.Now().Add(b.ahead).UnixMilli(), []byte{0}
 	}
 	if len(records) > 0 {
 		b.logs[p] = append(b.logs[p], batch{b.ends[p], b.ends[p] + int64(len(records)), b.epoch, txn, records, b.hidesBatches})
@@ -308,6 +312,15 @@ func (b *broker) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Resp
 	b.fake.SentBatches = 0
 	resp, err := b.fake.Request(ctx, req)
 	b.fetchedBatches += b.fake.SentBatches
+	if metadata, is := resp.(*kmsg.MetadataResponse); is {
+		for i, t := range metadata.Topics {
+			if b.listsNoTopics {
+				metadata.Topics[i] = kmsg.MetadataResponseTopic{Topic: t.Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code}
+			} else if b.listsOnePartition {
+				metadata.Topics[i].Partitions = t.Partitions[:1]
+			}
+		}
+	}
 	return resp, err
 }
 

@@ -19,6 +19,9 @@ func groupKey(id string) []byte { return append(history.WatchedGroups(), id...) 
 // progressKey is a key in shard 0.
 func progressKey() []byte { return append(history.Watched.Prefix(), 'p') }
 
+// sequenceKey has a number above the sequence numbers of a shard's watched events, as a varint.
+func sequenceKey() []byte { return append(history.Watched.Prefix(), 'n') }
+
 // codec writes or reads a value, so that one function describes both directions.
 type codec struct {
 	b         []byte // the written bytes

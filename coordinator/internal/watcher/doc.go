@@ -13,6 +13,7 @@
 // After polls, the log adds the events that they have missed: see wasPolled.
 //
 // Events and samples have the time of the broker's record, but never a time in the future, or before the group's previous one.
+// After a wrong date, leaveFuture makes an exception, and marks it with an event.
 //
 // # No event is lost or repeated
 //

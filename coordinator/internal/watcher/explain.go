@@ -2,6 +2,7 @@ package watcher
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -68,7 +69,11 @@ func (s *session) explainExpiry(ctx context.Context, d *draft) {
 func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.Time) bool {
 	var none [16]byte
 	fact := s.findTopic(ctx, c.Topic, at)
-	return fact.isMissing || fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
+	if fact.isMissing {
+		hasNoLog := errors.Is(s.reason, errNoRecords) // some services never show it
+		return !fact.lacksLog || hasNoLog
+	}
+	return fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID
 }
 
 // findRetention returns the last known offsets.retention.minutes of a broker, or 0.

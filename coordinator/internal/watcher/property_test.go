@@ -97,7 +97,7 @@ func TestNoEventIsLostOrRepeated(t *testing.T) {
 			late.finish()
 			for _, id := range groupIDs {
 				exact := history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...)}
-				if got, want := withoutTopicIDs(w.events(id, exact)), withoutTopicIDs(late.events(id, exact)); !reflect.DeepEqual(got, want) {
+				if got, want := withoutReadTime(w.events(id, exact)), withoutReadTime(late.events(id, exact)); !reflect.DeepEqual(got, want) {
 					t.Fatalf("group %s has the events\n%swant\n%s%+v\n%+v", id, w.format(got), w.format(want), got, want)
 				}
 			}
@@ -105,9 +105,10 @@ func TestNoEventIsLostOrRepeated(t *testing.T) {
 	})
 }
 
-// withoutTopicIDs removes the ids that only recent events get.
-func withoutTopicIDs(events []history.Event) []history.Event {
-	for _, e := range events {
+// withoutReadTime removes what depends on the time of the read: topic ids and sequence numbers.
+func withoutReadTime(events []history.Event) []history.Event {
+	for n, e := range events {
+		events[n].Place = history.Place{}
 		for i := range e.Changes {
 			e.Changes[i].Before.TopicID, e.Changes[i].After.TopicID = [16]byte{}, [16]byte{}
 		}

@@ -215,6 +215,7 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 			b.hidesBatches, b.hidesTopic = slices.Contains(args, "hides-batches"), slices.Contains(args, "hides-topic")
 			b.isLoading, b.failsFetches = slices.Contains(args, "loads"), slices.Contains(args, "fails-fetches")
 			b.listsNothing, b.hasPending = slices.Contains(args, "lists-nothing"), slices.Contains(args, "has-pending")
+			b.listsNoTopics, b.listsOnePartition = slices.Contains(args, "lists-no-topics"), slices.Contains(args, "lists-one-partition")
 			b.frozen = nil
 			if slices.Contains(args, "frozen") {
 				b.frozen = b.groups()

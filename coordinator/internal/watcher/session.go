@@ -44,7 +44,8 @@ type session struct {
 
 	catalog     *kgroup.Catalog // see followCatalog
 	stall       stall
-	hasCaughtUp bool // see learnTopicIDs
+	hasCaughtUp bool   // see learnTopicIDs
+	tickedAt    millis // see forgetAnswersAfterJump
 
 	follower
 	poller
@@ -94,6 +95,7 @@ func (s *session) loop(ctx, fetching context.Context, fetches *sync.WaitGroup) e
 			case err = <-s.ended:
 			case <-s.wake:
 			case <-ticker.C:
+				s.forgetAnswersAfterJump()
 				s.authors.prune(s.currentAt())
 				err = s.stepRound(ctx)
 			case <-ctx.Done():
@@ -151,9 +153,10 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 	if g != nil && g.partition != p.number && g.partition == entity.Partition(name, len(s.partitions)) && g.hasLoggedOffset() {
 		return step{} // the topic has got more partitions, and clients no longer reach the group in its former one
 	}
-	st := s.begin(name, g, p.number, millis(r.Timestamp))
+	at := s.dateOf(p, millis(r.Timestamp))
+	st := s.begin(name, g, p.number, at)
 	st.mayLackPast = p.gap != nil && !p.gap.isPassed
-	st.isQuiet = st.isQuiet || millis(r.Timestamp) <= s.progress.readUntil
+	st.isQuiet = st.isQuiet || at <= s.progress.readUntil
 	if st.at > 0 {
 		s.o.History.Passed(int64(st.at))
 	}
@@ -189,6 +192,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 		g.setEnd(s.lastEnd(g))
 	}
 	g.wasOwn = isOwn
+	s.leaveFuture(g, at)
 	isMirrors := at <= g.quietUntil
 	if !isMirrors && !g.exists() {
 		g.isCopy = false
@@ -202,6 +206,9 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 func (s *session) lastEnd(g *group) history.Event {
 	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
 	s.fatal = cmp.Or(s.fatal, err)
+	if end.At.After(time.Now().Add(maxSkew)) { // the date says nothing about the broker's records
+		end.At = time.UnixMilli(0)
+	}
 	return end
 }
 

@@ -28,6 +28,9 @@ const (
 // errNoRecords is no fault in a new cluster. But some services keep their offsets elsewhere.
 var errNoRecords = errors.New("the brokers have no records in __consumer_offsets")
 
+// errFewerPartitions is a stale answer, because a topic never loses partitions.
+var errFewerPartitions = errors.New("the brokers list only some partitions of __consumer_offsets")
+
 // isLasting reports whether the brokers refuse to serve the log.
 func isLasting(err error) bool {
 	e, isKafkas := errors.AsType[*kerr.Error](err)
@@ -61,6 +64,9 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	topic, err := topiclog.Open(ctx, s.o.Brokers, entity.Topic(entity.Group))
+	if isSame := topic.ID() != [16]byte{} && topic.ID() == s.progress.topicID; err == nil && isSame && topic.Partitions < len(s.partitions) {
+		return topic, errFewerPartitions
+	}
 	if err == nil && s.stall.reason != nil && !s.stall.isOver(ctx, s.o.Brokers, topic) {
 		return topic, s.stall.reason
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
@@ -128,6 +129,7 @@ func (s *session) addEvents(ctx context.Context) {
 	journal.Begin(o.sequence)
 	o.sequence += int64(len(o.drafts))
 	expiry, deadline := s.o.History.Expiry(), time.Now().Add(maxOutcomeWait)
+	hasEvents := map[int]bool{} // by shard
 	for i := range o.drafts {
 		d := &o.drafts[i]
 		if d.At.Before(expiry) || len(d.g.id) > history.MaxID || s.wasPolled(ctx, d) {
@@ -139,6 +141,10 @@ func (s *session) addEvents(ctx context.Context) {
 			add = journal.Repeat
 		}
 		o.batch(s.shardOf(d.g.id)).AddEvent(add(entity.Name{Kind: entity.Group, ID: d.g.id}, d.Event))
+		hasEvents[s.shardOf(d.g.id)] = true
+	}
+	for shard := range hasEvents {
+		o.batch(shard).Put(history.Record{Key: sequenceKey(), Value: binary.AppendVarint(nil, o.sequence)})
 	}
 }
 
@@ -188,10 +194,14 @@ func (s *session) load(ctx context.Context) error {
 			case isGroup:
 				g := &group{id: string(id), isStored: true}
 				c.group(g)
-				if g.latest > now() { // sequence numbers come from the clock, so they would reverse events with equal times
+				if g.latest > now() { // earlier releases store no sequence number, so events with equal times could be reversed
 					g.latest++
 				}
 				g.isStale, s.groups[i][g.id] = true, g
+			case bytes.Equal(key, sequenceKey()):
+				next, _ := binary.Varint(value)
+				s.out.sequence = max(s.out.sequence, next)
+				return nil
 			case bytes.Equal(key, progressKey()):
 				c.progress(&s.progress)
 			default:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history/restore"
 )
 
@@ -20,6 +21,7 @@ import (
 type topicFact struct {
 	id        [16]byte
 	isMissing bool
+	lacksLog  bool // __consumer_offsets is missing too
 	isDenied  bool
 	err       error // any other failure
 	at        time.Time
@@ -32,7 +34,9 @@ func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
 	fact := topicFact{id: t.TopicID, at: time.Now().Add(time.Millisecond)}
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		fact.isMissing = true
+		// A broker with ZooKeeper knows no topics just after its start.
+		_, _, err := w.o.Brokers.Topic(ctx, entity.Topic(entity.Group))
+		fact.isMissing, fact.lacksLog = true, errors.Is(err, kerr.UnknownTopicOrPartition)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		fact.isDenied = true
 	default:

@@ -1,0 +1,76 @@
+package watcher
+
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// The watcher keeps dates from going back, and ignores records before some dates. The functions in this file keep one wrong
+// date from having that effect for good.
+
+const (
+	// maxSkew is how far a right date may be in the future.
+	maxSkew = time.Minute
+	// maxLead is how far the times of a group may stay ahead of the clock, which then catches up with them.
+	maxLead = 12 * time.Hour
+	// shortError is how long a clock that has gone back may itself be wrong.
+	shortError = time.Hour
+)
+
+// isFuture reports whether a date is in the future for kcoord, and also for a change with the time at.
+func (s *session) isFuture(date, at millis) bool { return date > max(s.now, at).add(maxSkew) }
+
+// dateOf returns the time of a record. A record that has just arrived cannot have expired, and no earlier read has seen it.
+//
+// REQUIRES: mu held.
+func (s *session) dateOf(p *partition, at millis) millis {
+	if p.gap != nil || !s.hasCaughtUp || s.receivedAt.Sub(p.currentAt) >= recent {
+		return at
+	}
+	if s.now.since(at) > maxSkew && at.time().Before(s.o.History.Expiry()) {
+		at = s.now
+	}
+	for _, until := range [...]*millis{&s.progress.readUntil, &s.progress.polledUntil} {
+		if s.isFuture(*until, at) {
+			*until, s.out.hasProgress = at.add(-recent), true
+		}
+	}
+	return at
+}
+
+// leaveFuture brings the dates of a group back to the present, before a change with the time at.
+//
+// REQUIRES: mu held.
+func (s *session) leaveFuture(g *group, at millis) {
+	if s.isFuture(g.quietUntil, at) {
+		g.quietUntil = 0
+	}
+	date := g.latest.add(-maxLead)
+	if !s.isFuture(date, at) || date.time().Before(s.o.History.LatestDate(shortError)) {
+		return
+	}
+	g.latest = min(at, s.now) - 1
+	g.sampled, g.isDirty = g.latest, true
+	st := step{g: g, at: g.latest, isQuiet: !s.o.History.Settings().Enabled}
+	st.emit(history.Event{Kind: history.Gap, Detail: history.ClockWentBack.Phrase()})
+	s.out.add(st.events)
+}
+
+// forgetAnswersAfterJump drops the times of the brokers' answers if the clock has gone back. They would look fresh for too long.
+func (s *session) forgetAnswersAfterJump() {
+	previous := s.tickedAt
+	s.tickedAt = now()
+	if previous.since(s.tickedAt) < time.Second {
+		return
+	}
+	s.locked(func() {
+		s.topicIDs = nil
+		for _, shard := range s.groups {
+			for _, g := range shard {
+				g.askedAt, g.refusedAt = 0, 0
+				g.identifiedAt, g.handedOver = min(g.identifiedAt, s.tickedAt), min(g.handedOver, s.tickedAt)
+			}
+		}
+	})
+}
