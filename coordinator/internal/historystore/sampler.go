@@ -3,7 +3,7 @@ package historystore
 import (
 	"bytes"
 	"context"
-	"hash/crc32"
+	"hash/fnv"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -125,8 +125,9 @@ func extend(recent record, next *sample) (records []record) {
 		return nil
 	case next.at < latest.at, c.count >= maxRecentSamples, len(c.body) >= maxRecentBytes:
 		// After the clock has gone back, two chunks can begin at the same time.
-		unique := uint64(crc32.ChecksumIEEE(recent.value))
-		key := history.Key{Stream: olderSamples, Name: recent.Name, At: time.UnixMilli(c.first), Sequence: unique}
+		hash := fnv.New64a()
+		hash.Write(recent.value)
+		key := history.Key{Stream: olderSamples, Name: recent.Name, At: time.UnixMilli(c.first), Sequence: hash.Sum64()}
 		records = append(records, record{key, bytes.Clone(recent.value)})
 		c, latest = chunk{}, sample{}
 	}
