@@ -167,6 +167,14 @@ func TestTopicReturns(t *testing.T) {
 			t.expectNone()
 			t.expectAfterReturn(8)
 		},
+		"long after a transaction has committed": func(t *returnTest) {
+			t.commitAfter(func() { t.vanish(); time.Sleep(time.Minute) }, true)
+			time.Sleep(time.Minute)
+			if d := do[group.Drained](t.T, t.node, group.Drain{Group: "g"}); d.Offsets > 0 {
+				t.Error("a give-back would have to copy an offset of the deleted topic")
+			}
+			t.expectAfterReturn(8)
+		},
 		"after a transaction has aborted": func(t *returnTest) {
 			t.commitAfter(t.vanish, false)
 			t.expectAfterReturn(7)

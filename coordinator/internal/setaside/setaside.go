@@ -5,7 +5,7 @@
 // the topic returns with the same id, the offsets are put back.
 //
 // A partition with a pending offset keeps its records, because its transaction may still commit. The group hides these
-// offsets while the topic is absent. They are removed when they expire, or when a new topic needs the name.
+// offsets while the topic is absent. They are set aside soon after the transaction, or when a new topic needs the name.
 //
 // The record expires no earlier than its offsets would have. It ends sooner if somebody deletes the group or gives it back.
 // Until then it keeps the group's name with kcoord, so a return needs no question about the owner.

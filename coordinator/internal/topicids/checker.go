@@ -136,11 +136,21 @@ func (c *Checker) Run(ctx context.Context) {
 }
 
 // awaitChange waits until the topics need another check. If a request waits for that check, it returns the request's channel.
+// Meanwhile it finishes removals.
 func (c *Checker) awaitChange(ctx context.Context, checked *group.Catalog) (done chan struct{}) {
 	tick := time.NewTicker(catalogPoll)
 	defer tick.Stop()
+	pause := topicBackoff
+	retry := time.After(pause)
 	for {
 		select {
+		case <-retry:
+			if c.finishRemovals() {
+				pause = topicBackoff
+			} else {
+				pause = min(2*pause, maxRemovalPause)
+			}
+			retry = time.After(pause)
 		case done = <-c.requests:
 			return done
 		case <-ctx.Done():

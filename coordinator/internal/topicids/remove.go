@@ -17,6 +17,26 @@ func (c *Checker) DeleteOffsets(topics map[string][16]byte) (offsets int, err er
 	return c.removeOffsets(topics, nil)
 }
 
+// maxRemovalPause limits the pause between two attempts to finish a removal. Each of them searches all groups.
+const maxRemovalPause = 30 * time.Second
+
+// finishRemovals sets aside the offsets that a transaction or a crash has left behind. Their topics are marked and absent,
+// but still have their stored ids.
+func (c *Checker) finishRemovals() (wasIdle bool) {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	absent := map[string][16]byte{}
+	for _, t := range c.stored.allSetAside() {
+		if c.StoredID(t.Name) == t.ID && c.o.Topics.ID(t.Name) == [16]byte{} {
+			absent[t.Name] = [16]byte{}
+		}
+	}
+	if _, err := c.removeOffsets(absent, nil); err != nil {
+		c.rareLog.Warn().Err(err).Msg("the last offsets of deleted topics cannot be deleted yet; trying again")
+	}
+	return len(absent) == 0
+}
+
 // removeOffsets sets the offsets of topics aside, and then stores their new ids.
 //
 // REQUIRES: changing held.
