@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -63,9 +64,9 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, dryRun bool, report
 		case !dryRun:
 			return m.move(ctx, rep, first, false, r)
 		case rep.Type == "":
-			r.send(rep, Planned, "the group was deleted, so the move deletes the broker's copy, unless a client has used it there")
+			r.send(rep, Planned, "the group was deleted, so the move deletes the broker's copy, unless a client has used it there"+rep.Detail)
 		case rep.Members == 0:
-			r.send(rep, Planned, "no rebalance")
+			r.send(rep, Planned, "no rebalance"+rep.Detail)
 		default:
 			r.send(rep, Planned, "all members pause for one rebalance"+rep.Detail)
 		}
@@ -152,12 +153,23 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 	}
 	if err == nil {
 		rep.Detail, err = m.checkLimits(ctx, id, d)
+		rep.Detail += setAsideNote(status)
 	}
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
 	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
 	return rep, first, err
+}
+
+// setAsideNote returns a clause for the plan of a group whose hidden offsets end with its give-back.
+func setAsideNote(status ownership.Status) string {
+	for label := range status.Records {
+		if strings.HasPrefix(label, setaside.LabelPrefix) {
+			return "; the offsets of deleted topics do not move: if a topic is only missing, wait until it has returned"
+		}
+	}
+	return ""
 }
 
 // flushEarly lets the mirror raise the broker's epoch of a consumer group before any request waits. That takes two requests

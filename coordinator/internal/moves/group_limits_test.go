@@ -2,6 +2,7 @@ package moves_test
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
@@ -17,6 +19,16 @@ import (
 func (w *world) planGiveBack() (plan string) {
 	w.must(w.kcoord.GiveBackGroups(w.t.Context(), []string{"g"}, true, func(r coordinator.MoveReport) { plan = string(r.Status) + ": " + r.Detail }))
 	return plan
+}
+
+func TestGiveBackMentionsHiddenOffsets(t *testing.T) {
+	inWorld(t, "a stopped group", func(w *world) {
+		w.must(outsider("g").commit(w.kcoord, 1))
+		do[setaside.Result](w.kcoord, setaside.Remove{Group: "g", Topics: map[string][16]byte{"t": {}}, OldIDs: map[string][16]byte{"t": topicID}})
+		if plan := w.planGiveBack(); !strings.Contains(plan, "the offsets of deleted topics do not move") {
+			w.t.Error(plan)
+		}
+	})
 }
 
 func TestGiveBackChecksTheBrokersLimits(t *testing.T) {
