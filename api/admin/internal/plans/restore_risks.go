@@ -53,6 +53,8 @@ func (p *restorePlanner) holeAt(at time.Time) (_ risk, isInHole bool) {
 		cause = "kcoord was restored, and"
 	case lost.Origin() == history.WasOff:
 		cause = "the history was off, so kcoord"
+	case lost.Origin() == history.ClockWentBack:
+		cause = "a clock has gone back, so kcoord"
 	case lost.Kind == history.Gap:
 		cause = "the broker has compacted commits before kcoord read them, so kcoord"
 	case lost.IsCommit:

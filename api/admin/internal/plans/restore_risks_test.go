@@ -34,6 +34,7 @@ func TestRisks(t *testing.T) {
 	dropped := change(61, "g-a-repartition", 1, 9, -1, "")
 	dropped.Detail = history.TopicDeleted.Phrase()
 	off := history.Event{At: second(60), Kind: history.Gap, Detail: history.WasOff.Phrase()}
+	back := history.Event{At: second(60), Kind: history.Gap, Detail: history.ClockWentBack.Phrase()}
 	for name, c := range map[string]struct {
 		events              events
 		internal            internal
@@ -50,6 +51,7 @@ func TestRisks(t *testing.T) {
 		"an earlier loss":          {events: events{change(9, "u", 1, 5, -1, ""), change(60, "t", 1, 20, -1, "")}, plan: "20/", warning: "leaves out u-0"},
 
 		"the history was off":     {events: events{early, since(45, off)}, isForTime: true, plan: "20/", risk: "the history was off"},
+		"the clock has gone back": {events: events{early, back}, isForTime: true, plan: "20/", risk: "a clock has gone back"},
 		"it was off later":        {events: events{early, since(55, off)}, isForTime: true, plan: "20/"},
 		"an undated change":       {events: events{early, since(45, change(60, "t", 1, 20, 30, ""))}, isForTime: true, plan: "20/", risk: "unknown moment"},
 		"an undated loss":         {events: events{early, since(45, change(60, "t", 1, 20, -1, ""))}, isForTime: true, plan: "20/", risk: "unknown moment"},
