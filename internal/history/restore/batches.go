@@ -105,6 +105,22 @@ func (b *Batch) IsAround(at time.Time) bool {
 	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
 }
 
+// HasSpared reports whether the stored events of a watched group show that the batch's client has not committed to it.
+// A commit gets an event if the previous one came from another client: see history.Habit.
+func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
+	tool := b.Changes[0].Sender().ClientID
+	for _, e := range events {
+		switch {
+		case !e.IsCommit:
+		case e.Source == history.BrokerPoll, e.Sender().ClientID == tool, b.IsAround(e.At):
+			return false
+		case e.At.Before(b.First()):
+			knowsConsumer = true
+		}
+	}
+	return knowsConsumer && !b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll })
+}
+
 // Groups returns the sorted ids of the selected groups.
 func (b *Batch) Groups() (ids []string) {
 	for _, c := range b.Changes {

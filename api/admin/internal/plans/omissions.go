@@ -133,12 +133,14 @@ func (pl *Planner) unnoticedGroups(ctx context.Context, req *RestoreMany, batche
 		slices.Sort(ids)
 		examples = fmt.Sprintf(" (these committed at the same time: %s)", groupNames(ids))
 	}
+	isPolling := n.Watcher().Status().Sampled != nil
 	for _, id := range wentOn {
 		events, err := inspect.ReadHistory(ctx, n, id, history.Query{Kinds: restore.Evidence})
 		if err != nil {
 			return nil, nil, err
 		}
-		if !restore.IsNewer(events, resets[len(resets)-1].Last()) {
+		mayInclude := func(b *restore.Batch) bool { return isPolling || !b.HasSpared(events) }
+		if slices.ContainsFunc(resets, mayInclude) && !restore.IsNewer(events, resets[len(resets)-1].Last()) {
 			ids = append(ids, id)
 		}
 	}

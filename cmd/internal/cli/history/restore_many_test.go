@@ -22,6 +22,21 @@ func TestUndoRefusesAnUnnoticedGroup(t *testing.T) {
 	})
 }
 
+// These consumers commit leader epochs, unlike the tool. So the history shows that the tool has not changed the group d.
+func TestUndoAcceptsAGroupThatTheToolHasSpared(t *testing.T) {
+	w := newWorld(true)
+	w.run(t, 0, func() {
+		w.leaderEpoch = 3
+		w.consume(60, "a", "b")
+		w.consume(34, "c", "d")
+		w.leaderEpoch = -1
+		w.reset(60, 35, "a", "b", "c")
+		w.leaderEpoch = 3
+		w.consume(44, "c", "d")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60 c=34")
+	})
+}
+
 func TestUndoRefusesTheGroupBeforeAPause(t *testing.T) {
 	w := newWorld(true)
 	w.run(t, 0, func() {

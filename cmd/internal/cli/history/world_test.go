@@ -38,6 +38,7 @@ import (
 type world struct {
 	fs           vfs.FS
 	isHistoryOff bool
+	leaderEpoch  int32 // of the next commits
 
 	mu     sync.Mutex
 	broker *clustertest.Broker // nil if kcoord owns the groups
@@ -48,7 +49,7 @@ type world struct {
 }
 
 func newWorld(isWatching bool) *world {
-	w := &world{fs: vfs.NewMem()}
+	w := &world{fs: vfs.NewMem(), leaderEpoch: -1}
 	if isWatching {
 		w.broker = clustertest.New()
 		w.broker.Topics["t"] = clustertest.Topic{Partitions: 1}
@@ -124,17 +125,17 @@ func (w *world) commit(id string, offset int64) {
 	if w.broker == nil {
 		req := group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
 			Group: id, Generation: -1, RetentionTimeMillis: -1,
-			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}},
+			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: w.leaderEpoch}}}},
 		}}
 		must(wait.Reply(w.t.Context(), func(reply func(group.Response, error)) { w.node.Group(req, reply) }))
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.broker.Offsets[id] = clustertest.OffsetsOf(cluster.Offset{Topic: "t", Offset: offset, LeaderEpoch: -1})
+	w.broker.Offsets[id] = clustertest.OffsetsOf(cluster.Offset{Topic: "t", Offset: offset, LeaderEpoch: w.leaderEpoch})
 	log, now := &w.broker.Logs[0], time.Now().UnixMilli()
 	key := must((&groupmeta.OffsetCommitKey{Group: id, Topic: "t"}).AppendTo(nil))
-	value := must((&groupmeta.OffsetCommitValue{Offset: offset, LeaderEpoch: -1, CommitTimestamp: now}).AppendTo(nil, 3))
+	value := must((&groupmeta.OffsetCommitValue{Offset: offset, LeaderEpoch: w.leaderEpoch, CommitTimestamp: now}).AppendTo(nil, 3))
 	header := recordbatch.Header{BaseOffset: log.End(), ProducerID: -1, BaseTimestamp: now, MaxTimestamp: now}
 	batch := recordbatch.Encode(nil, header, []recordbatch.Record{{Offset: log.End(), Timestamp: now, Key: key, Value: value, Headers: []byte{0}}})
 	log.Batches = append(log.Batches, clustertest.Batch{Next: log.End() + 1, Bytes: batch})
