@@ -21,6 +21,15 @@ const (
 // isFuture reports whether a date is in the future for kcoord, and also for a change with the time at.
 func (s *session) isFuture(date, at millis) bool { return date > max(s.now, at).add(maxSkew) }
 
+// notInFuture limits the time of a change to the latest date that it may be now. A clock that has just gone back must not date
+// the change too early, because a restore to a time before the change would then include it.
+func (s *session) notInFuture(at millis) millis {
+	if at <= s.now {
+		return at
+	}
+	return min(at, millis(s.o.History.LatestDate(shortError).UnixMilli()))
+}
+
 // dateOf returns the time of a record. A record that has just arrived cannot have expired, and no earlier read has seen it.
 //
 // REQUIRES: mu held.

@@ -31,6 +31,7 @@ func TestWrongDates(t *testing.T) {
 	}{
 		"kcoord is ahead":         {[]run{{0, 0, first}, {year, 0, second}}, true},
 		"kcoord is behind":        {[]run{{0, 0, first}, {-year, 0, second}}, true},
+		"kcoord stays behind":     {[]run{{0, 0, first}, {-year, 0, "start; sleep 2m; stop; " + second}}, true},
 		"both are behind":         {[]run{{0, 0, first}, {-year, -year, second}}, true},
 		"the first start":         {[]run{{year, 0, second}}, false},
 		"the broker is behind":    {[]run{{0, -year, second}}, true},

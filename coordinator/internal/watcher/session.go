@@ -198,7 +198,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 		g.isCopy = false
 	}
 	return step{
-		g: g, at: max(min(at, s.now), g.latest), previous: g.latest, topics: s.o.Catalog(), authors: &s.authors,
+		g: g, at: max(s.notInFuture(at), g.latest), previous: g.latest, topics: s.o.Catalog(), authors: &s.authors,
 		isRecent: s.hasCaughtUp && s.now.since(at) < recent, isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
 	}
 }
