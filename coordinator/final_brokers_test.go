@@ -18,6 +18,7 @@ type modelBrokers struct {
 	partitions [3]modelPartition
 	late       []func()      // requests that are still in flight
 	clockError time.Duration // of producers and brokers
+	topicID    byte
 }
 
 type modelPartition struct {
@@ -91,7 +92,7 @@ func (b *modelBrokers) Route(context.Context, []string) (map[string]marker.Route
 			leaders[int32(i)] = int32(i)
 		}
 	}
-	return map[string]marker.Route{"t": {Absent: len(leaders) == 0, Leaders: leaders}}, nil
+	return map[string]marker.Route{"t": {Absent: len(leaders) == 0, Leaders: leaders, TopicID: [16]byte{b.topicID}}}, nil
 }
 
 func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {

@@ -74,6 +74,29 @@ func TestNextTransactionWaitsForMissingMarker(t *testing.T) {
 			w.fatalf("code %d, and the new topic has the markers %v", p.code, w.partitions[0].producers)
 		}
 	})
+	for id, wantMarkers := range map[byte]int{1: 1, 2: 0} {
+		inWorld(t, fmt.Sprint("after an abort, the topic with the id 1 has the id ", id), func(w *world) {
+			var topics changingTopic
+			topics.show(1)
+			w.reopen(&notedBackend{Backend: w.store.Crash()}, Options{Topics: &topics, Catalog: topics.catalog.Load})
+			p := w.client("p", 1)
+			p.add(0)
+			w.wait(time.Second)
+			w.hide(0, 1, 2)
+			topics.show(0)
+			if _, err := w.node.DeleteTopicOffsets(deletedTopic); err != nil {
+				w.fatalf("%v", err)
+			}
+			p.end(false)
+			w.wait(time.Minute)
+			w.restart()
+			w.locked(func() { w.partitions[0], w.topicID = modelPartition{}, id })
+			w.wait(time.Minute)
+			if !p.add(0) || len(w.partitions[0].producers) != wantMarkers {
+				w.fatalf("code %d, and the topic has the markers %v", p.code, w.partitions[0].producers)
+			}
+		})
+	}
 	inWorld(t, "an abort without records has a marker in flight", func(w *world) {
 		p := w.client("p", 1)
 		p.add(0)

@@ -125,6 +125,7 @@ func routeOf(t *kmsg.MetadataResponseTopic) (r marker.Route, told bool) {
 	default:
 		return r, false
 	}
+	r.TopicID = t.TopicID
 	r.Leaders = make(map[int32]int32, len(t.Partitions))
 	for _, p := range t.Partitions {
 		r.Leaders[p.Partition] = p.Leader

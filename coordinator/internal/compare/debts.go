@@ -25,6 +25,8 @@ const debtKey = "kcoord.markers.%d"
 type debt struct {
 	Kind   debtKind   `json:"kind"`
 	Topics txn.Topics `json:"topics"`
+	// TopicIDs has the ids that the topics had before they vanished, if they are known.
+	TopicIDs map[string][16]byte `json:"topicIds,omitempty"`
 
 	// These fields describe the transaction, as in txn.Explanation.
 	TransactionalID string       `json:"id"`

@@ -23,14 +23,19 @@ const (
 )
 
 // NoteMissing stores the markers that a report gives up. It must succeed before the shard gets the report.
-func (c *Comparison) NoteMissing(r txn.PartitionsDeleted) error {
+func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, lastID func(topic string) [16]byte) error {
 	x, err := c.explain(r.TransactionalID)
 	status, _ := state.StatusOf(x.Status)
 	if err != nil || x.Frozen || !status.Preparing() || !x.Updated.Equal(r.Attempt.Decided) {
 		return err // the shard ignores this report
 	}
 	defer wait.Signal(c.debtsChanged)
-	return c.debts.put(debtOf(x, debtDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...)))))
+	d := debtOf(x, debtDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...))))
+	d.TopicIDs = map[string][16]byte{}
+	for _, t := range d.Topics {
+		d.TopicIDs[t.Name] = lastID(txn.NameAtBroker(t.Name))
+	}
+	return c.debts.put(d)
 }
 
 // AwaitsMarker reports whether one of the partitions still needs the marker of a producer's completed transaction. In that
@@ -77,7 +82,7 @@ func (c *Comparison) markReturned(ctx context.Context) error {
 	if err := c.debts.put(c.sent.takeWritten()...); err != nil {
 		return err
 	}
-	returned, err := c.returnedDebts(ctx)
+	returned, routes, err := c.returnedDebts(ctx)
 	if err != nil || len(returned) == 0 {
 		return err
 	}
@@ -89,7 +94,7 @@ func (c *Comparison) markReturned(ctx context.Context) error {
 		if d.Kind == debtRestored {
 			err = c.judgeReturned(d, survey)
 		} else {
-			err = c.sendMarkers(d, survey)
+			err = c.sendMarkers(d, survey, routes)
 		}
 		if err != nil {
 			return err
@@ -99,10 +104,10 @@ func (c *Comparison) markReturned(ctx context.Context) error {
 }
 
 // returnedDebts returns the parts of the debts whose partitions have a leader again, and no marker in flight.
-func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ error) {
+func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[string]marker.Route, _ error) {
 	debts := c.debts.all(debtDue, debtRestored)
 	if len(debts) == 0 || c.o.Brokers == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var names []string
 	for _, d := range debts {
@@ -113,7 +118,7 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ erro
 	slices.Sort(names)
 	routes, err := c.o.Brokers.Route(ctx, slices.Compact(names))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, d := range debts {
 		var led []txn.Topic
@@ -138,17 +143,21 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ erro
 			returned = append(returned, d)
 		}
 	}
-	return returned, nil
+	return returned, routes, nil
 }
 
-// sendMarkers skips the partitions of a commit that do not know the producer. They belong to a new topic of the same name,
-// which would refuse the producer's next sequence number after a marker. An abort may have no records in a partition, and
-// its marker must still fence late requests.
-func (c *Comparison) sendMarkers(d debt, survey marker.Survey) error {
+// sendMarkers skips a new topic of the same name, which would refuse the producer's next sequence number after a marker.
+// Its partitions do not know the producer. For an abort it must also have another id: an abort may have no records in a
+// partition, and its marker must still fence late requests.
+func (c *Comparison) sendMarkers(d debt, survey marker.Survey, routes map[string]marker.Route) error {
+	known, _ := partitionsOf(survey.Producers[d.Producer.ID])
 	var replaced txn.Topics
-	if d.isCommit() {
-		known, _ := partitionsOf(survey.Producers[d.Producer.ID])
-		replaced = d.Topics.Within(survey.Answered).Without(known)
+	for _, t := range d.Topics.Within(survey.Answered).Without(known) {
+		before, now := d.TopicIDs[t.Name], routes[txn.NameAtBroker(t.Name)].TopicID
+		hasOtherID := before != now && before != [16]byte{} && now != [16]byte{}
+		if d.isCommit() || hasOtherID {
+			replaced = append(replaced, t)
+		}
 	}
 	if due := d.Topics.Without(replaced).Without(survey.Unavailable); len(due) > 0 {
 		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Strs("partitions", partitionNames(due)).

@@ -102,6 +102,9 @@ func (c *Checker) StoredID(name string) [16]byte {
 	return t.id
 }
 
+// LastID is like StoredID, but also knows the topics whose deletion this node has seen recently.
+func (c *Checker) LastID(name string) [16]byte { return c.stored.lastID(name) }
+
 // IDOfOffsets returns the id of the topic to which the stored offsets of a name belong, or zero if that is unknown. The result
 // isReplaced is true if that topic was deleted, so that its offsets are about to be deleted.
 func (c *Checker) IDOfOffsets(name string) (id [16]byte, isReplaced bool) {

@@ -1,6 +1,7 @@
 package topicids
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -51,13 +52,26 @@ func decodeTopic(value []byte) (t storedTopic, ok bool) {
 type topicLog struct {
 	backend storage.Backend
 
-	mu     sync.RWMutex
-	log    storage.Log
-	byName map[string]storedTopic
-	marks  map[string][][16]byte // the marked ids of each name
+	mu        sync.RWMutex
+	log       storage.Log
+	byName    map[string]storedTopic
+	marks     map[string][][16]byte     // the marked ids of each name
+	forgotten map[string]forgottenTopic // only in memory
 }
 
+// forgottenTopic is the last id of a deleted topic.
+type forgottenTopic struct {
+	id [16]byte
+	at time.Time
+}
+
+// keepForgotten is longer than transactions usually last.
+const keepForgotten = time.Hour
+
 func (l *topicLog) open(backend storage.Backend) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.forgotten = map[string]forgottenTopic{}
 	l.backend, l.byName, l.marks = backend, map[string]storedTopic{}, map[string][][16]byte{}
 	if err := l.reopen(); err != nil {
 		return err
@@ -111,6 +125,12 @@ func (l *topicLog) get(name string) (storedTopic, bool) {
 	defer l.mu.RUnlock()
 	t, ok := l.byName[name]
 	return t, ok
+}
+
+func (l *topicLog) lastID(name string) [16]byte {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return cmp.Or(l.byName[name].id, l.forgotten[name].id)
 }
 
 // isReady reports whether the brokers have shown an id for a name, and the groups have the offsets of that topic.
@@ -169,7 +189,11 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	if err = errors.Join(err, l.sync()); err != nil {
 		return fmt.Errorf("%w: storing topic ids: %w", shard.ErrFailed, err)
 	}
+	maps.DeleteFunc(l.forgotten, func(_ string, t forgottenTopic) bool { return time.Since(t.at) > keepForgotten })
 	for name := range ids {
+		if t, isStored := l.byName[name]; isStored {
+			l.forgotten[name] = forgottenTopic{t.id, time.Now()}
+		}
 		delete(l.byName, name)
 	}
 	maps.Copy(l.byName, next)

@@ -30,6 +30,7 @@ var ErrUnanswered = errors.New("the request may still reach the broker")
 type Route struct {
 	Absent  bool            // the topic does not exist
 	Leaders map[int32]int32 // by partition: the id of the leader, or -1 if there is none
+	TopicID [16]byte        // zero if it is unknown
 }
 
 // Marker ends the transaction of a producer in a shard of groups.
