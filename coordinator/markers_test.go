@@ -74,8 +74,16 @@ func TestNextTransactionWaitsForMissingMarker(t *testing.T) {
 			w.fatalf("code %d, and the new topic has the markers %v", p.code, w.partitions[0].producers)
 		}
 	})
-	for id, wantMarkers := range map[byte]int{1: 1, 2: 0} {
-		inWorld(t, fmt.Sprint("after an abort, the topic with the id 1 has the id ", id), func(w *world) {
+	for name, c := range map[string]struct {
+		id          byte
+		forgetsID   bool
+		wantMarkers int
+	}{
+		"the same topic":                      {id: 1, wantMarkers: 1},
+		"a new topic":                         {id: 2},
+		"a new topic, and the old id is lost": {id: 2, forgetsID: true},
+	} {
+		inWorld(t, "after an abort, "+name, func(w *world) {
 			var topics changingTopic
 			topics.show(1)
 			w.reopen(&notedBackend{Backend: w.store.Crash()}, Options{Topics: &topics, Catalog: topics.catalog.Load})
@@ -87,12 +95,15 @@ func TestNextTransactionWaitsForMissingMarker(t *testing.T) {
 			if _, err := w.node.DeleteTopicOffsets(deletedTopic); err != nil {
 				w.fatalf("%v", err)
 			}
+			if c.forgetsID {
+				w.restart()
+			}
 			p.end(false)
 			w.wait(time.Minute)
 			w.restart()
-			w.locked(func() { w.partitions[0], w.topicID = modelPartition{}, id })
+			w.locked(func() { w.partitions[0], w.topicID = modelPartition{}, c.id })
 			w.wait(time.Minute)
-			if !p.add(0) || len(w.partitions[0].producers) != wantMarkers {
+			if !p.add(0) || len(w.partitions[0].producers) != c.wantMarkers {
 				w.fatalf("code %d, and the topic has the markers %v", p.code, w.partitions[0].producers)
 			}
 		})

@@ -147,15 +147,15 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[
 }
 
 // sendMarkers skips a new topic of the same name, which would refuse the producer's next sequence number after a marker.
-// Its partitions do not know the producer. For an abort it must also have another id: an abort may have no records in a
-// partition, and its marker must still fence late requests.
+// Its partitions do not know the producer. An abort may have no records in a partition either. So a topic with the same id
+// still gets that marker, which fences late requests.
 func (c *Comparison) sendMarkers(d debt, survey marker.Survey, routes map[string]marker.Route) error {
 	known, _ := partitionsOf(survey.Producers[d.Producer.ID])
 	var replaced txn.Topics
 	for _, t := range d.Topics.Within(survey.Answered).Without(known) {
 		before, now := d.TopicIDs[t.Name], routes[txn.NameAtBroker(t.Name)].TopicID
-		hasOtherID := before != now && before != [16]byte{} && now != [16]byte{}
-		if d.isCommit() || hasOtherID {
+		mayBeNew := before != now && now != [16]byte{}
+		if d.isCommit() || mayBeNew {
 			replaced = append(replaced, t)
 		}
 	}
