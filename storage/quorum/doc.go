@@ -34,8 +34,8 @@
 // # Wall clocks
 //
 // The leader compares the clocks in the responses to its heartbeats. A node whose clock differs from the majority's gets no
-// transfer, campaigns late, and hands over if it leads. It loses no vote, and never resigns without a successor. So clocks
-// cannot leave a quorum without a leader.
+// transfer, campaigns late, and hands over if it leads. It loses no vote, and never resigns without a successor. So it
+// still leads if no node with another clock is ready.
 //
 // # Members
 //

@@ -1,6 +1,6 @@
 // Package calendar remembers the jumps of the wall clock, so that a wrong date expires nothing.
 //
-// Nobody knows whether the clock was right before a jump or after it. So the former clock keeps running in the calendar, and
+// The clock may have been right before a jump or after it. So the former clock keeps running in the calendar, and
 // data expires only if all clocks agree. A former clock counts for one retention time after its jump. By then, all data
 // that it has dated is old enough to expire.
 //
