@@ -128,8 +128,12 @@ func TestBackup(t *testing.T) {
 	n.Start()
 	g.expectChanges(n, "reset 100>20", "reset 20>10")
 	undo := []string{"offsets", "undo", "--pattern", g.id, "--pattern", own.id, "--since", savedAt, "--dry-run"}
-	rig.Expect(t, refusal(t, n, undo...), "the plan leaves out 1 group")
-	out := run(t, n, append(undo, "--force")...)
+	out, err := n.Admin(undo...)
+	if err == nil {
+		t.Error("an undo that may lack a group has succeeded")
+	}
+	rig.Expect(t, out, "the plan leaves out 1 group")
+	out = run(t, n, append(undo, "--force")...)
 	rig.Expect(t, out, `some groups has a gap .*"`+own.id)
 	g.undoLatest(n, 20)
 	own.expectChanges(n, "reset 100>20"+byTool, "restored")

@@ -229,7 +229,11 @@ func TestPolls(t *testing.T) {
 	// A deletion would remove such offsets for good.
 	secured().Revoke(t, user)
 	secured().Grant(t, user, rig.OnGroup("*", read), rig.OnGroup("*", kmsg.ACLOperationDelete), rig.OnTopic(g.id, read))
-	rig.Expect(t, refusal(t, n, "groups", "delete", g.id, "--yes"), "was not deleted, .*Describe on all topics")
+	out, err = n.Admin("groups", "delete", g.id, "--yes")
+	if err == nil {
+		t.Error("the deletion has succeeded")
+	}
+	rig.Expect(t, out, `warning: a restore may be incomplete.*\nkcoord: .*was not deleted, .*Describe on all topics.*\n$`)
 	g.expectOffset(5)
 	secured().Grant(t, user, rig.OnTopic("*", describe))
 	run(t, n, "groups", "delete", g.id, "--yes")
