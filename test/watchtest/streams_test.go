@@ -27,12 +27,9 @@ func TestStreamsGroup(t *testing.T) {
 
 	g.reset(20) // succeeds once the member has left
 	g.expectChanges(n, "reset 1000>20")
-	rig.Expect(t, refusal(t, n, "offsets", "undo", g.id, "--yes"), "cannot tell whether changelog") // it has no state
-	run(t, n, "offsets", "undo", g.id, "--force", "--yes")
-	g.expectOffset(records)
+	g.undo(n, records)
 	g.delete()
-	rig.Expect(t, run(t, n, "groups", "deleted"), g.id+` +\S+ +deleted`)
-	run(t, n, "groups", "restore", g.id, "--force", "--yes")
+	g.restore(n)
 	g.expectOffset(records)
 	g.expectChanges(n, "reset 1000>20", "reset 20>1000 by kcoord", "group-deleted 1000>", "reset >1000 by kcoord")
 	g.expectRebalances(n, "Streams")

@@ -32,6 +32,8 @@ type Stats struct {
 	Bytes         int64
 	Samples       int64 // written by this node
 	DroppedEvents int64 // deleted by this node before they had expired
+	// TopicsSince is when this node first recorded the internal topics of Streams applications, in Unix milliseconds; 0: not yet.
+	TopicsSince int64
 }
 
 // Keeper maintains the history of all shards of a node.
@@ -46,6 +48,7 @@ type Keeper struct {
 	measured, grown  atomic.Int64 // the size on disk at the latest walk, and its growth since
 	samples, dropped atomic.Int64
 	latestRound      atomic.Int64 // how long it took, in nanoseconds
+	topicsSince      atomic.Int64
 	mustWalk         atomic.Bool
 	hints            hints
 	changes          changeLog
@@ -102,7 +105,7 @@ func (k *Keeper) Written(w history.Written) {
 
 // Stats returns the state of the history. It does not wait.
 func (k *Keeper) Stats() Stats {
-	return Stats{Bytes: max(k.measured.Load()+k.grown.Load(), 0), Samples: k.samples.Load(), DroppedEvents: k.dropped.Load()}
+	return Stats{Bytes: max(k.measured.Load()+k.grown.Load(), 0), Samples: k.samples.Load(), DroppedEvents: k.dropped.Load(), TopicsSince: k.topicsSince.Load()}
 }
 
 // report logs an error, unless the node is closing or a shard has logged the cause.

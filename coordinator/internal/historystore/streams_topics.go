@@ -67,6 +67,7 @@ func (k *Keeper) FollowTopics(ctx context.Context, catalog func() *group.Catalog
 				delay = time.Minute
 			} else {
 				stored = current
+				k.topicsSince.CompareAndSwap(0, time.Now().UnixMilli())
 			}
 		}
 		_ = wait.Sleep(ctx, delay) // the loop ends with the context

@@ -30,6 +30,7 @@ type restoreFacts struct {
 	isRecorded bool // the history follows the group now
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
+	TopicsSince   int64 // see coordinator.HistoryStats
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 }

@@ -38,6 +38,7 @@ func TestRisks(t *testing.T) {
 	for name, c := range map[string]struct {
 		events              events
 		internal            internal
+		topicsSince         int64
 		isForTime           bool
 		plan, risk, warning string
 	}{
@@ -62,11 +63,13 @@ func TestRisks(t *testing.T) {
 		"a new changelog":              {events: events{reset}, internal: internal{"g-new-changelog": {FormerGoneAt: second(61)}}, plan: "300/", risk: "deleted (g-new-changelog)"},
 		"an intact changelog":          {events: events{reset}, internal: internal{"g-new-changelog": {}, "g-a-changelog": {GoneAt: second(9)}}, plan: "300/"},
 		"a changelog seen too late":    {events: events{reset}, internal: internal{"g-new-changelog": {SeenAt: second(70)}}, plan: "300/", risk: "cannot tell whether changelog"},
+		"no changelog at that time":    {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, topicsSince: 50_000, plan: "300/AgAAAYAAAAAA", warning: "without state"},
+		"no changelog later":           {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, topicsSince: 70_000, plan: "300/AgAAAYAAAAAA", risk: "cannot tell whether changelog"},
 		"only the metadata of Streams": {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, plan: "300/AgAAAYAAAAAA", risk: "cannot tell whether changelog"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			topic := restoreTopic{ID: [16]byte{1}, Partitions: 1, Logs: map[int32]lag.Range{0: {Start: 10, End: 1000}}}
-			f := restoreFacts{Events: c.events, StreamsTopics: c.internal, Committed: []cluster.Offset{{Topic: "t", Offset: 30}}}
+			f := restoreFacts{Events: c.events, StreamsTopics: c.internal, TopicsSince: c.topicsSince, Committed: []cluster.Offset{{Topic: "t", Offset: 30}}}
 			f.Topics = func([]string) (map[string]restoreTopic, error) {
 				return map[string]restoreTopic{"t": topic, "g-new-changelog": {ID: topic.ID}}, nil
 			}

@@ -34,6 +34,7 @@ func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]res
 		wasKnown = wasKnown || t.SeenAt.Before(since)
 	}
 	wasKnown = wasKnown && !p.clock.MayBeTooLate(since)
+	wasFollowed := 0 < p.TopicsSince && p.TopicsSince < since.UnixMilli() && !p.clock.MayBeTooLate(since)
 	switch {
 	case deleted != nil:
 		names := table.List(deleted, len(deleted), 5, func(name string) string { return name })
@@ -41,7 +42,10 @@ func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]res
 			cause:  fmt.Sprintf("topics that are named like internal topics of a Streams application %q were deleted (%s), and that application would go on from the old offsets without its state", p.group, names),
 			advice: "if the topics belong to this group, let it read its input from the start, which computes the state again",
 		})
-	case !wasKnown && (len(internal) > 0 || p.hasStreamsMetadata()):
+	case wasKnown, len(internal) == 0 && !p.hasStreamsMetadata():
+	case wasFollowed && len(internal) == 0:
+		p.warn("the group seems to be a Streams application without state: kcoord has seen no changelog topics, but it misses those that an ACL hides")
+	default:
 		p.risks = append(p.risks, risk{
 			cause:  fmt.Sprintf("group %q seems to be a Streams application, and kcoord cannot tell whether changelog topics were deleted since it had these offsets", p.group),
 			advice: "after kafka-streams-application-reset, let it read its input from the start, or it would go on with empty state stores",
