@@ -118,6 +118,8 @@ func downgradeWithCrashes(t *testing.T, start *memlog.Backend, to metadataversio
 	n.Close()
 	checkRewritten(t, b, to, before)
 	checkSameLog(t, logLines(t, kept), logLines(t, start))
+	kept.Close()
+	b.Close() // waits for the last step: a node stores the date when it closes
 
 	picked := pick(len(crashes))
 	for i, crashed := range crashes {
@@ -136,9 +138,6 @@ func downgradeWithCrashes(t *testing.T, start *memlog.Backend, to metadataversio
 		if t.Failed() {
 			t.Fatalf("from %s to %s, crash at step %d of %d", from.Version, to, i, len(crashes))
 		}
-	}
-	for _, b := range []*memlog.Backend{kept, b} {
-		b.Close()
 	}
 	return len(crashes)
 }
