@@ -162,6 +162,34 @@ func TestRestoreWhileBrokersListNoTopics(t *testing.T) {
 	}
 }
 
+func TestMissingPartitionMayHaveTheOnlyMarker(t *testing.T) {
+	for name, restore := range map[string]func(*world){
+		"one is missing":    func(w *world) { w.hide(0); w.restore(true) },
+		"one returns later": func(w *world) { w.hide(0, 1); w.restore(true); w.wait(time.Minute) },
+	} {
+		for _, version := range []int16{1, 2} {
+			for isCommit, want := range map[bool]string{true: "commit open", false: "open open"} {
+				inWorld(t, fmt.Sprint(name, " ", version, " ", isCommit), func(w *world) {
+					p := w.client("p", version)
+					x := p.write(0, 1)
+					w.save()
+					if isCommit {
+						w.takeOffline(1)
+						p.end(true)
+					}
+					restore(w)
+					w.heal()
+					w.hide(0)
+					w.wait(time.Minute)
+					w.heal()
+					w.wait(time.Minute)
+					w.expect("the transaction", x, want)
+				})
+			}
+		}
+	}
+}
+
 func TestCommitInDoubtIsRemembered(t *testing.T) {
 	inWorld(t, "version 1", func(w *world) {
 		p := w.client("p", 1)

@@ -179,6 +179,11 @@ func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
 	if c.surveyor == nil {
 		e.unseen = d.Topics
 	}
+	for _, other := range c.debts.of(d.Producer.ID) {
+		if other.Status == d.Status { // parts in doubt count too, so that the operator decides the whole transaction
+			e.missing = e.missing.With(other.Topics.Without(d.Topics))
+		}
+	}
 	r := e.afterRestore(c.o.KeepUndecided)
 	known, open := partitionsOf(e.seen)
 	doubtful, aborted := d.Topics.Within(state.TopicsOf(r.InDoubt...)), d.Topics.Within(state.TopicsOf(r.Topics...))

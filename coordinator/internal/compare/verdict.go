@@ -58,15 +58,18 @@ func (e *evidence) judge(p marker.PartitionState, latest txn.Epoch, mayHaveEnded
 	case e.wasExamined(), e.doubtful.Has(p.Topic, p.Partition):
 		return inDoubt
 	case p.Epoch < latest, mayHaveEnded && mayBeSame && e.isLogged(p):
-		return inDoubt // other partitions have a marker, but brokers do not say which kind
+		return inDoubt // other partitions may have a marker, and brokers do not say which kind
 	}
 	return undecided
 }
 
 // mayHaveEnded reports whether a partition may have the marker of a transaction that the log shows as ongoing. In version
-// 1, that marker looks like the one of an earlier transaction.
+// 1, that marker looks like the one of an earlier transaction. A missing partition may have any marker.
 func (e *evidence) mayHaveEnded() bool {
-	return e.status() == state.Ongoing && e.some(func(p marker.PartitionState) bool {
+	if e.status() != state.Ongoing {
+		return false
+	}
+	return len(e.missing) > 0 || e.some(func(p marker.PartitionState) bool {
 		mayBePart := p.HasRecords || (e.logged.Version < 2 && e.isLogged(p))
 		return !p.IsOpen && p.Epoch == e.logged.Producer.Epoch && mayBePart
 	})
