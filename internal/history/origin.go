@@ -56,7 +56,7 @@ var origins = [...]struct {
 	RestoredTo:     {phrase: "restore to ", isRepair: true, reversedBy: anyUndo, isByClient: true},
 	TopicDeleted:   {phrase: "the topic was deleted", reversedBy: noUndo},
 	TopicReturned:  {phrase: "the topic has returned", reversedBy: noUndo},
-	TopicMissing:   {phrase: "the topic was missing", reversedBy: undoOfOne},
+	TopicMissing:   {phrase: "the topic was missing", reversedBy: anyUndo},
 	NewerAtBroker:  {phrase: "the broker had newer offsets after a restore", reversedBy: undoOfOne},
 	MayHaveExpired: {phrase: "or expired", reversedBy: anyUndo, isByClient: true},
 	LostAtBroker:   {phrase: "the brokers have lost the latest commits", reversedBy: anyUndo},

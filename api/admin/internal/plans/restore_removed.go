@@ -16,18 +16,11 @@ import (
 
 // planRestore returns the plan for a request, with its warnings.
 func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
-	events, names := withoutReturned(f.Events)
-	f.Events = events
-	if len(names) == 0 {
-		return planFromEvents(req, f)
-	}
-	topics, err := f.Topics(names)
-	if err != nil && status.Code(err) != codes.PermissionDenied { // the rights on a deleted topic are often revoked
+	events, topics, err := findRemovals(f.Events, f.Topics)
+	if err != nil {
 		return nil, err
 	}
-	f.Events = withReversibleRemovals(events, func(c history.Change) bool {
-		return restore.IdentityOf(c.Before.TopicID, topics[c.Topic].ID) == restore.SameTopic
-	})
+	f.Events = withSameTopicsReversible(events, topics)
 	plan, err := planFromEvents(req, f)
 	if status.Code(err) != codes.NotFound || len(topics) == 0 {
 		return plan, err
@@ -48,6 +41,29 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 		return plan, nil
 	}
 	return nil, status.Error(codes.NotFound, status.Convert(err).Message()+"; to use the offsets of a deleted topic for the topic that has its name now, add --force")
+}
+
+// findRemovals returns the events of withoutReturned, and the topics that now have the names of the removed ones.
+func findRemovals(events []history.Event, lookUp func([]string) (map[string]restoreTopic, error)) ([]history.Event, map[string]restoreTopic, error) {
+	events, names := withoutReturned(events)
+	if len(names) == 0 {
+		return events, nil, nil
+	}
+	topics, err := lookUp(names)
+	if err != nil && status.Code(err) != codes.PermissionDenied { // the rights on a deleted topic are often revoked
+		return nil, nil, err
+	}
+	return events, topics, nil
+}
+
+// withSameTopicsReversible lets an undo reverse the removals of topics that exist with the same id.
+func withSameTopicsReversible(events []history.Event, topics map[string]restoreTopic) []history.Event {
+	if len(topics) == 0 {
+		return events
+	}
+	return withReversibleRemovals(events, func(c history.Change) bool {
+		return restore.IdentityOf(c.Before.TopicID, topics[c.Topic].ID) == restore.SameTopic
+	})
 }
 
 // isRemoval is false for the broker's groups, whose coordinator knows of each deletion.

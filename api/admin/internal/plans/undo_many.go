@@ -95,13 +95,21 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
 			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // the plans have the warnings
+			if err != nil {
+				return nil, err
+			}
+			events, topics, err := findRemovals(events, func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) })
+			if err != nil {
+				return nil, err
+			}
+			events = withSameTopicsReversible(events, topics)
 			isSelected := req.selects(id)
 			if isSelected {
 				mu.Lock()
 				defer mu.Unlock()
 				h.addTimes(id, slices.Concat(pauses, events), req.Until)
 			}
-			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), err
+			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), nil
 		})
 		progress.Done += len(some)
 		if err := cmp.Or(err, report(progress)); err != nil {

@@ -59,3 +59,16 @@ func TestUndoRefusesAGroupWithAGap(t *testing.T) {
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo(), SinceMs: time.Now().Add(-time.Hour).UnixMilli()}, "a=60 b=60 -c")
 	})
 }
+
+// The group "old" has read an earlier topic of the same name.
+func TestUndoOfOffsetsRemovedWithTheirTopic(t *testing.T) {
+	w := newWorld(false)
+	w.run(t, 0, func() {
+		w.topicID = [16]byte{1}
+		w.consume(30, "old")
+		w.topicID = w.topics.TopicInfo("t").TopicID
+		w.consume(60, "a", "b")
+		must(w.node.DeleteTopicOffsets(map[string][16]byte{"t": {}}))
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60")
+	})
+}

@@ -38,14 +38,16 @@ import (
 type world struct {
 	fs           vfs.FS
 	isHistoryOff bool
-	leaderEpoch  int32 // of the next commits
+	leaderEpoch  int32    // of the next commits
+	topicID      [16]byte // of the next commits to kcoord
 
 	mu     sync.Mutex
 	broker *clustertest.Broker // nil if kcoord owns the groups
 
-	t    *testing.T
-	node *coordinator.Node
-	api  cli.API
+	t      *testing.T
+	node   *coordinator.Node
+	api    cli.API
+	topics *kfake.Cluster
 }
 
 func newWorld(isWatching bool) *world {
@@ -93,6 +95,7 @@ func (w *world) run(t *testing.T, at time.Duration, steps func()) {
 		listen := func(_, _ string) (net.Listener, error) { return pipeListener{toTopics}, nil }
 		topics := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.ListenFn(listen)))
 		defer topics.Close()
+		w.topics = topics
 		broker := must(admin.NewBroker(kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return toTopics.DialContext(ctx) })))
 		defer broker.Close()
 		server := admin.New(admin.Options{Coordinator: w.node, Broker: broker, CurrentNode: func() *coordinator.Node { return w.node }})
@@ -125,7 +128,9 @@ func (w *world) commit(id string, offset int64) {
 	if w.broker == nil {
 		req := group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
 			Group: id, Generation: -1, RetentionTimeMillis: -1,
-			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: w.leaderEpoch}}}},
+			Topics: []kmsg.OffsetCommitRequestTopic{{
+				Topic: "t", TopicID: w.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: w.leaderEpoch}},
+			}},
 		}}
 		must(wait.Reply(w.t.Context(), func(reply func(group.Response, error)) { w.node.Group(req, reply) }))
 		return
