@@ -68,6 +68,9 @@ func (n *Node) LogSamples(ctx context.Context, topic string) ([]history.LogSampl
 // HistoryPauses returns an event of the kind Gap for each time during which the history was off. They apply to all groups.
 func (n *Node) HistoryPauses() ([]history.Event, error) { return n.history.Pauses() }
 
+// HistorySetbacks returns the times during which the history may have got dates that are too early.
+func (n *Node) HistorySetbacks() []history.Setback { return n.calendar.Setbacks() }
+
 // StreamsTopics returns the internal topics that the history knows of a Kafka Streams application, including deleted ones.
 func (n *Node) StreamsTopics(group string) (map[string]history.StreamsTopic, error) {
 	return n.history.StreamsTopics(group + "-")

@@ -1,6 +1,7 @@
 package calendar
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -86,6 +88,34 @@ func TestLogOfAnEarlierReleaseGivesTheDate(t *testing.T) {
 			log, _ := b.Open(1, func(storage.Offset, error) {})
 			log.Append([]storage.Record{{Key: []byte("k"), Value: []byte("v"), Time: time.Now().Add(-ahead)}})
 			expectRange(t, open(), max(ahead, 0), max(-ahead, 0))
+		})
+	}
+}
+
+// The entry gets its date an hour after the second jump. The question is whether it may be from a minute later.
+func TestSetbacks(t *testing.T) {
+	for name, c := range map[string]struct {
+		jumps [3]time.Duration
+		want  bool
+	}{
+		"behind, and corrected":        {[3]time.Duration{0, -5 * time.Minute, 5 * time.Minute}, true},
+		"behind, and caught up":        {[3]time.Duration{0, -day, 0}, true},
+		"ahead, and corrected":         {[3]time.Duration{day, -day, 0}, false},
+		"long stops":                   {[3]time.Duration{0, day, day}, false},
+		"a small step and a long stop": {[3]time.Duration{0, -2 * time.Second, day}, false},
+	} {
+		simulate(t, func(t *testing.T, _ storage.Backend, open func() *Calendar, _ *strings.Builder) {
+			dates := open()
+			for _, by := range c.jumps {
+				time.Sleep(2 * time.Hour)
+				dates.jumpBy(by)
+			}
+			date := time.Now().Add(-time.Hour - c.jumps[2])
+			time.Sleep(2 * day)
+			mayBeAfter := func(s history.Setback) bool { return s.MayBeAfter(date, date.Add(time.Minute)) }
+			if all := dates.Setbacks(); slices.ContainsFunc(all, mayBeAfter) != c.want {
+				t.Errorf("%s: the date is %s, and the setbacks are %v", name, date, all)
+			}
 		})
 	}
 }

@@ -83,7 +83,7 @@ func (s *sampler) take(batch *Batch) (pause time.Duration) {
 		var at time.Time
 		wasInMemory, err := s.shard.LookAt(id, func(m shards.GroupMachine) {
 			s.changes, _ = m.(*group.Machine).Sample(id, s.changes[:0])
-			at = time.Now()
+			at = s.k.dates.Now()
 		})
 		pause += pausePerGroup
 		if !wasInMemory {

@@ -28,6 +28,7 @@ type restoreFacts struct {
 	// IsWatching means that the history covers the groups of the broker.
 	IsWatching bool
 	isRecorded bool // the history follows the group now
+	setbacks   []history.Setback
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
 	TopicsSince   int64 // see coordinator.HistoryStats

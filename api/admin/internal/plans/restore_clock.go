@@ -52,9 +52,9 @@ func (p *restorePlanner) isOrderKnown(chosen *history.Event) bool {
 	return !hasOtherOwner && lives <= 1
 }
 
-// disorderAt returns a risk if the targets for a time rest on times that the log contradicts.
+// disorderAt returns a risk if the targets for a time rest on times that the log or a jump of the clock contradicts.
 func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartition]restore.Target) (_ risk, isDisordered bool) {
-	isDisordered = !p.clock.CanSplitAt(at) || p.isAheadOfCurrent(at, targets)
+	isDisordered = !p.clock.CanSplitAt(at) || p.isAheadOfCurrent(at, targets) || p.mayBeFromLater(at, targets)
 	for _, t := range targets {
 		isDisordered = isDisordered || p.clock.MayBeTooLate(t.KnownAt)
 	}
@@ -62,6 +62,26 @@ func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartit
 		cause:  fmt.Sprintf(clockWentBack+"which offsets group %q had at %s", p.group, inspect.FormatEventTime(at)),
 		advice: "use `kcoord offsets undo`, or " + byRecordTime,
 	}, isDisordered
+}
+
+// mayBeFromLater reports whether a target may be from after its time, because a clock that was behind has dated it.
+func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
+	lastEntry := map[entity.TopicPartition]time.Time{} // a later event can replace this date in Target.KnownAt
+	for _, e := range p.Events {
+		if e.At.Before(at) {
+			for _, c := range e.Changes {
+				lastEntry[entity.PartitionOf(c.Topic, c.Partition)] = e.At
+			}
+		}
+	}
+	for _, s := range p.setbacks {
+		for tp, t := range targets {
+			if s.MayBeAfter(lastEntry[tp], at) || s.MayBeAfter(t.Committed, at) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // isAheadOfCurrent reports whether a target is ahead of the current offset, although no event has followed it. Offsets go back

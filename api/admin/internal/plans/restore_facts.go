@@ -163,6 +163,7 @@ func (pl *Planner) addSharedHistory(id string, f *restoreFacts) error {
 		return err
 	}
 	f.Events = history.InOrder(append(pauses, f.Events...))
+	f.setbacks = n.HistorySetbacks()
 	f.TopicsSince = n.HistoryStats().TopicsSince
 	f.StreamsTopics, err = n.StreamsTopics(id)
 	for topic := range f.StreamsTopics {

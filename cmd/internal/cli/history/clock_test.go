@@ -88,3 +88,29 @@ func TestRestoreOfTheLatestDeletion(t *testing.T) {
 		w.expect(forced(&adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}}), "a=20")
 	})
 }
+
+// The offset 60 is from after both refused times, but its sample has an earlier date.
+func TestRestoreAfterTheClockWasBehind(t *testing.T) {
+	w := newWorld(false)
+	var early, late time.Time
+	w.run(t, 0, func() {
+		w.consume(20, "a")
+		advance(5 * time.Minute)
+		early = time.Now()
+		advance(time.Hour)
+		late = time.Now()
+	})
+	w.run(t, 10*time.Minute, func() {
+		advance(time.Minute)
+		w.consume(60, "a")
+		advance(2 * time.Minute)
+	})
+	w.run(t, 69*time.Minute, func() {
+		w.expect(restoreTo(late), wrongClock)
+		w.expect(restoreTo(late.Add(30*time.Second)), wrongClock)
+		w.expect(restoreTo(early), "a=20")
+		corrected := time.Now()
+		w.consume(70, "a")
+		w.expect(restoreTo(corrected), "a=60")
+	})
+}
