@@ -31,6 +31,14 @@ func eachShard(visit func(metadataversion.Log, storage.ShardID)) {
 
 func openNode(t testing.TB, b storage.Backend, checkpoint func(string) (int64, error), changes ...func(*coordinator.Options)) *coordinator.Node {
 	t.Helper()
+	n, err := coordinator.Open(nodeOptions(t, b, checkpoint, changes...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func nodeOptions(t testing.TB, b storage.Backend, checkpoint func(string) (int64, error), changes ...func(*coordinator.Options)) coordinator.Options {
 	o := coordinator.Options{
 		Backend: b, Shards: testShards, TxnShards: testShards, Log: zerolog.Nop(), Checkpoint: checkpoint, Downgrades: t.TempDir(),
 		Group: group.Config{
@@ -43,11 +51,7 @@ func openNode(t testing.TB, b storage.Backend, checkpoint func(string) (int64, e
 	for _, change := range changes {
 		change(&o)
 	}
-	n, err := coordinator.Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
+	return o
 }
 
 func inFolder(downgrades string) func(*coordinator.Options) {

@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
@@ -92,7 +93,13 @@ func TestDowngradeSurvivesElections(t *testing.T) {
 	})
 	for i, running := 1, true; running; i++ {
 		r.lead(i%2, i, func(term *raftlog.Term) {
-			n := openNode(t, term, term.Checkpoint, inFolder(r.folders[i%2]))
+			n, err := coordinator.Open(nodeOptions(t, term, term.Checkpoint, inFolder(r.folders[i%2])))
+			if errors.Is(err, storage.ErrDeposed) {
+				return // Open writes too, so a short term can end before it returns
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 			defer n.Close()
 			n.Versions.AwaitRewrite()
 			s := n.Versions.RewriteStatus()
