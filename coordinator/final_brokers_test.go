@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +20,7 @@ type modelBrokers struct {
 	late       []func()      // requests that are still in flight
 	clockError time.Duration // of producers and brokers
 	topicID    byte
+	surveyTime atomic.Int64 // a time.Duration
 }
 
 type modelPartition struct {
@@ -118,6 +120,7 @@ func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.Write
 }
 
 func (b *modelBrokers) Survey(context.Context) (marker.Survey, error) {
+	time.Sleep(time.Duration(b.surveyTime.Load()))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := marker.Survey{Producers: map[txn.ProducerID][]marker.PartitionState{}}

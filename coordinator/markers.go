@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -30,6 +32,23 @@ func (n *Node) reportToShard(req txn.Request, reply func(error)) {
 	n.Txn(req, func(_ txn.Response, err error) { reply(err) })
 	id, _ := req.Entity()
 	n.retries.runAll(id)
+}
+
+// maxMissingMarkerTime replaces maxRetryTime while a partition awaits the marker that it has missed. Kafka would accept the
+// request at once, but kcoord must first ask the brokers whether the topic has returned or is a new one.
+const maxMissingMarkerTime = 5 * time.Second
+
+// retryTimeOf returns how long a request may wait for the producer's earlier transactions.
+func (n *Node) retryTimeOf(r txn.AddPartitions) time.Duration {
+	if r.Broker { // its connection serves other producers too
+		return maxRetryTime
+	}
+	for _, t := range r.Topics {
+		if n.comparison.AwaitsMarker(txn.ProducerID(r.ProducerID), txnstate.TopicsOf(txn.Topic{Name: t.Topic, Partitions: t.Partitions})) {
+			return maxMissingMarkerTime
+		}
+	}
+	return maxRetryTime
 }
 
 // explainMissing gives a Produce that waits for a missing partition the broker's own error. That makes the client look the

@@ -74,6 +74,15 @@ func TestNextTransactionWaitsForMissingMarker(t *testing.T) {
 			w.fatalf("code %d, and the new topic has the markers %v", p.code, w.partitions[0].producers)
 		}
 	})
+	inWorld(t, "the topic is created again, and the brokers are slow", func(w *world) {
+		p, _ := begin(w)
+		w.surveyTime.Store(int64(2 * time.Second))
+		w.locked(func() { w.partitions[0] = modelPartition{} })
+		began := time.Now()
+		if !p.add(0) || time.Since(began) > 3*time.Second {
+			w.fatalf("code %d after %s", p.code, time.Since(began))
+		}
+	})
 	for name, c := range map[string]struct {
 		id          byte
 		forgetsID   bool

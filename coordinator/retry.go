@@ -104,7 +104,7 @@ func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Res
 			return
 		}
 		id, _ := req.Entity()
-		cancel := n.retries.add(id, left, func() { n.txnWithRetry(req, until, reply) })
+		cancel := n.retries.add(id, min(left, maxRetryTime), func() { n.txnWithRetry(req, until, reply) })
 		if cancel == nil {
 			reply(resp, err)
 			return

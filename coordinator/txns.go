@@ -87,7 +87,10 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 	case txn.BeginOffsets:
 		go n.beginOffsets(r, reply)
 		return
-	case txn.AddPartitions, txn.AddImplicit:
+	case txn.AddPartitions:
+		n.txnWithRetry(req, time.Now().Add(n.retryTimeOf(r)), reply)
+		return
+	case txn.AddImplicit:
 		n.txnWithRetry(req, time.Now().Add(maxRetryTime), reply)
 		return
 	case txn.Init, txn.End, txn.Abort:
