@@ -185,13 +185,21 @@ func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error
 			err = cmp.Or(err, g.OffsetsErr)
 		}
 	}
+	var emptied []string // they may have been deleted since the list
 	s.locked(func() {
 		for _, g := range groups {
-			if g.OffsetsErr == nil {
+			switch known := s.find(g.Group); {
+			case g.OffsetsErr != nil:
+			case len(g.Offsets) == 0 && known != nil && len(known.topics) > 0:
+				emptied = append(emptied, g.Group)
+			default:
 				s.applyPoll(ctx, g, true, began)
 			}
 		}
 	})
+	for _, failure := range s.pollByName(ctx, emptied) {
+		err = cmp.Or(err, failure)
+	}
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,6 +200,8 @@ func (s *script) changeBroker(command string, args []string) (isKnown bool) {
 			b.append(args[0], storage.Txn{}, offsetRecords(args[0], map[int32]int64{0: b.group(args[0]).offsets[0] + 1}, 0)...)
 		}
 		b.set(func() { b.around = commit })
+	case "delete-during-poll":
+		b.set(func() { b.around = sync.OnceFunc(func() { b.delete(args[0]) }) })
 	case "compact":
 		b.compact(len(args) > 0)
 	case "elect":
