@@ -39,6 +39,7 @@ type restoreFacts struct {
 type restorePlanner struct {
 	restoreFacts
 	group   string
+	moment  Moment
 	wanted  inspect.Selection // empty: all
 	current map[entity.TopicPartition]*cluster.Offset
 	topics  map[string]restoreTopic // known once the targets are chosen
@@ -52,7 +53,7 @@ type restorePlanner struct {
 
 func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	p := &restorePlanner{restoreFacts: f, group: req.Group, wanted: req.Partitions, isForced: req.Force, current: map[entity.TopicPartition]*cluster.Offset{}}
-	p.isOneOfMany = req.isOneOfMany
+	p.moment, p.isOneOfMany = req.Moment, req.isOneOfMany
 	p.clock.Now = latestValidTime()
 	p.clock.Add(f.Events)
 	p.result = &RestorePlan{Plan: Plan{Group: p.group}, Warnings: f.Warnings}

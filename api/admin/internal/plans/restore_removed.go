@@ -1,12 +1,14 @@
 package plans
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
 )
@@ -40,7 +42,23 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	case req.Force:
 		return plan, nil
 	}
-	return nil, status.Error(codes.NotFound, status.Convert(err).Message()+"; to use the offsets of a deleted topic for the topic that has its name now, add --force")
+	return nil, status.Errorf(codes.NotFound, "these offsets of group %q belong to a deleted topic: if the topic that has its name now has the same records, add --force", req.Group)
+}
+
+// adviceOnRemoval names a removal that followed the change which a plan reverses, because the operator may mean that one.
+func (p *restorePlanner) adviceOnRemoval(topics []string) string {
+	if p.moment != BeforeLatestChange {
+		return ""
+	}
+	reversed := p.result.Reverses
+	for _, e := range slices.Backward(p.Events) {
+		hasTopic := slices.ContainsFunc(e.Changes, func(c history.Change) bool { return slices.Contains(topics, c.Topic) })
+		if isRemoval(&e) && hasTopic && e.At.After(reversed.At) {
+			return fmt.Sprintf("; this plan reverses the change at %s, and not the topic's deletion, which --event %s selects",
+				inspect.FormatEventTime(reversed.At), inspect.FormatEventTime(e.At))
+		}
+	}
+	return ""
 }
 
 // findRemovals returns the events of withoutReturned, and the topics that now have the names of the removed ones.

@@ -24,6 +24,9 @@ func TestRestoreOfRemovedOffsets(t *testing.T) {
 	reset := event(10, history.Reset, history.Request, "t", 1, 20, 70)
 	returned := event(200, history.Reset, history.TopicReturned, "t", 1, -1, 70)
 	expired := history.Event{At: time.Unix(150, 0), Kind: history.GroupExpired}
+	const otherChange = `FailedPrecondition the old offsets of group "g" do not fit topic t, which was deleted and created again: ` +
+		"choose new offsets with `kcoord offsets reset`; this plan reverses the change at 1970-01-01T00:00:10.000Z, " +
+		"and not the topic's deletion, which --event 1970-01-01T00:01:40.000Z selects"
 	for name, c := range map[string]struct {
 		events       events
 		req          Restore
@@ -33,7 +36,8 @@ func TestRestoreOfRemovedOffsets(t *testing.T) {
 		"the group has expired":     {events{removed("t", 1), expired}, Restore{Moment: BeforeDeletion}, "70", "70"},
 		"a time before the removal": {events{reset, removed("t", 1)}, Restore{Moment: AtTime, Time: time.Unix(50, 0)}, "70", "70"},
 		"another id":                {events{removed("t", 2)}, Restore{Moment: BeforeLatestChange}, "NotFound", "70"},
-		"no id":                     {events{reset, removed("t", 0)}, Restore{Moment: BeforeChange, Time: time.Unix(100, 0)}, "NotFound", "70"},
+		"no id":                     {events{reset, removed("t", 0)}, Restore{Moment: BeforeChange, Time: time.Unix(100, 0)}, "NotFound these offsets", "70"},
+		"a reset before another id": {events{event(10, history.Reset, history.Request, "t", 2, 20, 70), removed("t", 2)}, Restore{Moment: BeforeLatestChange}, otherChange, "20"},
 		"a deleted topic":           {events{removed("u", 2)}, Restore{Moment: BeforeLatestChange}, "NotFound", "NotFound"},
 		"a reset before a return":   {events{reset, removed("t", 1), returned}, Restore{Moment: BeforeLatestChange}, "20", "20"},
 		"a time during the absence": {events{reset, removed("t", 1), returned}, Restore{Moment: AtTime, Time: time.Unix(120, 0)}, "70", "70"},

@@ -97,7 +97,7 @@ func (p *restorePlanner) checkIdentities(targets map[entity.TopicPartition]resto
 	}
 	add := func(topics []string, format string) {
 		if topics != nil {
-			p.risks = append(p.risks, risk{fmt.Sprintf(format, p.group, "topic "+strings.Join(topics, " and topic ")), advice})
+			p.risks = append(p.risks, risk{fmt.Sprintf(format, p.group, "topic "+strings.Join(topics, " and topic ")), advice + p.adviceOnRemoval(topics)})
 		}
 	}
 	add(names[restore.OtherTopic], "the old offsets of group %q do not fit %s, which was deleted and created again")
