@@ -27,6 +27,7 @@ type modelPartition struct {
 	producers     map[txn.ProducerID]*modelProducer
 	delaysMarkers bool
 	isOffline     bool
+	isSilent      bool // it has a leader, but does not answer a survey
 	isMissing     bool // the brokers do not list it
 }
 
@@ -128,7 +129,7 @@ func (b *modelBrokers) Survey(context.Context) (marker.Survey, error) {
 		if p.isMissing {
 			continue
 		}
-		if p.isOffline {
+		if p.isOffline || p.isSilent {
 			s.Unavailable = s.Unavailable.With(partitionOfT(int32(i)))
 			continue
 		}

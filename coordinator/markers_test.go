@@ -175,6 +175,13 @@ func TestMissingPartitionMayHaveTheOnlyMarker(t *testing.T) {
 	for name, restore := range map[string]func(*world){
 		"one is missing":    func(w *world) { w.hide(0); w.restore(true) },
 		"one returns later": func(w *world) { w.hide(0, 1); w.restore(true); w.wait(time.Minute) },
+		"one does not answer at its return": func(w *world) {
+			w.hide(0, 1)
+			w.restore(true)
+			w.heal()
+			w.locked(func() { w.partitions[0].isSilent = true })
+			w.wait(time.Minute)
+		},
 	} {
 		for _, version := range []int16{1, 2} {
 			for isCommit, want := range map[bool]string{true: "commit open", false: "open open"} {
@@ -196,6 +203,26 @@ func TestMissingPartitionMayHaveTheOnlyMarker(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestMissingPartitionHoldsPartitionsThatTheBackupLacks(t *testing.T) {
+	for _, version := range []int16{1, 2} {
+		inWorld(t, fmt.Sprint("version ", version), func(w *world) {
+			p := w.client("p", version)
+			p.write(0)
+			w.save()
+			x := p.write(1)
+			w.takeOffline(1)
+			p.end(true)
+			w.heal()
+			w.hide(0)
+			w.restore(true)
+			w.wait(time.Minute)
+			w.heal()
+			w.wait(time.Minute)
+			w.expect("the transaction", x, "commit open")
+		})
 	}
 }
 

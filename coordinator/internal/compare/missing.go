@@ -179,6 +179,9 @@ func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
 	if c.surveyor == nil {
 		e.unseen = d.Topics
 	}
+	if silent := d.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
+		return nil // they may have the only marker of a commit, so the next lookup asks again
+	}
 	for _, other := range c.debts.of(d.Producer.ID) {
 		if other.Status == d.Status { // parts in doubt count too, so that the operator decides the whole transaction
 			e.missing = e.missing.With(other.Topics.Without(d.Topics))

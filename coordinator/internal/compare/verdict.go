@@ -59,6 +59,8 @@ func (e *evidence) judge(p marker.PartitionState, latest txn.Epoch, mayHaveEnded
 		return inDoubt
 	case p.Epoch < latest, mayHaveEnded && mayBeSame && e.isLogged(p):
 		return inDoubt // other partitions may have a marker, and brokers do not say which kind
+	case mayHaveEnded && mayBeSame && len(e.missing) > 0:
+		return inDoubt // this partition may have joined the transaction after the backup
 	}
 	return undecided
 }
