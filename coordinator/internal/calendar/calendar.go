@@ -38,7 +38,10 @@ const (
 )
 
 // jump is in milliseconds. The field at is a date on the current clock, so each later jump moves it.
-type jump struct{ at, by int64 }
+type jump struct {
+	at, by int64
+	stop   int64 // the part of by that may be a long stop
+}
 
 // clocks is the state between two jumps. It never changes.
 type clocks struct {
@@ -46,9 +49,10 @@ type clocks struct {
 	jumps    []jump // newest first
 }
 
-// after returns the state after a jump that has led to the date now.
-func (c *clocks) after(now, by int64) *clocks {
-	jumps := []jump{{at: now, by: by}}
+// after returns the state after a jump.
+func (c *clocks) after(latest jump) *clocks {
+	now, by := latest.at, latest.by
+	jumps := []jump{latest}
 	for _, j := range c.jumps {
 		if j.at += by; now-j.at < maxJumpAge.Milliseconds() {
 			jumps = append(jumps, j)
@@ -101,7 +105,7 @@ func Open(o Options) (*Calendar, error) {
 	current := &clocks{openedAt: now, jumps: jumps}
 	stop := duration(now - cmp.Or(date, now))
 	if stop > maxStop || stop <= -minJump {
-		current = (&clocks{openedAt: date, jumps: jumps}).after(now, now-date)
+		current = (&clocks{openedAt: date, jumps: jumps}).after(jump{at: now, by: now - date, stop: max(now-date, 0)})
 		if stop > 0 {
 			o.Log.Info().Msgf("the clock is %s ahead of the stored date; this time does not count towards retention times", stop.Round(time.Second))
 		} else {
@@ -142,7 +146,7 @@ func (c *Calendar) read() (time.Time, *clocks) {
 func (c *Calendar) readLocked() (time.Time, *clocks) {
 	now, current := time.Now(), c.clocks.Load()
 	if by := c.jumpAt(now, current); by != 0 {
-		current = current.after(now.UnixMilli(), by)
+		current = current.after(jump{at: now.UnixMilli(), by: by})
 		_ = c.append(now, current) // Run tries again
 		c.clocks.Store(current)
 		c.o.Log.Warn().Msgf("the clock has jumped by %s: check the date of this machine", duration(by).Round(time.Second))

@@ -95,20 +95,31 @@ func TestLogOfAnEarlierReleaseGivesTheDate(t *testing.T) {
 // The entry gets its date an hour after the second jump. The question is whether it may be from a minute later.
 func TestSetbacks(t *testing.T) {
 	for name, c := range map[string]struct {
-		jumps [3]time.Duration
-		want  bool
+		jumps        [3]time.Duration
+		endsWithStop bool
+		want         bool
 	}{
-		"behind, and corrected":        {[3]time.Duration{0, -5 * time.Minute, 5 * time.Minute}, true},
-		"behind, and caught up":        {[3]time.Duration{0, -day, 0}, true},
-		"ahead, and corrected":         {[3]time.Duration{day, -day, 0}, false},
-		"long stops":                   {[3]time.Duration{0, day, day}, false},
-		"a small step and a long stop": {[3]time.Duration{0, -2 * time.Second, day}, false},
+		"behind, and corrected":        {[3]time.Duration{0, -5 * time.Minute, 5 * time.Minute}, false, true},
+		"behind, and caught up":        {[3]time.Duration{0, -day, 0}, false, true},
+		"ahead, and corrected":         {[3]time.Duration{day, -day, 0}, false, false},
+		"long stops":                   {[3]time.Duration{0, day, day}, true, false},
+		"a small step and a long stop": {[3]time.Duration{0, -2 * time.Second, day}, true, false},
+		"behind since a long stop":     {[3]time.Duration{0, -2 * time.Second, day}, false, true},
 	} {
 		simulate(t, func(t *testing.T, _ storage.Backend, open func() *Calendar, _ *strings.Builder) {
 			dates := open()
-			for _, by := range c.jumps {
+			for i, by := range c.jumps {
 				time.Sleep(2 * time.Hour)
-				dates.jumpBy(by)
+				if i < 2 || !c.endsWithStop {
+					dates.jumpBy(by)
+					continue
+				}
+				if err := dates.store(); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(by)
+				open()
+				dates = open() // it reads the stop from the log
 			}
 			date := time.Now().Add(-time.Hour - c.jumps[2])
 			time.Sleep(2 * day)

@@ -40,7 +40,7 @@ func decode(value []byte) (date int64, jumps []jump) {
 	r := varint.Reader{Rest: value}
 	date = r.Int()
 	for range r.Count() {
-		jumps = append(jumps, jump{at: r.Int(), by: r.Int()})
+		jumps = append(jumps, jump{at: r.Int(), by: r.Int(), stop: r.Int()})
 	}
 	if r.IsDamaged {
 		return 0, nil
@@ -93,7 +93,9 @@ func (c *Calendar) append(now time.Time, current *clocks) error {
 	value := binary.AppendVarint(nil, now.UnixMilli())
 	value = binary.AppendVarint(value, int64(len(current.jumps)))
 	for _, j := range current.jumps {
-		value = binary.AppendVarint(binary.AppendVarint(value, j.at), j.by)
+		value = binary.AppendVarint(value, j.at)
+		value = binary.AppendVarint(value, j.by)
+		value = binary.AppendVarint(value, j.stop)
 	}
 	return c.log.Append([]storage.Record{{Key: []byte(key), Value: value, Time: now}})
 }

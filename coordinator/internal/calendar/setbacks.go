@@ -10,21 +10,26 @@ import (
 // Setbacks returns the times whose dates may be too early, because the clock had gone back. The current clock counts as right.
 func (c *Calendar) Setbacks() (found []history.Setback) {
 	now, current := c.read()
-	// The clock after a jump is behind the current one by behind, and behind the furthest earlier one by back.
-	var behind, back, previous int64
+	// These values describe the clock after each jump, in milliseconds.
+	var (
+		behind   int64 // how far it is behind the current clock
+		stops    int64 // the part of that distance that may be long stops
+		back     int64 // how far it is behind the furthest earlier clock
+		previous int64 // the first date of the clock before it
+	)
 	for _, j := range current.jumps {
-		behind += j.by
+		behind, stops = behind+j.by, stops+j.stop
 	}
 	for i, j := range slices.Backward(current.jumps) {
-		behind, back = behind-j.by, max(back-j.by, 0)
+		behind, stops, back = behind-j.by, stops-j.stop, max(back-j.by, 0)
 		began := j.at - behind
 		if left := time.UnixMilli(began - j.by); j.by < 0 && left.Before(now) { // the clock has passed these dates twice
 			found = append(found, history.Setback{From: time.UnixMilli(max(began, previous)), To: left, By: duration(-j.by), End: left})
 		}
 		if back > 0 && behind > 0 { // later jumps have corrected the clock
 			end, by := current.jumps[i-1].at, behind
-			if duration(behind-back) > maxStop { // the rest is a long stop
-				by = back
+			if duration(behind-back) > maxStop { // the rest may be long stops
+				by = max(back, behind-stops)
 			}
 			found = append(found, history.Setback{
 				From: time.UnixMilli(began), To: time.UnixMilli(end - behind).Add(storeInterval), By: duration(by), End: time.UnixMilli(end),
