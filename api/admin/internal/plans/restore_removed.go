@@ -42,7 +42,7 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	case req.Force:
 		return plan, nil
 	}
-	return nil, status.Errorf(codes.NotFound, "these offsets of group %q belong to a deleted topic: if the topic that has its name now has the same records, add --force", req.Group)
+	return nil, status.Errorf(codes.NotFound, "these offsets of group %q belong to a deleted topic: if the new topic of that name has the same records, add --force", req.Group)
 }
 
 // adviceOnRemoval names a removal that followed the change which a plan reverses, because the operator may mean that one.

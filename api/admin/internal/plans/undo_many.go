@@ -98,13 +98,13 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 			if err != nil {
 				return nil, err
 			}
-			events, topics, err := findRemovals(events, func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) })
-			if err != nil {
-				return nil, err
-			}
-			events = withSameTopicsReversible(events, topics)
 			isSelected := req.selects(id)
 			if isSelected {
+				rest, topics, err := findRemovals(events, func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) })
+				if err != nil {
+					return nil, err
+				}
+				events = withSameTopicsReversible(rest, topics)
 				mu.Lock()
 				defer mu.Unlock()
 				h.addTimes(id, slices.Concat(pauses, events), req.Until)
