@@ -62,7 +62,11 @@ func init() {
 		r.deleteTopic(u)
 		r.deleteTopic(w)
 		r.Until("no offset of u is left, not even a pending one", func() bool {
-			for _, ot := range c.fetchOffsets(8, true, query(g, u.partitions(0, 1))).Groups[0].Topics {
+			fetched := c.fetchOffsets(8, true, query(g, u.partitions(0, 1))).Groups[0]
+			if fetched.ErrorCode != 0 {
+				return false
+			}
+			for _, ot := range fetched.Topics {
 				for _, op := range ot.Partitions {
 					if op.ErrorCode != 0 || op.Offset != -1 {
 						return false
