@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,7 +21,8 @@ type GroupChange struct {
 	// IsSelected means that the operator has selected the group, and one of the changed partitions.
 	IsSelected bool
 
-	looksLikeUndo bool // it exactly reverses the group's previous change
+	looksLikeUndo bool        // it exactly reverses the group's previous change
+	missing       []Partition // only for history.TopicMissing
 }
 
 // ChangesOf returns the changes of a group, except undos and the ordinary work of consumers. It needs the result of Judge.
@@ -35,6 +37,9 @@ func ChangesOf(group string, events []history.Event, isSelected func(Partition) 
 		g.looksLikeUndo = i+1 < len(all) && all[i+1].Origin() != history.Undone && c.reverses(all[i+1])
 		for p := range c.moves {
 			g.IsSelected = g.IsSelected || isSelected(p)
+		}
+		if c.Origin() == history.TopicMissing {
+			g.missing = slices.SortedFunc(maps.Keys(c.moves), Partition.Compare)
 		}
 		found = append(found, g)
 	}
@@ -54,6 +59,7 @@ func (c *change) reverses(earlier *change) bool {
 type cause struct {
 	by, presumed         history.Actor
 	isDeletion, isExpiry bool
+	isTopicMissing       bool
 }
 
 func (g *GroupChange) cause() cause {
@@ -64,6 +70,8 @@ func (g *GroupChange) cause() cause {
 		by:         g.By,
 		isDeletion: g.Kind == history.OffsetsDeleted || g.Kind == history.GroupDeleted,
 		isExpiry:   g.Kind == history.OffsetsExpired || g.Kind == history.GroupExpired,
+
+		isTopicMissing: g.missing != nil,
 	}
 	if g.By == (history.Actor{}) {
 		c.presumed = g.Presumed
@@ -72,26 +80,43 @@ func (g *GroupChange) cause() cause {
 }
 
 // Batch has the changes of one history.Command. Other changes form a batch if they have the same cause, and follow each other
-// closely.
+// closely. The offsets of a missing topic form one batch whatever their times, because an open transaction delays their removal.
 type Batch struct {
 	Changes []GroupChange // oldest first
 
-	groups map[string]bool
+	groups  map[string]bool
+	missing map[string][]Partition // by group
 }
 
 // Batches sorts the changes of all groups, and divides them. The oldest batch comes first.
 func Batches(changes []GroupChange) (all []*Batch) {
 	slices.SortFunc(changes, func(a, b GroupChange) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Group, b.Group)) })
-	latest := map[cause]*Batch{}
+	latest, byMissingTopic := map[cause]*Batch{}, map[string]*Batch{}
 	for _, c := range changes {
 		b := latest[c.cause()]
-		if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
-			b = &Batch{groups: map[string]bool{}}
+		if began := c.continuedRemoval(byMissingTopic); began != nil {
+			b = began
+		} else if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
+			b = &Batch{groups: map[string]bool{}, missing: map[string][]Partition{}}
 			latest[c.cause()], all = b, append(all, b)
 		}
 		b.Changes, b.groups[c.Group] = append(b.Changes, c), true
+		for _, p := range c.missing {
+			byMissingTopic[p.Topic], b.missing[c.Group] = b, append(b.missing[c.Group], p)
+		}
 	}
 	return all
+}
+
+// continuedRemoval returns the batch that has removed other offsets of the same missing topic, or nil. If the group loses an
+// offset for the second time, the topic has vanished again.
+func (g *GroupChange) continuedRemoval(byMissingTopic map[string]*Batch) *Batch {
+	for _, p := range g.missing {
+		if b := byMissingTopic[p.Topic]; b != nil && !slices.Contains(b.missing[g.Group], p) {
+			return b
+		}
+	}
+	return nil
 }
 
 // First returns the time of the first change.
@@ -134,6 +159,9 @@ func (b *Batch) Groups() (ids []string) {
 
 // IsExact reports whether the changes are known to belong together.
 func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
+
+// IsOfMissingTopics reports whether kcoord has removed the offsets, because their topics seemed deleted.
+func (b *Batch) IsOfMissingTopics() bool { return b.cause().isTopicMissing }
 
 // IsComplete reports whether the batch has all groups that its command has tried to change.
 func (b *Batch) IsComplete() bool {

@@ -78,6 +78,21 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 	return ids, append(warnings, more...), err
 }
 
+// groupsWithDeniedTopics returns the groups that may have lost more offsets than a batch of missing topics shows.
+func (h *manyHistories) groupsWithDeniedTopics(batches []*restore.Batch) (ids []string) {
+	first := slices.IndexFunc(batches, (*restore.Batch).IsOfMissingTopics)
+	if first < 0 {
+		return nil
+	}
+	for id, at := range h.deniedAt {
+		if b := batches[first]; b.IsAround(at) || at.After(b.First()) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // compareAdvice has the command that shows the offsets just before a time.
 func compareAdvice(at time.Time) string {
 	return fmt.Sprintf("compare it with `%s`", shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(at.Add(-time.Second))))

@@ -1,9 +1,13 @@
 package plans
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,19 +22,19 @@ import (
 
 // planRestore returns the plan for a request, with its warnings.
 func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
-	events, topics, err := findRemovals(f.Events, f.Topics)
+	r, err := findRemovals(f.Events, f.Topics)
 	if err != nil {
 		return nil, err
 	}
-	f.Events = withSameTopicsReversible(events, topics)
+	f.Events = r.withSameTopicsReversible()
 	plan, err := planFromEvents(req, f)
-	if status.Code(err) != codes.NotFound || len(topics) == 0 {
+	if status.Code(err) != codes.NotFound || len(r.topics) == 0 {
 		return plan, err
 	}
 
 	// Nothing else can be meant, so --force accepts any topic of that name.
-	f.Events = withReversibleRemovals(events, func(c history.Change) bool {
-		_, exists := topics[c.Topic]
+	f.Events = withReversibleRemovals(r.events, func(c history.Change) bool {
+		_, exists := r.topics[c.Topic]
 		return exists
 	})
 	forced := *req
@@ -61,27 +65,73 @@ func (p *restorePlanner) adviceOnRemoval(topics []string) string {
 	return ""
 }
 
-// findRemovals returns the events of withoutReturned, and the topics that now have the names of the removed ones.
-func findRemovals(events []history.Event, lookUp func([]string) (map[string]restoreTopic, error)) ([]history.Event, map[string]restoreTopic, error) {
-	events, names := withoutReturned(events)
-	if len(names) == 0 {
-		return events, nil, nil
+// removals says what has become of the topics whose offsets a group has lost.
+type removals struct {
+	events []history.Event         // the result of withoutReturned
+	topics map[string]restoreTopic // those that have these names now
+	denied []string                // kcoord may not describe these names; the rights on a deleted topic are often revoked
+}
+
+func findRemovals(events []history.Event, lookUp func([]string) (map[string]restoreTopic, error)) (r removals, err error) {
+	var names []string
+	if r.events, names = withoutReturned(events); len(names) == 0 {
+		return r, nil
 	}
-	topics, err := lookUp(names)
-	if err != nil && status.Code(err) != codes.PermissionDenied { // the rights on a deleted topic are often revoked
-		return nil, nil, err
+	if r.topics, err = lookUp(slices.Clone(names)); status.Code(err) != codes.PermissionDenied {
+		return r, err
 	}
-	return events, topics, nil
+	r.topics = map[string]restoreTopic{}
+	for _, name := range names {
+		found, err := lookUp([]string{name})
+		if status.Code(err) == codes.PermissionDenied {
+			r.denied = append(r.denied, name)
+		} else if err != nil {
+			return r, err
+		}
+		maps.Copy(r.topics, found)
+	}
+	return r, nil
 }
 
 // withSameTopicsReversible lets an undo reverse the removals of topics that exist with the same id.
-func withSameTopicsReversible(events []history.Event, topics map[string]restoreTopic) []history.Event {
-	if len(topics) == 0 {
-		return events
+func (r removals) withSameTopicsReversible() []history.Event {
+	if len(r.topics) == 0 {
+		return r.events
 	}
-	return withReversibleRemovals(events, func(c history.Change) bool {
-		return restore.IdentityOf(c.Before.TopicID, topics[c.Topic].ID) == restore.SameTopic
+	return withReversibleRemovals(r.events, func(c history.Change) bool {
+		return restore.IdentityOf(c.Before.TopicID, r.topics[c.Topic].ID) == restore.SameTopic
 	})
+}
+
+// latestDenied returns when selected offsets of a denied topic were last removed, or zero.
+func (r removals) latestDenied(selected inspect.Selection) time.Time {
+	isDenied := func(c history.Change) bool {
+		return slices.Contains(r.denied, c.Topic) && selected.Has(c.Topic, c.Partition)
+	}
+	for _, e := range slices.Backward(r.events) {
+		if isRemoval(&e) && slices.ContainsFunc(e.Changes, isDenied) {
+			return e.At
+		}
+	}
+	return time.Time{}
+}
+
+// cachedTopics is like Planner.topics, but reuses the answer for a list of names. It is safe for concurrent use.
+func (pl *Planner) cachedTopics(ctx context.Context) func([]string) (map[string]restoreTopic, error) {
+	type answer struct {
+		topics map[string]restoreTopic
+		err    error
+	}
+	var answers sync.Map
+	return func(names []string) (map[string]restoreTopic, error) {
+		key := strings.Join(names, " ")
+		if known, has := answers.Load(key); has {
+			return known.(answer).topics, known.(answer).err
+		}
+		topics, err := pl.topics(ctx, names)
+		answers.Store(key, answer{topics, err})
+		return topics, err
+	}
 }
 
 // isRemoval is false for the broker's groups, whose coordinator knows of each deletion.

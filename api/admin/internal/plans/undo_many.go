@@ -74,14 +74,25 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	if err != nil {
 		return nil, err
 	}
+	if denied := h.groupsWithDeniedTopics(choice.Batches); denied != nil {
+		omitted = append(omitted, denied...)
+		warnings = append(warnings, fmt.Sprintf("some groups have lost offsets of topics that kcoord's account may not describe (%s): "+
+			"give it the right Describe on their topics", groupNames(denied)))
+	}
+	if !req.Each.Force {
+		for _, id := range omitted {
+			delete(chosen, id)
+		}
+	}
 	return chosen, cmp.Or(report(Report{Warnings: warnings}), reportOmissions(req, omitted, report))
 }
 
 // manyHistories is the summary of the histories of all groups.
 type manyHistories struct {
-	changes []restore.GroupChange
-	gapEnds map[string]time.Time // the end of the latest gap of each selected group that has one
-	clock   restore.Clock
+	changes  []restore.GroupChange
+	gapEnds  map[string]time.Time // the end of the latest gap of each selected group that has one
+	deniedAt map[string]time.Time // see removals.latestDenied
+	clock    restore.Clock
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
@@ -90,7 +101,8 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 		return nil, inspect.HistoryStatus(ctx, err)
 	}
 	var mu sync.Mutex
-	h := &manyHistories{gapEnds: map[string]time.Time{}}
+	h := &manyHistories{gapEnds: map[string]time.Time{}, deniedAt: map[string]time.Time{}}
+	topics := pl.cachedTopics(ctx)
 	progress := Report{Step: "reading the history", Total: len(ids)}
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
@@ -100,14 +112,17 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 			}
 			isSelected := req.selects(id)
 			if isSelected {
-				rest, topics, err := findRemovals(events, func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) })
+				removed, err := findRemovals(events, topics)
 				if err != nil {
 					return nil, err
 				}
-				events = withSameTopicsReversible(rest, topics)
+				events = removed.withSameTopicsReversible()
 				mu.Lock()
 				defer mu.Unlock()
 				h.addTimes(id, slices.Concat(pauses, events), req.Until)
+				if at := removed.latestDenied(req.Each.Partitions); !at.IsZero() {
+					h.deniedAt[id] = at
+				}
 			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), nil
 		})

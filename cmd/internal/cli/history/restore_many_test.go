@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
@@ -70,5 +73,52 @@ func TestUndoOfOffsetsRemovedWithTheirTopic(t *testing.T) {
 		w.consume(60, "a", "b")
 		must(w.node.DeleteTopicOffsets(map[string][16]byte{"t": {}}))
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60")
+	})
+}
+
+// The group "late" stands for one with an open transaction.
+func TestUndoIncludesLateRemovals(t *testing.T) {
+	w := newWorld(false)
+	w.run(t, 0, func() {
+		w.topicID = w.topics.TopicInfo("t").TopicID
+		remove := func(offset int64, ids ...string) (at int64) {
+			w.consume(offset, ids...)
+			defer advance(time.Minute)
+			must(w.node.DeleteTopicOffsets(map[string][16]byte{"t": {}}))
+			return time.Now().UnixMilli()
+		}
+		first := remove(60, "a", "b")
+		remove(70, "late")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60 late=70")
+		byEvent := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: first}}
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: byEvent}, "a=60 b=60 late=70")
+		remove(80, "a", "b")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=80 b=80")
+	})
+}
+
+func TestUndoRefusesGroupsWithDeniedTopics(t *testing.T) {
+	w := newWorld(false)
+	w.run(t, 0, func() {
+		w.topics.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.topics.KeepControl()
+			resp := req.ResponseKind().(*kmsg.MetadataResponse)
+			resp.Brokers = []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: 1}}
+			for _, topic := range req.(*kmsg.MetadataRequest).Topics {
+				if *topic.Topic == "secret" {
+					resp.Topics = []kmsg.MetadataResponseTopic{{Topic: topic.Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}}
+				}
+			}
+			return resp, nil, resp.Topics != nil
+		})
+		w.topic, w.topicID = "secret", [16]byte{1}
+		w.consume(20, "earlier")
+		must(w.node.DeleteTopicOffsets(map[string][16]byte{"secret": {}}))
+		w.consume(30, "both", "only")
+		w.topic, w.topicID = "t", w.topics.TopicInfo("t").TopicID
+		w.consume(60, "a", "both", "earlier")
+		must(w.node.DeleteTopicOffsets(map[string][16]byte{"t": {}, "secret": {}}))
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 earlier=60 -both -only")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: forced(undo())}, "a=60 both=60 earlier=60")
 	})
 }

@@ -38,6 +38,7 @@ import (
 type world struct {
 	fs           vfs.FS
 	isHistoryOff bool
+	topic        string   // of the next commits to kcoord
 	leaderEpoch  int32    // of the next commits
 	topicID      [16]byte // of the next commits to kcoord
 
@@ -51,7 +52,7 @@ type world struct {
 }
 
 func newWorld(isWatching bool) *world {
-	w := &world{fs: vfs.NewMem(), leaderEpoch: -1}
+	w := &world{fs: vfs.NewMem(), topic: "t", leaderEpoch: -1}
 	if isWatching {
 		w.broker = clustertest.New()
 		w.broker.Topics["t"] = clustertest.Topic{Partitions: 1}
@@ -129,7 +130,7 @@ func (w *world) commit(id string, offset int64) {
 		req := group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
 			Group: id, Generation: -1, RetentionTimeMillis: -1,
 			Topics: []kmsg.OffsetCommitRequestTopic{{
-				Topic: "t", TopicID: w.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: w.leaderEpoch}},
+				Topic: w.topic, TopicID: w.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: w.leaderEpoch}},
 			}},
 		}}
 		must(wait.Reply(w.t.Context(), func(reply func(group.Response, error)) { w.node.Group(req, reply) }))
