@@ -16,6 +16,8 @@ type evidence struct {
 	unseen txn.Topics
 	// missing are the partitions of the logged transaction that the brokers did not list.
 	missing txn.Topics
+	// isAnyOffline also covers the partitions that the log does not name.
+	isAnyOffline bool
 	// owed and doubtful are partitions with debts of earlier transactions. Only an operator ends those in doubtful.
 	owed, doubtful txn.Topics
 }

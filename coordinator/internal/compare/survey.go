@@ -111,7 +111,7 @@ func (c *Comparison) explain(id string) (txn.Explanation, error) {
 func (c *Comparison) evidenceOf(x txn.Explanation, survey marker.Survey) *evidence {
 	id, logged := x.Producer.ID, atBrokers(x.Topics)
 	e := &evidence{
-		logged: x, seen: survey.Producers[id], unseen: logged,
+		logged: x, seen: survey.Producers[id], unseen: logged, isAnyOffline: len(survey.Unavailable) > 0,
 		owed: c.debts.topicsOf(id, debtDue, debtRestored).Without(logged), doubtful: c.debts.topicsOf(id, debtInDoubt),
 	}
 	if c.surveyor != nil {

@@ -59,19 +59,19 @@ func (e *evidence) judge(p marker.PartitionState, latest txn.Epoch, mayHaveEnded
 		return inDoubt
 	case p.Epoch < latest, mayHaveEnded && mayBeSame && e.isLogged(p):
 		return inDoubt // other partitions may have a marker, and brokers do not say which kind
-	case mayHaveEnded && mayBeSame && len(e.missing) > 0:
-		return inDoubt // this partition may have joined the transaction after the backup
+	case len(e.missing) > 0, e.isAnyOffline:
+		return inDoubt // such a partition may have the only marker, because the transaction may have begun or grown after the backup
 	}
 	return undecided
 }
 
 // mayHaveEnded reports whether a partition may have the marker of a transaction that the log shows as ongoing. In version
-// 1, that marker looks like the one of an earlier transaction. A missing partition may have any marker.
+// 1, that marker looks like the one of an earlier transaction.
 func (e *evidence) mayHaveEnded() bool {
 	if e.status() != state.Ongoing {
 		return false
 	}
-	return len(e.missing) > 0 || e.some(func(p marker.PartitionState) bool {
+	return e.some(func(p marker.PartitionState) bool {
 		mayBePart := p.HasRecords || (e.logged.Version < 2 && e.isLogged(p))
 		return !p.IsOpen && p.Epoch == e.logged.Producer.Epoch && mayBePart
 	})
