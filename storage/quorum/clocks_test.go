@@ -109,3 +109,28 @@ func TestTwoClocksKeepTheirLeader(t *testing.T) {
 		c.expectSteadyLeader(other)
 	})
 }
+
+func TestWrongClockLeadsWhileNoOtherNodeCan(t *testing.T) {
+	var offsets [5]atomic.Int64
+	simulate(t, len(offsets), func(o *Options) {
+		offset := &offsets[o.Self.Node]
+		o.wallClock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+	}, func(c *cluster) {
+		wrong := c.leader()
+		for from := range int32(len(offsets)) {
+			for to := range int32(len(offsets)) {
+				if from != wrong.node && to != wrong.node {
+					c.cut(from, to)
+				}
+			}
+		}
+		offsets[wrong.node].Store(int64(time.Hour))
+		time.Sleep(yieldPause / 4)
+		c.expectSteadyLeader(wrong)
+		c.heal()
+		time.Sleep(yieldPause)
+		if c.leader() == wrong {
+			t.Error("the node still leads, although others can")
+		}
+	})
+}

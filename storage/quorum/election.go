@@ -25,6 +25,9 @@ type election struct {
 	takeOver *pb.Message
 	// hasWrongClock is the latest leader's verdict on this node.
 	hasWrongClock bool
+	// yields counts the handovers because of that clock, since another node has last led.
+	yields    int
+	yieldedAt instant
 }
 
 func (r *Replica) delayFirstElection() {
