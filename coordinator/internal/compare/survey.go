@@ -219,7 +219,7 @@ func (c *Comparison) warnOfUnknown(logged []txn.LoggedProducer, survey marker.Su
 		c.o.Log.Error().Int("producers", len(unknown)).Msg("brokers have open transactions of producers that are not in the restored log; run `kcoord txns find-hanging` to see whether they hang")
 	}
 	if len(survey.Unavailable) > 0 {
-		c.o.Log.Warn().Int("partitions", survey.Unavailable.Len()).Msg("some partitions are unavailable, and their restored transactions wait; run `kcoord txns find-hanging` when they are back")
+		c.o.Log.Warn().Int("partitions", survey.Unavailable.Len()).Msg("some partitions are unavailable, so restored transactions without a known decision stay open; run `kcoord txns find-hanging` when the partitions are back")
 	}
 }
 

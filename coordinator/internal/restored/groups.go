@@ -124,7 +124,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 		isImported := own.Record == nil && !c.Mirror.IsTurnedOn()
 		isOlderCopy := len(unnoted) == 0 && mirror.MayBeNoted(own.Record, committedThere)
 		if isImported || isOlderCopy { // the lower offsets would repeat records after every restore, even with right clocks
-			c.warn(name, nil, "by their times, the broker's offsets of this restored group and maybe others are older, so they do not count: repeat any reset since the backup")
+			c.warn(name, nil, "kcoord keeps the restored offsets of this group, because the broker's seem older: if you have reset groups since the backup, check their offsets")
 			return nil, true, nil
 		}
 		if hasHigher {

@@ -13,6 +13,10 @@ import (
 // requests for each group.
 const maxBatchPause = 750 * time.Millisecond
 
+// maxRemovalDelay is how long an open transaction may delay the removal of a missing topic's offsets. It is far above the usual
+// values of transaction.max.timeout.ms.
+const maxRemovalDelay = 24 * time.Hour
+
 // GroupChange is a change of one group that an undo of many groups can reverse.
 type GroupChange struct {
 	Group string
@@ -80,43 +84,56 @@ func (g *GroupChange) cause() cause {
 }
 
 // Batch has the changes of one history.Command. Other changes form a batch if they have the same cause, and follow each other
-// closely. The offsets of a missing topic form one batch whatever their times, because an open transaction delays their removal.
+// closely, or if they finish the removal of a missing topic.
 type Batch struct {
 	Changes []GroupChange // oldest first
 
-	groups  map[string]bool
-	missing map[string][]Partition // by group
+	groups map[string]bool
 }
 
 // Batches sorts the changes of all groups, and divides them. The oldest batch comes first.
 func Batches(changes []GroupChange) (all []*Batch) {
 	slices.SortFunc(changes, func(a, b GroupChange) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Group, b.Group)) })
-	latest, byMissingTopic := map[cause]*Batch{}, map[string]*Batch{}
+	latest := map[cause]*Batch{}
 	for _, c := range changes {
 		b := latest[c.cause()]
-		if began := c.continuedRemoval(byMissingTopic); began != nil {
-			b = began
-		} else if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
-			b = &Batch{groups: map[string]bool{}, missing: map[string][]Partition{}}
+		if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
+			b = &Batch{groups: map[string]bool{}}
 			latest[c.cause()], all = b, append(all, b)
 		}
 		b.Changes, b.groups[c.Group] = append(b.Changes, c), true
-		for _, p := range c.missing {
-			byMissingTopic[p.Topic], b.missing[c.Group] = b, append(b.missing[c.Group], p)
-		}
 	}
-	return all
+	return joinRemovals(all)
 }
 
-// continuedRemoval returns the batch that has removed other offsets of the same missing topic, or nil. If the group loses an
-// offset for the second time, the topic has vanished again.
-func (g *GroupChange) continuedRemoval(byMissingTopic map[string]*Batch) *Batch {
-	for _, p := range g.missing {
-		if b := byMissingTopic[p.Topic]; b != nil && !slices.Contains(b.missing[g.Group], p) {
-			return b
+// joinRemovals adds the delayed removals of a missing topic to its first batch. If a group loses the same partition twice,
+// the topic has vanished again.
+func joinRemovals(all []*Batch) (joined []*Batch) {
+	type offset struct {
+		group string
+		Partition
+	}
+	byTopic, byOffset := map[string]*Batch{}, map[offset]*Batch{}
+	for _, b := range all {
+		var removed []offset
+		var first *Batch
+		for _, c := range b.Changes {
+			for _, p := range c.missing {
+				removed = append(removed, offset{c.Group, p})
+				first = cmp.Or(first, byTopic[p.Topic])
+			}
+		}
+		if first == nil || !first.MayHaveRemovedAt(b.First()) || slices.ContainsFunc(removed, func(o offset) bool { return byOffset[o] == first }) {
+			first, joined = b, append(joined, b)
+		} else {
+			first.Changes = append(first.Changes, b.Changes...)
+			maps.Copy(first.groups, b.groups)
+		}
+		for _, o := range removed {
+			byTopic[o.Topic], byOffset[o] = first, first
 		}
 	}
-	return nil
+	return joined
 }
 
 // First returns the time of the first change.
@@ -160,8 +177,10 @@ func (b *Batch) Groups() (ids []string) {
 // IsExact reports whether the changes are known to belong together.
 func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
 
-// IsOfMissingTopics reports whether kcoord has removed the offsets, because their topics seemed deleted.
-func (b *Batch) IsOfMissingTopics() bool { return b.cause().isTopicMissing }
+// MayHaveRemovedAt reports whether the batch has the offsets of missing topics, and a removal at some time may belong to it.
+func (b *Batch) MayHaveRemovedAt(at time.Time) bool {
+	return b.cause().isTopicMissing && b.First().Sub(at) <= maxBatchPause && at.Sub(b.First()) <= maxRemovalDelay
+}
 
 // IsComplete reports whether the batch has all groups that its command has tried to change.
 func (b *Batch) IsComplete() bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // An omission is a selected group that gets no plan, although the accident may have changed it. A warning gives the reason.
@@ -78,19 +80,26 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 	return ids, append(warnings, more...), err
 }
 
-// groupsWithDeniedTopics returns the groups that may have lost more offsets than a batch of missing topics shows.
-func (h *manyHistories) groupsWithDeniedTopics(batches []*restore.Batch) (ids []string) {
-	first := slices.IndexFunc(batches, (*restore.Batch).IsOfMissingTopics)
-	if first < 0 {
-		return nil
-	}
-	for id, at := range h.deniedAt {
-		if b := batches[first]; b.IsAround(at) || at.After(b.First()) {
-			ids = append(ids, id)
+// omittedAsDenied returns the groups that may have lost more offsets than a batch of missing topics shows. The warning also covers
+// later removals, which the operator may mean instead.
+func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings []string) {
+	var topics []string
+	for _, d := range h.denied {
+		mayBelong := slices.ContainsFunc(chosen, func(b *restore.Batch) bool { return b.MayHaveRemovedAt(d.at) })
+		if mayBelong {
+			ids = append(ids, d.group)
+		}
+		if mayBelong || len(chosen) == 0 || d.at.After(chosen[0].First()) {
+			topics = append(topics, d.topic)
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	if topics == nil {
+		return nil, nil
+	}
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
+	return ids, []string{fmt.Sprintf("the plan lacks the removed offsets of topics that kcoord's account may not describe (%s): "+
+		"give it that right, or select other topics with --topic", table.List(topics, len(topics), 5, strconv.Quote))}
 }
 
 // compareAdvice has the command that shows the offsets just before a time.

@@ -103,17 +103,26 @@ func (r removals) withSameTopicsReversible() []history.Event {
 	})
 }
 
-// latestDenied returns when selected offsets of a denied topic were last removed, or zero.
-func (r removals) latestDenied(selected inspect.Selection) time.Time {
-	isDenied := func(c history.Change) bool {
-		return slices.Contains(r.denied, c.Topic) && selected.Has(c.Topic, c.Partition)
-	}
-	for _, e := range slices.Backward(r.events) {
-		if isRemoval(&e) && slices.ContainsFunc(e.Changes, isDenied) {
-			return e.At
+// deniedRemoval says when a group has lost its offsets of a denied topic.
+type deniedRemoval struct {
+	group, topic string
+	at           time.Time
+}
+
+// deniedOf returns those that a request selects.
+func (r removals) deniedOf(group string, req *RestoreMany) (found []deniedRemoval) {
+	times := history.Query{Since: req.Since, Until: req.Until}
+	for _, e := range r.events {
+		if !isRemoval(&e) || !times.Overlaps(e.At, e.At) {
+			continue
+		}
+		for _, c := range e.Changes {
+			if slices.Contains(r.denied, c.Topic) && req.Each.Partitions.Has(c.Topic, c.Partition) {
+				found = append(found, deniedRemoval{group, c.Topic, e.At})
+			}
 		}
 	}
-	return time.Time{}
+	return slices.Compact(found)
 }
 
 // cachedTopics is like Planner.topics, but reuses the answer for a list of names. It is safe for concurrent use.

@@ -42,7 +42,8 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	default:
 		choice = restore.ChooseLatest(restore.Batches(h.changes))
 	}
-	warnings := choiceWarnings(req, choice)
+	denied, warnings := h.omittedAsDenied(choice.Batches)
+	warnings = append(warnings, choiceWarnings(req, choice)...)
 	if h.restsOnWrongTimes(req, choice) {
 		const cause = clockWentBack + "the order of the changes"
 		if !req.Each.Force {
@@ -74,11 +75,7 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	if err != nil {
 		return nil, err
 	}
-	if denied := h.groupsWithDeniedTopics(choice.Batches); denied != nil {
-		omitted = append(omitted, denied...)
-		warnings = append(warnings, fmt.Sprintf("some groups have lost offsets of topics that kcoord's account may not describe (%s): "+
-			"give it the right Describe on their topics", groupNames(denied)))
-	}
+	omitted = append(omitted, denied...)
 	if !req.Each.Force {
 		for _, id := range omitted {
 			delete(chosen, id)
@@ -89,10 +86,10 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 
 // manyHistories is the summary of the histories of all groups.
 type manyHistories struct {
-	changes  []restore.GroupChange
-	gapEnds  map[string]time.Time // the end of the latest gap of each selected group that has one
-	deniedAt map[string]time.Time // see removals.latestDenied
-	clock    restore.Clock
+	changes []restore.GroupChange
+	gapEnds map[string]time.Time // the end of the latest gap of each selected group that has one
+	denied  []deniedRemoval
+	clock   restore.Clock
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
@@ -101,7 +98,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 		return nil, inspect.HistoryStatus(ctx, err)
 	}
 	var mu sync.Mutex
-	h := &manyHistories{gapEnds: map[string]time.Time{}, deniedAt: map[string]time.Time{}}
+	h := &manyHistories{gapEnds: map[string]time.Time{}}
 	topics := pl.cachedTopics(ctx)
 	progress := Report{Step: "reading the history", Total: len(ids)}
 	for some := range slices.Chunk(ids, groupsAtOnce) {
@@ -120,9 +117,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 				mu.Lock()
 				defer mu.Unlock()
 				h.addTimes(id, slices.Concat(pauses, events), req.Until)
-				if at := removed.latestDenied(req.Each.Partitions); !at.IsZero() {
-					h.deniedAt[id] = at
-				}
+				h.denied = append(h.denied, removed.deniedOf(id, req)...)
 			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), nil
 		})

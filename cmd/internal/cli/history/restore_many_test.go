@@ -92,8 +92,8 @@ func TestUndoIncludesLateRemovals(t *testing.T) {
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60 late=70")
 		byEvent := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: first}}
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: byEvent}, "a=60 b=60 late=70")
-		remove(80, "a", "b")
-		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=80 b=80")
+		remove(80, "0-new", "a", "b")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "0-new=80 a=80 b=80")
 	})
 }
 
