@@ -77,7 +77,8 @@ func asArgument(command *kong.Node, flag, value string) (argument string, ok boo
 
 // takesGroupsAsPattern reports whether --group stands for the flag --pattern in a command.
 func takesGroupsAsPattern(command *kong.Node) bool {
-	return strings.HasPrefix(command.Path(), "groups ") && findFlag(command, "--pattern") != nil && findFlag(command, "--group") == nil
+	return strings.HasPrefix(command.Path(), "groups ") && len(command.Positional) == 0 &&
+		findFlag(command, "--pattern") != nil && findFlag(command, "--group") == nil
 }
 
 // describeParts are the flags with which kafka-consumer-groups selects a part of a description.

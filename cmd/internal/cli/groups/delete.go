@@ -14,17 +14,27 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 type deleteCommand struct {
-	Groups []string `arg:"" name:"group" help:"Group ids."`
+	Groups  []string `arg:"" optional:"" name:"group" help:"Group ids."`
+	Pattern []string `sep:"none" placeholder:"REGEXP" help:"Delete the groups whose id matches this regular expression (RE2) completely. May be repeated."`
 	cli.ChangeFlags
 }
 
 // Run shows the groups and deletes them. With --yes it deletes the groups that can be deleted. Without --yes it deletes
 // nothing if one of the groups cannot be deleted.
 func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if (len(d.Groups) == 0) == (len(d.Pattern) == 0) {
+		return usererror.Errorf("either name the groups, or select them with --pattern")
+	}
+	if len(d.Pattern) > 0 {
+		if err := a.StreamAPI(ctx, d.selectGroups); err != nil {
+			return err
+		}
+	}
 	resp, err := d.describe(ctx, a)
 	if err != nil {
 		return err
@@ -52,6 +62,32 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return err
 	}
 	return d.delete(ctx, a)
+}
+
+// selectGroups sets Groups to the groups of both owners that match a pattern.
+func (d *deleteCommand) selectGroups(ctx context.Context, api cli.API) error {
+	if slices.Contains(d.Pattern, "") { // the server would list all groups
+		return usererror.Errorf("--pattern is empty: give a regular expression, such as 'console-consumer-.*'")
+	}
+	for _, pattern := range d.Pattern {
+		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: pattern, Broker: true})
+		if err != nil {
+			return err
+		}
+		if reason := resp.GetBrokerUnknown(); reason != "" {
+			return fmt.Errorf("nothing was deleted, because the list of the broker's groups may be incomplete; try again, or name the groups: %s", reason)
+		}
+		matches := slices.Concat(resp.GetGroups(), resp.GetBrokerGroups())
+		if len(matches) == 0 {
+			return usererror.Errorf("no group matches %q: --pattern must match the whole id", pattern)
+		}
+		for _, g := range matches {
+			d.Groups = append(d.Groups, g.GetGroup())
+		}
+	}
+	slices.Sort(d.Groups)
+	d.Groups = slices.Compact(d.Groups)
+	return nil
 }
 
 // warnOfHistory warns if the history of the broker's groups is not exact, because a restore depends on it.
