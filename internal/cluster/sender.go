@@ -35,6 +35,10 @@ type Brokers interface {
 // ErrUnsupported means that a broker does not have an API.
 var ErrUnsupported = errors.New("the broker does not support the request")
 
+// ErrBehindKcoord means that a watch must not read __consumer_offsets. For the groups of another kcoord, that log has at most the
+// mirror's late copies, which lack the members and look like a tool's commits.
+var ErrBehindKcoord = errors.New("a kcoord sidecar or gateway answers for the brokers, and only it has the exact history")
+
 // NotSent is the error of a request that has not left kcoord, for example because no connection could be made.
 type NotSent struct{ Cause error }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -85,6 +86,9 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	if err := l.open(ctx); err != nil {
 		return nil, cluster.NotSent{Cause: err}
 	}
+	if s.b.o.HasNoClients && fetchesOffsetsTopic(req) && responderOf(l.versions).Instance != "" {
+		return nil, cluster.NotSent{Cause: cluster.ErrBehindKcoord}
+	}
 	version := min(req.MaxVersion(), cluster.MaxVersion(l.versions, kmsg.Key(req.Key())))
 	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {
 		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces its own versions, and not its broker's
@@ -101,6 +105,11 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	}
 	s.b.denials.observeNames(resp)
 	return resp, nil
+}
+
+func fetchesOffsetsTopic(req kmsg.Request) bool {
+	fetch, ok := req.(*kmsg.FetchRequest)
+	return ok && slices.ContainsFunc(fetch.Topics, func(t kmsg.FetchRequestTopic) bool { return t.Topic == entity.Topic(entity.Group) })
 }
 
 // take returns a link for the caller's sole use.
@@ -161,8 +170,10 @@ func (s *sender) newLink(node int32) *link {
 		l.await = s.b.awaitCluster
 	}
 	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
-	l.clientID = new(cluster.ClientID)
-	l.denials = nil // callers log missing rights themselves
+	l.denials = nil           // callers log missing rights themselves
+	if !s.b.o.HasNoClients {  // a watch belongs to no quorum, so it is an ordinary client of a sidecar
+		l.clientID = new(cluster.ClientID)
+	}
 	return l
 }
 

@@ -56,7 +56,7 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 		return nil, a
 	}
 	for i, addr := range u.Servers {
-		if instanceAt(ctx, addr, u) != "" {
+		if !c.config.WatchesOnly && instanceAt(ctx, addr, u) != "" {
 			c.add(Fail, "%s is a kcoord, not a broker. Set --upstream to the broker's own listener.", addr)
 			break
 		}

@@ -1,10 +1,12 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -70,6 +72,21 @@ func (c *checker) allBrokers(ctx context.Context) {
 				b.NodeID, addressOf(b), ShortError(err))
 		}
 	}
+}
+
+// advertisedKcoord returns a broker's address on which a kcoord answers, or "".
+func (c *checker) advertisedKcoord(ctx context.Context) string {
+	found := make([]string, len(c.conn.Metadata.Brokers))
+	var probes sync.WaitGroup
+	for i, b := range c.conn.Metadata.Brokers {
+		probes.Go(func() {
+			if instanceAt(ctx, addressOf(b), c.config.Account) != "" {
+				found[i] = addressOf(b)
+			}
+		})
+	}
+	probes.Wait()
+	return cmp.Or(found...)
 }
 
 // fetchOffsetsTopic returns nil if the broker would serve __consumer_offsets. It fetches no records.

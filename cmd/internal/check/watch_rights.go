@@ -64,6 +64,11 @@ func (c *checker) exactHistory(ctx context.Context, mayPoll bool) {
 	if !mayPoll {
 		level, result = Fail, "kcoord cannot poll all groups either, because that needs Describe on all groups and topics."
 	}
+	if address := c.advertisedKcoord(ctx); address != "" {
+		c.add(level, "A kcoord sidecar or gateway answers on %s, and %s lacks the state of its groups. %s "+
+			"For the exact history, use the page and the admin API of that kcoord.", address, offsetsTopic, result)
+		return
+	}
 	switch err := c.fetchOffsetsTopic(); {
 	case err == nil:
 		c.add(OK, "Read on %s lets kcoord keep an exact history, also of the time before its first start.", offsetsTopic)

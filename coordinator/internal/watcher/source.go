@@ -35,7 +35,8 @@ var errFewerPartitions = errors.New("the brokers list only some partitions of __
 func isLasting(err error) bool {
 	e, isKafkas := errors.AsType[*kerr.Error](err)
 	return isKafkas && !e.Retriable && e != kerr.OffsetOutOfRange && e != kerr.UnknownServerError ||
-		errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, errNoRecords) || errors.Is(err, errStalled)
+		errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, errNoRecords) || errors.Is(err, errStalled) ||
+		errors.Is(err, cluster.ErrBehindKcoord)
 }
 
 // refresh finds the leaders, and chooses the source.
@@ -82,19 +83,34 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 			byLeader[leader] = append(byLeader[leader], &topiclog.Part{Partition: p})
 		}
 	}
+	// Perhaps only some brokers have a sidecar. The source must not depend on which one is asked first.
+	asksAll, hasRecords := s.hasMetKcoord(), false
 	for _, parts := range byLeader {
 		topic.Tail(ctx, s.o.Brokers, parts)
 		for _, part := range parts {
 			switch {
+			case errors.Is(part.Err, cluster.ErrBehindKcoord): // the partition does not matter
+				return topic, cluster.ErrBehindKcoord
 			case isLasting(part.Err):
 				return topic, part.Err
 			case part.Err == nil && part.End > 0:
-				return topic, nil
+				if !asksAll {
+					return topic, nil
+				}
+				hasRecords = true
 			}
 			err = cmp.Or(err, part.Err)
 		}
 	}
+	if hasRecords {
+		return topic, nil
+	}
 	return topic, cmp.Or(err, errNoRecords)
+}
+
+func (s *session) hasMetKcoord() bool {
+	return errors.Is(s.reason, cluster.ErrBehindKcoord) ||
+		slices.ContainsFunc(s.partitions, func(p *partition) bool { return errors.Is(p.err, cluster.ErrBehindKcoord) })
 }
 
 func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
