@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -40,6 +41,7 @@ func (n *Node) newGroupShard(i int) *shards.Group {
 			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)
+			n.memberChecks.isLoaded[i].Store(false)
 			return m
 		},
 		Now:       n.calendar.Now,
@@ -74,6 +76,8 @@ func (n *Node) groupEffect(e group.Effect) {
 		n.history.Written(e)
 	case group.Refusal:
 		n.members.refused(e)
+	case membercheck.Warning, membercheck.Doubt:
+		n.memberChecks.add(e)
 	default:
 		n.checks.add(e)
 	}

@@ -36,15 +36,15 @@ func (n *Node) newGroupMover() *moves.Groups {
 // TakeGroups moves groups from the broker to kcoord. A dry run only checks them. Calls of report do not overlap, and
 // each group gets a last one unless TakeGroups fails. If ctx ends, no further move begins, and the logged ones go on.
 func (n *Node) TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return n.takeGroups(ctx, groups, moves.TakeCommand{DryRun: dryRun}, report)
+	return n.takeGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun}, report)
 }
 
 // ForceTakeGroups is like TakeGroups, but also takes the groups whose transactional commits kcoord may refuse.
 func (n *Node) ForceTakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return n.takeGroups(ctx, groups, moves.TakeCommand{DryRun: dryRun, Force: true}, report)
+	return n.takeGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun, Force: true}, report)
 }
 
-func (n *Node) takeGroups(ctx context.Context, groups []string, c moves.TakeCommand, report func(MoveReport)) error {
+func (n *Node) takeGroups(ctx context.Context, groups []string, c moves.GroupCommand, report func(MoveReport)) error {
 	if err := room.Check(n.o.Space); err != nil {
 		return err
 	}
@@ -53,10 +53,19 @@ func (n *Node) takeGroups(ctx context.Context, groups []string, c moves.TakeComm
 
 // GiveBackGroups moves groups from kcoord to the broker. Otherwise it is like TakeGroups.
 func (n *Node) GiveBackGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
+	return n.giveBackGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun}, report)
+}
+
+// ForceGiveBackGroups is like GiveBackGroups, but also moves the groups whose applications may have gone past refused offsets.
+func (n *Node) ForceGiveBackGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
+	return n.giveBackGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun, Force: true}, report)
+}
+
+func (n *Node) giveBackGroups(ctx context.Context, groups []string, c moves.GroupCommand, report func(MoveReport)) error {
 	if err := room.CheckReserve(n.o.Space); err != nil {
 		return err
 	}
-	return n.groupMover.GiveBack(ctx, groups, dryRun, report)
+	return n.groupMover.GiveBack(ctx, groups, c, report)
 }
 
 // GiveBackSoon starts to give a group back, because a transaction of the broker commits to it. It does not wait, and

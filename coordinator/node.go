@@ -152,19 +152,20 @@ type Node struct {
 	wasRestored bool              // at this start or an earlier one
 	Versions    *upgrade.Versions // the finalized metadata.version
 
-	memory      *shard.Memory
-	members     memberMemory
-	checks      checks
-	rebalances  rebalances
-	assignments assignments
-	mirror      *mirror.Mirror
-	history     *historystore.Keeper
-	watcher     *watcher.Watcher // may be nil
-	groupMover  *moves.Groups
-	opened      chan struct{}   // gets a signal after a shard was opened
-	ctx         context.Context // ends in Close
-	stop        context.CancelFunc
-	done        sync.WaitGroup
+	memory       *shard.Memory
+	members      memberMemory
+	checks       checks
+	rebalances   rebalances
+	memberChecks memberChecks
+	assignments  assignments
+	mirror       *mirror.Mirror
+	history      *historystore.Keeper
+	watcher      *watcher.Watcher // may be nil
+	groupMover   *moves.Groups
+	opened       chan struct{}   // gets a signal after a shard was opened
+	ctx          context.Context // ends in Close
+	stop         context.CancelFunc
+	done         sync.WaitGroup
 }
 
 // Open starts a node. Its shards open in the background. A request opens its shard immediately.
@@ -190,7 +191,8 @@ func Open(o Options) (*Node, error) {
 		o: o, openedAt: time.Now(), clock: newClock(o.Shards + o.TxnShards), groups: make(shards.Groups, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), checks: checks{added: make(chan struct{}, 1)},
 		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
-		assignments: assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
+		memberChecks: memberChecks{effects: make(chan group.Effect, 1000), isLoaded: make([]atomic.Bool, o.Shards)},
+		assignments:  assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
 	}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	n.watched, n.groupTallies, n.groupCodecs = make([]listeners, o.Shards), make([]groupTally, o.Shards), make([]*state.Codec, o.Shards)
@@ -252,6 +254,7 @@ func Open(o Options) (*Node, error) {
 	n.done.Go(n.runChecks)
 	n.done.Go(n.logRebalances)
 	n.done.Go(n.logRefusals)
+	n.done.Go(n.runMemberChecks)
 	n.done.Go(n.evictIdle)
 	for range assignmentWorkers() {
 		n.done.Go(n.runAssignments)

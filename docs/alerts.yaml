@@ -110,7 +110,7 @@ groups:
           summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} committed them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
 
-      - alert: KcoordGroupIsNotConsuming # KcoordGroupLostRecords has the third severe finding
+      - alert: KcoordGroupIsNotConsuming
         expr: max without (kind) (kcoord_group_findings{kind=~"stuck|no-members"}) == 1
         for: 10m
         labels:
@@ -118,6 +118,15 @@ groups:
         annotations:
           summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them."
           description: "`kcoord groups describe {{ $labels.consumergroup }}` names the cause, when it began, and the next command."
+
+      - alert: KcoordGroupCommitsRefused
+        expr: kcoord_group_findings{kind="commits-refused"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "kcoord refuses the transactional commits of group {{ $labels.consumergroup }}."
+          description: "Stop its application first. `kcoord groups describe {{ $labels.consumergroup }}` names the client, the cause and the remedies."
 
       - alert: KcoordGroupAccident
         expr: increase(kcoord_group_accidents_total[15m]) > 0

@@ -53,6 +53,9 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 			annotate(&l)
 			judge := awaitJudge()
 			addFindings(resp.Groups[i], judge.VerdictOf(&l, &details[i]), judge.Rules)
+		} else if awaitJudge != nil && found.IsMissing() {
+			judge := awaitJudge()
+			addFindings(resp.Groups[i], judge.RefusalsOf(found.ID), judge.Rules)
 		}
 	}
 	return resp, nil

@@ -99,6 +99,8 @@ func mover(n *coordinator.Node, kind audit.Move, req *adminpb.MovesRequest) func
 		return n.GiveBackTxns
 	case kind.IsTxn:
 		return n.TakeTxns
+	case kind.ToBroker && req.GetForce():
+		return n.ForceGiveBackGroups
 	case kind.ToBroker:
 		return n.GiveBackGroups
 	case req.GetForce():

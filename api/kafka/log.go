@@ -67,9 +67,8 @@ func (s *Server) warn(c *conn, err error) {
 	e.Msg("connection closed")
 }
 
-// ReportLegacyCommit counts commits without a group member. It also logs them, unless the settings allow them without a
-// warning. Clients repeat such commits, so the number of log lines is limited.
-func (c *conn) ReportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, what group.LegacyCommit) {
+// ReportLegacyCommit counts commits without a group member. The coordinator logs them.
+func (c *conn) ReportLegacyCommit(what group.LegacyCommit) {
 	var outcome string
 	switch what {
 	case group.LegacyAllowed:
@@ -82,17 +81,4 @@ func (c *conn) ReportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, what group.L
 		return
 	}
 	c.srv.m.legacy.WithLabelValues(outcome).Inc()
-	if what == group.LegacyAllowed {
-		return
-	}
-	dropped, ok := c.srv.legacyLog.allow(time.Now())
-	if !ok {
-		return
-	}
-	e := c.srv.o.Log.Warn().Str("group", req.Group).Str("transactionalId", req.TransactionalID).Str("clientId", c.clientID).Str("client", c.remote).Int16("version", req.Version)
-	if dropped > 0 {
-		e = e.Int("unlogged", dropped)
-	}
-	e.Msgf("a transactional offset commit without a group member was %s (transaction.offset.commit.legacy): it may come from an instance that has lost its partitions. "+
-		"Old clients and consumers that use assign() also send such commits. To exempt this group, add %q to transaction.offset.commit.legacy.groups", outcome, req.Group+"=allow")
 }

@@ -69,7 +69,6 @@ type Server struct {
 	ctx       context.Context // ends when Shutdown stops waiting
 	cancel    context.CancelFunc
 	closedLog logLimit      // limits the log lines about closed connections
-	legacyLog logLimit      // limits the log lines about commits that name no member
 	accepted  atomic.Uint64 // number of connections so far
 	sockets   openSockets
 	memory    memory

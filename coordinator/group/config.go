@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 // Config contains the settings of the group coordinator.
@@ -23,6 +24,8 @@ type Config struct {
 	// such setting.
 	LegacyTxnCommit   LegacyPolicy
 	LegacyTxnCommitOf map[string]LegacyPolicy
+	// LegacyTxnCommitPatterns applies to the groups that LegacyTxnCommitOf lacks. The first match counts.
+	LegacyTxnCommitPatterns []membercheck.Pattern[LegacyPolicy]
 
 	Consumer ConsumerConfig // group.consumer.*
 

@@ -7,7 +7,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	switch {
 	case e.members == nil:
-		e.dropSetAside(out) // the group may have expired without these offsets
+		m.dropPrivate(e, out)
 		return deleteReply(e.id, groupIDNotFound)
 	case !e.members.Empty():
 		return deleteReply(e.id, nonEmptyGroup)
@@ -19,10 +19,17 @@ func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 			m.counts.OffsetsDeleted += int64(m.deleteOffset(g, topic, partition, out))
 		})
 	}
-	e.dropSetAside(out)
+	m.dropPrivate(e, out)
 	m.deleteGroup(e, out)
 	m.counts.GroupsDeleted++
 	return deleted
+}
+
+// dropPrivate deletes the private records that can outlast a group, or precede it.
+func (m *Machine) dropPrivate(e *entry, out *output) {
+	e.dropSetAside(out)
+	e.dropRefused(out)
+	m.checked.Forget(e.id)
 }
 
 // deleteGroup deletes a group that has no offsets left.

@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 // Sender is the client of a connection, as the history names it. It never changes, so all its requests can share it.
@@ -76,7 +78,11 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	} else {
 		c.HadMembers = e.members != nil && e.members.ProtocolType() != ""
 	}
-	causes := m.follow(e, c, out.Records)
+	offsets := out.Records
+	for len(offsets) > 0 && offsets[len(offsets)-1].Kind != state.KindOffset { // see notePlainCommit
+		offsets = offsets[:len(offsets)-1]
+	}
+	causes := m.follow(e, c, offsets)
 	if causes == 0 {
 		return
 	}
@@ -95,6 +101,9 @@ func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
 	if ev.Kind != history.Reset { // an application may change its own metadata
 		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
 	}
+	ev.Changes = slices.DeleteFunc(ev.Changes, func(c history.Change) bool {
+		return m.doubts[offsetKey{id, entity.PartitionOf(c.Topic, c.Partition)}]
+	})
 	add := m.journal.Add
 	switch {
 	case len(ev.Changes) == 0:
@@ -123,7 +132,10 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 		return
 	}
 	ev := history.Event{Kind: history.CommitRefused, By: by, Detail: kerr.TypedErrorForCode(code).Message}
-	if legacy == LegacyDenied {
+	switch m.causeOf(r.Group, legacy) {
+	case membercheck.NotRestarted:
+		ev.Detail += ": it could skip refused records"
+	case membercheck.NoMember:
 		ev.Detail += ": transaction.offset.commit.legacy requires a member"
 	}
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
@@ -141,26 +153,32 @@ func (m *Machine) followTxnCommit(e *entry, r TxnCommit, recs []state.Record) {
 	m.follow(e, c, recs)
 }
 
-// rememberMarker writes an event for each group in which a transaction commits unusual offsets. If the shard was opened
-// during the transaction, only the transactional id is known.
+// rememberMarker writes an event for each group in which a transaction commits unusual offsets.
 func (m *Machine) rememberMarker(r Marker, out *output) {
-	sender := m.txnSenders[r.Producer]
-	delete(m.txnSenders, r.Producer)
+	defer delete(m.txnSenders, r.Producer)
 	if !m.cfg.History || !r.Commit {
 		return
 	}
 	isUnusual := func(g *state.Group, rec state.Record) bool { return rec.Offset.Habit.IsUnusual() || g.GoesBack(&rec) }
 	for _, recs := range m.hard.Outcome(r.Producer, isUnusual) {
 		id := recs[0].Group
-		ev := history.Event{By: sender.Actor, Changes: changesOf(m.hard.Group(id), recs)}
-		if id != sender.group {
-			ev.By.MemberID, ev.By.Generation = "", 0
-		}
-		if ev.By.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID); ev.By.TransactionalID == "" {
+		ev := history.Event{By: m.senderOf(r, id), Changes: changesOf(m.hard.Group(id), recs)}
+		if ev.By.TransactionalID == "" {
 			ev.Detail = history.TransactionDetail(r.Producer)
 		}
 		m.writeCommit(id, ev, out)
 	}
+}
+
+// senderOf returns the sender of a transaction's offsets in a group. If the shard was opened during the transaction, only the
+// transactional id is known.
+func (m *Machine) senderOf(r Marker, id string) history.Actor {
+	sender := m.txnSenders[r.Producer]
+	if id != sender.group {
+		sender.MemberID, sender.Generation = "", 0
+	}
+	sender.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID)
+	return sender.Actor
 }
 
 // saveHabits keeps a summary of a group's habits for restoreHabits. Otherwise each eviction would cause an event.

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
@@ -47,6 +48,9 @@ type Machine struct {
 	isBlocked  func() bool
 	unsampled  map[*entry]struct{} // see Unsampled
 
+	checked membercheck.Table
+	doubts  map[offsetKey]bool // the offsets for which reportDoubts has written an event in this step
+
 	counts Counters
 	before Counters // counts at the start of the step
 }
@@ -54,7 +58,7 @@ type Machine struct {
 type output = machine.Output[state.Record, Response, Effect]
 
 // Effect is a Check, an Assign, a Rebalance, a Refusal or a history.Written. The caller sends a Check back to the
-// machine as a request, runs an Assign, and logs a Rebalance or a Refusal.
+// machine as a request, runs an Assign, and logs a Rebalance or a Refusal. It also logs the effects of package membercheck.
 type Effect = any
 
 var (
@@ -84,6 +88,7 @@ type Counters struct {
 // New returns a machine without groups. rand is the source of member ids.
 func New(cfg Config, rand io.Reader) *Machine {
 	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}, unsampled: map[*entry]struct{}{}}
+	m.doubts = map[offsetKey]bool{}
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}
@@ -138,7 +143,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		m.check(e, out)
 		out.Reply(in.Token, Checked{})
 		return
-	case DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire:
+	case DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
 		op.run(in.Req)
 		m.remember(e, in.Req, out)
 		return
@@ -188,6 +193,7 @@ func (m *Machine) begin(now time.Time, out *output) {
 	m.step.Now, m.step.Out = m.now, out
 	m.consumers.Now, m.consumers.Out, m.isUnlimited = m.now, out, false
 	m.expiry.Begin(m.now)
+	clear(m.doubts)
 	if m.mustThaw {
 		m.thaw()
 	}

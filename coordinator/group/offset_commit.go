@@ -69,6 +69,7 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 		m.counts.OffsetCommits += int64(n)
 		m.create(e)
 		m.checkCommitted(e, oldest, expires)
+		m.notePlainCommit(e, r, out.Records[len(out.Records)-n:], out)
 	}
 	return resp
 }

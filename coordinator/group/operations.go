@@ -5,6 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 // operation is the step for a request about one group.
@@ -20,7 +21,7 @@ type operation struct {
 // both a handler and a refusal.
 func (o *operation) run(req Request) {
 	switch req.(type) {
-	case Commit, TxnCommit, Fetch, DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire:
+	case Commit, TxnCommit, Fetch, DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
 	default:
 		o.m.ownMembers(o.e)
 	}
@@ -60,6 +61,8 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).putBack, refuseSetAside)
 	case setaside.Expire:
 		answer(o, r, (*Machine).expireSetAside, refuseSetAside)
+	case membercheck.Expire:
+		answer(o, r, (*Machine).expireRefused, ignore)
 	case SetOffsets:
 		answer(o, r, (*Machine).setOffsets, refuseSetOffsets)
 	case Describe:

@@ -7,6 +7,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -55,6 +57,16 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 		return nil
 	}
 	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
+	switch r := r.(type) {
+	case ownership.Ask:
+		if r.Passage != nil && r.Passage.Outcome == history.Accepted {
+			m.notePassage(e)
+		}
+	case ownership.Log:
+		if r.Move.Phase == ownership.Done {
+			m.checked.NoteMove(e.id, r.Move.Serves == ownership.Broker)
+		}
+	}
 	m.resize(e, m.hard.Group(e.id))
 	return resp
 }
@@ -108,13 +120,16 @@ func private(key, value []byte) state.Record {
 
 // applyPrivate applies an orphan if it is a private record of a group.
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
-	id, _, ok := ownership.ParseKey(rec.Key)
+	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {
 		return
 	}
 	e := m.residentEntry(id)
 	wasIdle := e.idle()
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
+	if label == membercheck.Label {
+		m.checked.NoteRecord(id, rec.Value)
+	}
 	m.dir.Applied(e, offset)
 	m.resize(e, m.hard.Group(id))
 	if e.idle() != wasIdle {

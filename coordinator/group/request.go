@@ -57,7 +57,7 @@ type CommitBy struct {
 type Fetch struct {
 	*kmsg.OffsetFetchRequestGroup
 	RequireStable bool         // partitions with pending offsets get UNSTABLE_OFFSET_COMMIT (v7, KIP-447)
-	Memory        *FetchMemory // memory for the response; nil: allocate it
+	Memory        *FetchMemory // memory for the response; nil: allocate it, and do not take the sender for a consumer
 	ByID          bool         // the topic ids come from the client (v10), not from kcoord's view
 }
 

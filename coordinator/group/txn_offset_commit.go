@@ -54,17 +54,25 @@ func (r TxnCommit) Entity() (string, bool) { return r.Group, true }
 
 // legacy returns the decision of a group's policy.
 func (c *Config) legacy(group string) LegacyCommit {
-	policy, isException := c.LegacyTxnCommitOf[group]
-	if !isException {
-		policy = c.LegacyTxnCommit
-	}
-	switch policy {
+	switch c.legacyPolicy(group) {
 	case AllowLegacy:
 		return LegacyAllowed
 	case WarnLegacy:
 		return LegacyWarned
 	}
 	return LegacyDenied
+}
+
+func (c *Config) legacyPolicy(group string) LegacyPolicy {
+	if policy, isNamed := c.LegacyTxnCommitOf[group]; isNamed {
+		return policy
+	}
+	for _, p := range c.LegacyTxnCommitPatterns {
+		if p.Regexp.MatchString(group) {
+			return p.Policy
+		}
+	}
+	return c.LegacyTxnCommit
 }
 
 // txnCommit writes pending offsets.
@@ -75,6 +83,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	}
 	code, legacy := m.mayTxnCommit(e, r)
 	resp.Legacy = legacy
+	defer m.noteTxnCommit(e, r, code, legacy, out) // a private record before the offsets would count against their limit
 	if code == none && r.ProducerID < 0 {
 		return resp
 	}
@@ -103,6 +112,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 		}
 	}
 	m.followTxnCommit(e, r, out.Records[n:])
+	m.noteAccepted(e, out.Records[n:])
 	if n = len(out.Records) - n; n > 0 {
 		m.counts.OffsetCommits += int64(n)
 		m.create(e)
@@ -111,7 +121,8 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 }
 
 // mayTxnCommit is the fence. A commit passes if it names a current member, with a valid generation or member epoch.
-// Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides.
+// Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides. No policy lets a
+// commit skip the records of refused ones.
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
@@ -125,12 +136,12 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 		return none, LegacyNot
 	}
 	switch legacy := m.cfg.legacy(r.Group); {
-	case legacy != LegacyDenied:
+	case legacy != LegacyDenied && !m.skipsRefused(e, r):
 		return none, legacy
 	case r.HasMember:
-		return unknownMemberID, legacy // the Java client aborts the transaction and can continue
+		return unknownMemberID, LegacyDenied // the Java client aborts the transaction and can continue
 	default:
-		return unsupportedForMessageFormat, legacy // old clients treat this code as fatal
+		return unsupportedForMessageFormat, LegacyDenied // old clients treat this code as fatal
 	}
 }
 

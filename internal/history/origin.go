@@ -25,6 +25,7 @@ const (
 	LostAtBroker   // __consumer_offsets was truncated
 	NotInLog       // a broker's coordinator shows a change that its log lacks
 	LogDeleted     // the brokers have lost __consumer_offsets
+	PastRefused    // a commit that may have skipped the records of refused ones
 	WasOff         // a Gap during which history.enable was false
 	ClockWentBack  // a Gap that comes after watched events with later times
 
@@ -62,6 +63,7 @@ var origins = [...]struct {
 	LostAtBroker:   {phrase: "the brokers have lost the latest commits", reversedBy: anyUndo},
 	NotInLog:       {phrase: "__consumer_offsets has no record of this change", reversedBy: anyUndo},
 	LogDeleted:     {phrase: "__consumer_offsets was deleted", reversedBy: anyUndo},
+	PastRefused:    {phrase: "it may have skipped the records of refused commits", reversedBy: undoOfOne, isByClient: true},
 	WasOff:         {phrase: "the history was off", reversedBy: noUndo},
 	ClockWentBack:  {phrase: "the clock has gone back", reversedBy: noUndo},
 	Compaction:     {reversedBy: noUndo},
@@ -82,6 +84,8 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 		return Expiry
 	case kind == Gap && named != WasOff && named != ClockWentBack:
 		return Compaction
+	case named == PastRefused && (kind == Committed || kind == Jump): // no plan has these kinds
+		return PastRefused
 	case hasAuthor && !named.IsRepair():
 		return Request
 	}

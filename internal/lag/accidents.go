@@ -20,23 +20,26 @@ func (a *Accident) addTo(f *diagnosis.Facts) {
 	f.Past.Reset.IsGone = false
 }
 
-// Gone returns the groups that were recently deleted or have expired, in any order. They are not among the Groups.
-// It leaves out ignored groups.
-func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
-	return func(yield func(string, diagnosis.Kind) bool) {
-		for id, a := range s.evidence.Gone {
-			if !s.rules.Of(id).IsIgnored && !yield(id, a.Reset.Kind()) {
+// Absent returns the facts of the groups that do not exist, in any order. They were recently deleted, have expired, or kcoord
+// has refused their first commit. Absent leaves out ignored groups.
+func (s *Snapshot) Absent() iter.Seq[diagnosis.Facts] {
+	return func(yield func(diagnosis.Facts) bool) {
+		for id := range s.evidence.Absent {
+			if f, isAbsent := s.FactsOfAbsent(id); isAbsent && !yield(f) {
 				return
 			}
 		}
 	}
 }
 
-// FactsOfGone returns the facts of a group if it is a result of Gone.
-func (s *Snapshot) FactsOfGone(id string) (f diagnosis.Facts, isGone bool) {
-	a := s.evidence.Gone[id]
-	if a == nil || s.rules.Of(id).IsIgnored {
+// FactsOfAbsent returns the facts of a group if it is a result of Absent.
+func (s *Snapshot) FactsOfAbsent(id string) (f diagnosis.Facts, isAbsent bool) {
+	if !s.evidence.Absent[id] || s.rules.Of(id).IsIgnored {
 		return f, false
 	}
-	return diagnosis.Facts{Group: id, Past: diagnosis.Past{Reset: a.Reset}}, true
+	f = diagnosis.Facts{Group: id, Refusals: s.evidence.Refusals[id]}
+	if a := s.evidence.Accidents[id]; a != nil && a.Reset.IsGone {
+		f.Past.Reset = a.Reset
+	}
+	return f, true
 }

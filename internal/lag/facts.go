@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 // Investigator is a Source that also provides the other facts for a diagnosis.
@@ -25,7 +26,9 @@ type Evidence struct {
 	// The keys of these maps are groups.
 	PendingBlockers map[string]*diagnosis.Blocker // their pending offsets block the group
 	Pasts           map[string]*Past
-	Accidents, Gone map[string]*Accident // of the groups that exist, and of the others
+	Accidents       map[string]*Accident
+	Refusals        map[string]membercheck.Refusals
+	Absent          map[string]bool // the groups that may have findings, but do not exist
 	MirrorProblems  map[string]string
 	Rebalancing     map[string]Rebalancing // only the broker's groups
 	States          map[string]string      // of the broker's groups with members
@@ -79,7 +82,7 @@ type Rebalancing struct {
 func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 	e := &s.evidence
 	f := diagnosis.Facts{
-		Group: g.ID, Members: g.Members, IsShare: g.isShare, MirrorProblem: e.MirrorProblems[g.ID],
+		Group: g.ID, Members: g.Members, IsShare: g.isShare, MirrorProblem: e.MirrorProblems[g.ID], Refusals: e.Refusals[g.ID],
 		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
 		Records: g.records, Lost: g.lost, LostSince: timeOf(g.lostSince),
 		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),

@@ -239,7 +239,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 	case Inspect:
 		status := Status{Owner: current.Owner, Move: s.move, Records: s.recordsByLabel()}
 		if s.outside != nil {
-			status.Askers, status.TxnCommits = maps.Clone(s.outside.askers), s.outside.commits.summary()
+			status.Askers, status.TxnCommits = maps.Clone(s.outside.askers), s.TxnCommits()
 		}
 		return status
 	case Write:

@@ -13,8 +13,8 @@ type TxnCommits struct {
 	WithMember time.Time // of the latest commit that named a member; zero: none
 	// WithoutMember is the time of the latest commit that named no member; zero: none. A commit stops counting when its
 	// transactional id names a member.
-	WithoutMember   time.Time
-	TransactionalID string // of that commit
+	WithoutMember                   time.Time
+	TransactionalID, ClientID, Host string // of that commit
 }
 
 // maxTxnCommits limits each list of passedCommits. The oldest entry makes room.
@@ -28,10 +28,10 @@ type passedCommits struct {
 }
 
 type passedCommit struct {
-	passage   uint64
-	txnID     string
-	hasMember bool
-	at        time.Time
+	passage               uint64
+	txnID, clientID, host string
+	hasMember             bool
+	at                    time.Time
 }
 
 // notePassage ignores the passages of other requests. p may be nil.
@@ -42,7 +42,8 @@ func (o *outside) notePassage(now time.Time, p *history.Passage) {
 		if o.commits == nil {
 			o.commits = new(passedCommits)
 		}
-		o.commits.inFlight = appendCommit(o.commits.inFlight, passedCommit{p.ID, strings.Clone(p.By.TransactionalID), p.By.IsMember(), now})
+		commit := passedCommit{p.ID, strings.Clone(p.By.TransactionalID), strings.Clone(p.By.ClientID), p.By.Host, p.By.IsMember(), now}
+		o.commits.inFlight = appendCommit(o.commits.inFlight, commit)
 	case p.Outcome != history.InFlight && o.commits != nil:
 		o.commits.noteOutcome(p)
 	}
@@ -73,14 +74,16 @@ func appendCommit(list []passedCommit, commit passedCommit) []passedCommit {
 	return append(list, commit)
 }
 
-// summary accepts a nil receiver.
-func (c *passedCommits) summary() (seen TxnCommits) {
-	if c == nil {
+// TxnCommits is zero unless the broker has the group.
+func (s *State) TxnCommits() (seen TxnCommits) {
+	if s.outside == nil || s.outside.commits == nil {
 		return seen
 	}
+	c := s.outside.commits
 	seen.WithMember = c.withMember
 	if n := len(c.withoutMember); n > 0 {
-		seen.WithoutMember, seen.TransactionalID = c.withoutMember[n-1].at, c.withoutMember[n-1].txnID
+		last := c.withoutMember[n-1]
+		seen.WithoutMember, seen.TransactionalID, seen.ClientID, seen.Host = last.at, last.txnID, last.clientID, last.host
 	}
 	return seen
 }
@@ -94,7 +97,7 @@ func (c *passedCommits) size() int {
 	for _, list := range [][]passedCommit{c.inFlight, c.withoutMember} {
 		size += mapEntry * cap(list)
 		for _, commit := range list {
-			size += len(commit.txnID)
+			size += len(commit.txnID) + len(commit.clientID) + len(commit.host)
 		}
 	}
 	return size

@@ -29,6 +29,7 @@ tests:
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="g",kind="stuck"}', values: 1+0x60}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="h",kind="no-members"}', values: 1+0x60}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="i",kind="reset"}', values: 1+0x60}
+      - {series: 'kcoord_group_findings{instance="GroupCommitsRefused",consumergroup="g",kind="commits-refused"}', values: 1+0x60}
       - {series: 'kcoord_group_accidents_total{instance="GroupAccident",kind="deleted"}', values: 0+1x60}
       - {series: 'kcoord_watch_complete{instance="WatchIncomplete"}', values: 0+0x60}
       - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: 9+0x60}
@@ -76,6 +77,7 @@ tests:
           - {labels: '{alertname="KcoordGroupBeyondEnd",instance="GroupBeyondEnd"}', value: 1}
           - {labels: '{alertname="KcoordLagIncomplete",instance="LagIncomplete"}', value: 1}
           - {labels: '{alertname="KcoordGroupIsNotConsuming",instance="GroupIsNotConsuming"}', value: 2}
+          - {labels: '{alertname="KcoordGroupCommitsRefused",instance="GroupCommitsRefused"}', value: 1}
           - {labels: '{alertname="KcoordGroupAccident",instance="GroupAccident"}', value: 1}
           - {labels: '{alertname="KcoordWatchIncomplete",instance="WatchIncomplete"}', value: 1}
           - {labels: '{alertname="KcoordGroupKeepsRebalancing",instance="GroupKeepsRebalancing"}', value: 1}
@@ -121,6 +123,7 @@ tests:
       - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: _x10 0 1+0x49}
       - {series: 'kcoord_lag_unread_shards{instance="LagIncomplete"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="g",kind="stuck"}', values: _x10 1 stale}
+      - {series: 'kcoord_group_findings{instance="GroupCommitsRefused",consumergroup="g",kind="commits-refused"}', values: _x10 1 stale}
       - {series: 'kcoord_watch_complete{instance="WatchIncomplete"}', values: _x10 0 1+0x49}
       - {series: 'kafka_coordinator_group_groups{instance="GroupKeepsRebalancing",protocol="classic",state="PreparingRebalance"}', values: _x10 9 0+0x49}
       - {series: 'kcoord_group_revocation_wait_seconds{instance="RebalanceStuck"}', values: _x10 300 0+0x49}

@@ -57,6 +57,6 @@ func findingLabel(f *adminpb.Finding) string { return short(strings.ReplaceAll(f
 // isLagProblem reports whether one of the findings is about the lag. The lag of a healthy group also rises and falls.
 func isLagProblem(findings []*adminpb.Finding) bool {
 	return slices.ContainsFunc(findings, func(f *adminpb.Finding) bool {
-		return slices.Contains([]string{"stuck", "no-members", "falling-behind"}, f.GetKind())
+		return slices.Contains([]string{"commits-refused", "stuck", "no-members", "falling-behind"}, f.GetKind())
 	})
 }

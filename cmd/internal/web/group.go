@@ -105,7 +105,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	if start := earlier.GetEvents(); len(start) > 0 && (len(change) == 0 || change[0].GetAtMs() < start[0].GetAtMs() || change[0].GetAtMs() >= since) {
 		samples = append(start, samples...)
 	}
-	if g.IsGone() && v.IsComplete() && len(g.HistoryWarnings)+len(change)+len(samples)+g.Events.Total == 0 {
+	if g.IsGone() && v.IsComplete() && len(g.Group.GetFindings())+len(g.HistoryWarnings)+len(change)+len(samples)+g.Events.Total == 0 {
 		v.status = http.StatusNotFound
 	}
 	g.HasPast = len(samples)+g.Events.Total > 0 || !g.HistoryOff

@@ -37,31 +37,31 @@ const (
 )
 
 // GiveBack moves groups from kcoord to the broker.
-func (m *Groups) GiveBack(ctx context.Context, ids []string, dryRun bool, report func(Report)) error {
+func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, report func(Report)) error {
 	if err := m.Owners.Check(); err != nil {
 		return err
 	}
 	r := &reporter{report: report}
 	defer r.close()
 	return each(ctx, slices.Compact(slices.Sorted(slices.Values(ids))), giveBacksAtOnce, func(ctx context.Context, id string) error {
-		rep, first, err := m.planGiveBack(ctx, id)
+		rep, first, err := m.planGiveBack(ctx, id, c.Force)
 		late, isLate := errors.AsType[mirror.LateWrite](err)
-		if isLate && !dryRun {
+		if isLate && !c.DryRun {
 			r.send(rep, Running, "waiting, because "+late.Error())
 			_ = wait.Sleep(ctx, late.Left)
-			rep, first, err = m.planGiveBack(ctx, id)
+			rep, first, err = m.planGiveBack(ctx, id, c.Force)
 		}
-		if err == nil && !dryRun {
+		if err == nil && !c.DryRun {
 			err = m.flushEarly(ctx, id)
 		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case isLate && dryRun:
+		case isLate && c.DryRun:
 			r.send(rep, Planned, "it waits first, because "+late.Error())
 		case err != nil:
 			r.refuse(rep, err)
-		case !dryRun:
+		case !c.DryRun:
 			return m.move(ctx, rep, first, false, r)
 		case rep.Type == "":
 			r.send(rep, Planned, "the group was deleted, so the move deletes the broker's copy, unless a client has used it there"+rep.Detail)
@@ -85,7 +85,7 @@ func (m *Groups) GiveBackSoon(id string) {
 	m.soon[id] = true
 	go func() {
 		var last Report
-		if err := m.GiveBack(context.Background(), []string{id}, false, func(r Report) { last = r }); err != nil || last.Status == Refused {
+		if err := m.GiveBack(context.Background(), []string{id}, GroupCommand{}, func(r Report) { last = r }); err != nil || last.Status == Refused {
 			m.Log.Warn().Err(err).Str("group", id).Str("reason", last.Detail).
 				Msg("a transaction of the broker commits to a group that cannot be given back: move its transactional id with kcoord txns take")
 			_ = wait.Sleep(m.Context, retrySoon)
@@ -104,7 +104,7 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool,
 	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || len(d.Members) > 0 {
 		return false, err
 	}
-	_, first, err := m.planGiveBack(ctx, id)
+	_, first, err := m.planGiveBack(ctx, id, false)
 	if err != nil || string(first.Data) != wasStopped {
 		if errors.Is(err, errUnchanged) {
 			return true, nil
@@ -122,7 +122,7 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool,
 }
 
 // planGiveBack returns the first phase of a give-back, or its obstacle. The report's Detail is a note for the plan's text.
-func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first ownership.Move, err error) {
+func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	if err != nil || status.Move != nil {
@@ -139,6 +139,10 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 	case d.Type == "" && len(status.Records) == 0:
 		return Report{Name: id}, first, errUnchanged
 	}
+	refusedNote, err := checkRefused(status, d, force)
+	if err != nil {
+		return rep, first, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, maxFlush)
 	defer cancel()
 	was := wasClassic
@@ -153,7 +157,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first
 	}
 	if err == nil {
 		rep.Detail, err = m.checkLimits(ctx, id, d)
-		rep.Detail += setAsideNote(status)
+		rep.Detail += setAsideNote(status) + refusedNote
 	}
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)
@@ -230,6 +234,13 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	}
 	if len(d.Members)+d.Transactions > 0 { // a transaction without a member has committed just before this phase
 		return ownership.Move{Phase: draining, Serves: ownership.Kcoord, Data: move.Data}, nil
+	}
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err != nil {
+		return move, err
+	}
+	if err := checkRefusedSince(status, move); err != nil {
+		return keepGroup(err), nil
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)
 	defer cancel()

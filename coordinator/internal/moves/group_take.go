@@ -36,14 +36,14 @@ const (
 	maxRelease = time.Minute
 )
 
-// TakeCommand is an operator's request.
-type TakeCommand struct {
+// GroupCommand is an operator's request.
+type GroupCommand struct {
 	DryRun bool
-	Force  bool // also take the groups whose transactional commits kcoord may refuse
+	Force  bool // accept the risks of checkTxnCommits and checkRefused
 }
 
 // Take moves groups from the broker to kcoord. It reads each partition of __consumer_offsets once.
-func (m *Groups) Take(ctx context.Context, ids []string, c TakeCommand, report func(Report)) error {
+func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report func(Report)) error {
 	if err := m.Owners.Check(); err != nil || len(ids) == 0 {
 		return err
 	}
@@ -65,7 +65,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, c TakeCommand, report f
 		}
 	}
 	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
-		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), TakeCommand: c, reporter: r}
+		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r}
 		return t.run(ctx, byPartition[p])
 	})
 }
@@ -94,7 +94,7 @@ func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, erro
 type taking struct {
 	*Groups
 	*reporter
-	TakeCommand
+	GroupCommand
 	source *source
 }
 

@@ -2,9 +2,9 @@ package moves
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -19,10 +19,10 @@ func (t *taking) checkTxnCommits(id string, taken group.Taken, seen ownership.Tx
 		return "", nil
 	case !seen.WithoutMember.IsZero():
 		risk = fmt.Sprintf("transactional id %q commits to it without naming a member, which kcoord would refuse", seen.TransactionalID)
-		remedy = exemption(id)
+		remedy = membercheck.Exemption(id)
 	case seen.WithMember.IsZero() && len(t.source.producers(id)) > 0:
 		risk = "kcoord has not seen whether its transactions name a member, and would refuse those that do not"
-		remedy = "try again after its next commit, or " + exemption(id)
+		remedy = "try again after its next commit, or " + membercheck.Exemption(id)
 		mayPass = len(taken.Members) > 0
 	default:
 		return "", nil
@@ -35,12 +35,4 @@ func (t *taking) checkTxnCommits(id string, taken group.Taken, seen ownership.Tx
 		return "", notYet{err}
 	}
 	return "", err
-}
-
-// exemption returns the step that lets a group commit without a member.
-func exemption(id string) string {
-	if id == "" || strings.Contains(id, ",") || strings.TrimSpace(id) != id { // the list cannot contain such a name
-		return "set transaction.offset.commit.legacy=warn in each kcoord, and send SIGHUP"
-	}
-	return fmt.Sprintf("add %q to transaction.offset.commit.legacy.groups in each kcoord, and send SIGHUP", id+"=allow")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -57,7 +58,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 			return diskspace.Blocked
 		}
 	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
-		setaside.Remove, setaside.PutBack, setaside.Expire,
+		setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire,
 		group.Drain, group.Marker, txn.End, txn.Abort, txn.MarkersDone, txn.PartitionsDeleted, ownership.Write:
 		return diskspace.Blocked
 	case ownership.Log:

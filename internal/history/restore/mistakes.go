@@ -39,7 +39,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		candidates = append(candidates, c)
 	}
 	for _, c := range slices.Backward(candidates) {
-		if !c.first().After(since) || !c.mayBeMistake() || c.onlyCreates() {
+		if !c.first().After(since) || !c.mayBeMistake() || (c.onlyCreates() && c.Origin() != history.PastRefused) {
 			continue
 		}
 		r := c.reverse(current)

@@ -15,6 +15,8 @@ const (
 	maxStagger = 15 * time.Minute
 	// Undo ignores a small single commit within maxIncident of a clearer change.
 	maxIncident = time.Hour
+	// maxQuietTime is the longest time between two commits that pass the same refusal. Each partition waits for its next record.
+	maxQuietTime = 24 * time.Hour
 	// maxOpen is how many changes can have their requests mixed.
 	maxOpen = 8
 	// maxCandidates limits Result.Candidates.
@@ -221,6 +223,8 @@ func (c *change) includes(e *change) bool {
 		return slices.Contains(kinds, c.Kind) && slices.Contains(kinds, e.Kind)
 	}
 	switch pause := c.first().Sub(e.At).Abs(); {
+	case c.Origin() == history.PastRefused || e.Origin() == history.PastRefused:
+		return c.Origin() == e.Origin() && pause <= maxQuietTime
 	case bothAre(history.Jump):
 		return pause <= maxStagger && (c.Doubt == e.Doubt || (c.Verdict != history.MuchFurther && e.Verdict != history.MuchFurther))
 	case pause > maxPause, c.Verdict == history.PastDeleted, e.Verdict == history.PastDeleted:

@@ -11,7 +11,7 @@ import (
 const ResetWindow = 24 * time.Hour
 
 // AccidentKinds are the results of Reset.Kind.
-var AccidentKinds = []Kind{WentPastLost, WasReset, Deleted, Expired}
+var AccidentKinds = []Kind{WentPastLost, WentPastRefused, WasReset, Deleted, Expired}
 
 // Reset is an accident that no operator has reversed: a reset, a rewind, a deletion, an expiry, or a jump past lost records.
 type Reset struct {
@@ -30,6 +30,7 @@ type Reset struct {
 	// IsRewind means that a consumer has gone back by itself.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
+	IsPastRefused         bool // see history.PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
 	Event   string // the value of that command's flag --event; empty: it needs none
@@ -43,6 +44,8 @@ func (r *Reset) Kind() Kind {
 		return Expired
 	case r.IsGone:
 		return Deleted
+	case r.IsPastRefused:
+		return WentPastRefused
 	case r.Lost > 0:
 		return WentPastLost
 	}
@@ -85,6 +88,8 @@ func (r *Reset) explainChange() string {
 		return fmt.Sprintf("was %s with its offsets", deleted)
 	case r.IsGroupDeletion:
 		return fmt.Sprintf("was %s with its offsets of %s, and exists again", deleted, partitions(r.Deleted))
+	case r.IsPastRefused:
+		return r.explainPastRefused()
 	case r.Lost > 0:
 		return fmt.Sprintf("went past %s that the broker had deleted", records(r.Lost))
 	case r.Back > 0 && r.Forward > 0:

@@ -28,11 +28,13 @@ type Kind string
 // The kinds, the most serious first.
 const (
 	LostRecords        Kind = "lost-records"
+	CommitsRefused     Kind = "commits-refused"
 	Stuck              Kind = "stuck"
 	NoMembers          Kind = "no-members"
 	RecordsExpireSoon  Kind = "records-expire-soon"
 	OffsetsExpireSoon  Kind = "offsets-expire-soon"
 	WentPastLost       Kind = "went-past-lost-records"
+	WentPastRefused    Kind = "went-past-refused"
 	WasReset           Kind = "reset"
 	Deleted            Kind = "deleted"
 	FallingBehind      Kind = "falling-behind"
@@ -45,7 +47,7 @@ const (
 )
 
 var kinds = []Kind{
-	LostRecords, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WentPastLost, WasReset, Deleted,
+	LostRecords, CommitsRefused, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WentPastLost, WentPastRefused, WasReset, Deleted,
 	FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored, Expired, Abandoned, NotJudged,
 }
 
@@ -53,7 +55,9 @@ var kinds = []Kind{
 func (k Kind) Rank() int { return slices.Index(kinds, k) }
 
 // IsSevere reports whether records are lost, or wait for a consumer that does not read them.
-func (k Kind) IsSevere() bool { return k == LostRecords || k == Stuck || k == NoMembers }
+func (k Kind) IsSevere() bool {
+	return k == LostRecords || k == CommitsRefused || k == Stuck || k == NoMembers
+}
 
 // Finding is something that needs attention. Explain returns its text, because most findings are only counted.
 type Finding struct {
@@ -71,13 +75,13 @@ func Urgency(f *Facts, findings []Finding) int {
 		return math.MaxInt - 1
 	}
 	has := func(k Kind) bool { return slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == k }) }
-	worst, isRead, class := findings[0].Kind, f.Members > 0 || has(Stuck) || has(FallingBehind), 3
+	worst, isRead, class := findings[0].Kind, f.Members > 0 || has(CommitsRefused) || has(Stuck) || has(FallingBehind), 3
 	switch {
 	case isRead && worst.IsSevere():
 		class = 0
 	case has(NoMembers):
 		class = 1
-	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == Deleted: // consumers are stopped for a reset
+	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == WentPastRefused, worst == Deleted: // consumers are stopped for a reset
 		class = 2
 	}
 	return class*len(kinds) + worst.Rank()
@@ -92,11 +96,15 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.Lost > 0 {
 		add(LostRecords, f.LostSince)
 	}
+	isRefused := f.isRefused(now) // it explains why the offsets stand
+	if isRefused {
+		add(CommitsRefused, f.Refusals.Since)
+	}
 	stuck, isStuck := f.stuckSince(now)
-	if isStuck && !f.MayHaveMoved {
+	if isStuck && !f.MayHaveMoved && !isRefused {
 		add(Stuck, stuck)
 	}
-	if since, is := f.desertedSince(now); is && !f.MayHaveMoved {
+	if since, is := f.desertedSince(now); is && !f.MayHaveMoved && !isRefused {
 		add(NoMembers, since)
 	}
 	if f.Lost == 0 && f.risksExpiry(now) {
@@ -108,7 +116,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
 		add(f.Past.Reset.Kind(), at)
 	}
-	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck {
+	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck && !isRefused {
 		add(FallingBehind, later(f.arrival(max(f.Age, f.Waited), now), f.Rebalanced, f.Past.Reset.At))
 	}
 	if s := f.storm(now); s.total > 0 {
@@ -120,10 +128,10 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.MirrorProblem != "" {
 		add(NotMirrored, time.Time{})
 	}
-	if since, is := f.abandonedSince(now); is {
+	if since, is := f.abandonedSince(now); is && !isRefused {
 		add(Abandoned, since)
 	}
-	if f.doubt(now) != noDoubt {
+	if d := f.doubt(now); d != noDoubt && (!isRefused || d != lacksCommits) {
 		add(NotJudged, time.Time{})
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return a.Kind.Rank() - b.Kind.Rank() })

@@ -18,6 +18,8 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	switch kind {
 	case LostRecords:
 		text, command = "has lost "+records(f.Lost)+", which the broker deleted before the group read them", offsets
+	case CommitsRefused:
+		return f.explainRefusals()
 	case Stuck:
 		return f.explainStuck(now)
 	case NoMembers:
@@ -32,7 +34,7 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case OffsetsExpireSoon:
 		r := &f.OffsetRetention
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
-	case WasReset, WentPastLost, Deleted, Expired:
+	case WasReset, WentPastLost, WentPastRefused, Deleted, Expired:
 		return f.Past.Reset.Explain(f.Group)
 	case FallingBehind:
 		text, command = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(max(f.Age, f.Waited)), records(f.Trend)), commits

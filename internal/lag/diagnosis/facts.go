@@ -3,7 +3,11 @@
 // It reads nothing and has no clock. A fact that is unknown never makes a group healthy: it leads to the finding NotJudged.
 package diagnosis
 
-import "time"
+import (
+	"time"
+
+	"github.com/kcoord/kcoord/internal/membercheck"
+)
 
 // Facts describe a group. A zero time is unknown.
 type Facts struct {
@@ -17,6 +21,7 @@ type Facts struct {
 	// Unjudged says why the other facts may be missing or out of date, or is empty.
 	Unjudged      string
 	MirrorProblem string
+	Refusals      membercheck.Refusals
 	Bootstrap     string // the address of a broker, for commands; empty: unknown
 
 	Committed        time.Time // of the latest commit or reset

@@ -118,6 +118,7 @@ func (p *past) describe(i int) diagnosis.Reset {
 		At: cause.At, By: authorOf(cause.By), Earlier: len(p.mistakes) - i - 1,
 		IsGone: isGone, IsGroupDeletion: cause.Kind == history.GroupDeleted, IsRewind: cause.Kind == history.Rewind,
 		IsExpiry: cause.Origin() == history.Expiry, MayBeExpiry: cause.Origin() == history.MayHaveExpired,
+		IsPastRefused: cause.Origin() == history.PastRefused,
 	}
 	if !cause.IsCommit && cause.By == (history.Actor{}) && cause.Source != history.Coordinated && !r.MayBeExpiry {
 		r.Cause = cause.Detail

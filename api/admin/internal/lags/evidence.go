@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -83,12 +84,13 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 	e := lag.Evidence{OwnRetention: lag.Setting{Time: s.node.OffsetsRetention()}, MirrorProblems: found.mirrorProblems}
 	var (
 		wg          sync.WaitGroup
-		panicked    [8]error
+		panicked    [9]error
 		accidentErr error
 	)
 	for i, find := range [len(panicked)]func(){
 		func() { e.Pasts, e.Failure = s.readPasts(ctx, snapshot, found.late, previous.Pasts) },
-		func() { e.Accidents, e.Gone, accidentErr = s.findAccidents(ctx, snapshot, logs) },
+		func() { e.Accidents, accidentErr = s.findAccidents(ctx, snapshot, logs) },
+		func() { e.Refusals = s.findRefusals() },
 		func() { e.RecordRetention = s.logs.RecordRetention(ctx, slices.Collect(maps.Keys(found.lateTopics))) },
 		func() { e.Blockers = blockerFinder{inspect.Of(s.node), s.logs}.blockersAt(ctx, found.positions, logs) },
 		func() { e.PendingBlockers = s.pendingBlockers(ctx, found.silent) },
@@ -112,24 +114,46 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 		wg.Go(func() { panicked[i] = panics.Catch(find) })
 	}
 	wg.Wait()
+	e.Absent = s.findAbsent(snapshot, &e)
 	_, e.SharesUnknown = s.logs.shares.all()
 	e.Failure = cmp.Or(e.Failure, accidentErr, cmp.Or(panicked[:]...))
 	return e
 }
 
-// findAccidents returns the accidents of the groups in a snapshot, and those of the groups that are gone.
-func (s nodeSource) findAccidents(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges) (all, gone map[string]*lag.Accident, err error) {
+func (s nodeSource) findAccidents(ctx context.Context, snapshot *lag.Snapshot, logs lag.Ranges) (map[string]*lag.Accident, error) {
 	if snapshot.HasLost {
 		s.logs.Accidents.RememberStarts(logs)
 	}
-	all, err = s.logs.Accidents.Report(ctx, s.node, logs)
-	gone = map[string]*lag.Accident{}
-	for id, a := range all {
-		if _, exists := s.find(snapshot, id); !exists && a.Reset.IsGone {
-			gone[id] = a
+	return s.logs.Accidents.Report(ctx, s.node, logs)
+}
+
+func (s nodeSource) findRefusals() map[string]membercheck.Refusals {
+	report, _ := s.node.MemberChecks() // Scan has reported the shards that cannot be read
+	found := map[string]membercheck.Refusals{}
+	for _, g := range report.Groups {
+		if g.Refusals.Cause != 0 {
+			found[g.ID] = g.Refusals
 		}
 	}
-	return all, gone, err
+	return found
+}
+
+func (s nodeSource) findAbsent(snapshot *lag.Snapshot, e *lag.Evidence) map[string]bool {
+	absent := map[string]bool{}
+	add := func(id string) {
+		if _, exists := s.find(snapshot, id); !exists {
+			absent[id] = true
+		}
+	}
+	for id, a := range e.Accidents {
+		if a.Reset.IsGone {
+			add(id)
+		}
+	}
+	for id := range e.Refusals {
+		add(id)
+	}
+	return absent
 }
 
 // findRebalancing returns the broker's groups that rebalance now.

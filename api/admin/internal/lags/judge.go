@@ -56,7 +56,7 @@ func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
 	}
 	if j.Snapshot != nil && !v.isShared && l.Members == 0 {
-		if facts, isGone := j.Snapshot.FactsOfGone(l.ID); isGone {
+		if facts, isAbsent := j.Snapshot.FactsOfAbsent(l.ID); isAbsent {
 			return Verdict{facts: facts, at: time.Now()}
 		}
 	}
@@ -82,6 +82,16 @@ func (j Judge) VerdictOf(l *inspect.Listed, d *Details) Verdict {
 	v := j.Verdict(l)
 	if !v.isShared {
 		v.facts.Lost = d.Lost()
+	}
+	return v
+}
+
+// RefusalsOf judges a group that does not exist. Its other findings belong to the history.
+func (j Judge) RefusalsOf(id string) Verdict {
+	v := Verdict{facts: diagnosis.Facts{Group: id}, at: time.Now()}
+	if j.Snapshot != nil {
+		facts, _ := j.Snapshot.FactsOfAbsent(id)
+		v.facts.Refusals = facts.Refusals
 	}
 	return v
 }

@@ -112,7 +112,7 @@ func (s *Service) Survey(ctx context.Context, q Query) (*Survey, error) {
 			v.addShard(groups.([]group.Listed), counted)
 		}
 	}
-	v.addGone(counted)
+	v.addAbsent(counted)
 	return v, nil
 }
 
@@ -187,12 +187,13 @@ func (v *Survey) addShard(groups []group.Listed, counted []string) {
 	}
 }
 
-// addGone adds the findings of deleted and expired groups. The broker can still list such a group.
-func (v *Survey) addGone(counted []string) {
+// addAbsent adds the findings of groups that do not exist. The broker can still list such a group.
+func (v *Survey) addAbsent(counted []string) {
 	if v.Snapshot == nil {
 		return
 	}
-	for id := range v.Snapshot.Gone() {
+	for facts := range v.Snapshot.Absent() {
+		id := facts.Group
 		if _, isCounted := slices.BinarySearch(counted, id); isCounted || v.Node.HasGroup(id) {
 			continue
 		}

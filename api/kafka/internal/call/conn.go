@@ -113,7 +113,7 @@ type Relay interface {
 // Reports counts and logs the outcomes of requests.
 type Reports interface {
 	CountError(key kmsg.Key, code int16)
-	ReportLegacyCommit(req *kmsg.TxnOffsetCommitRequest, outcome group.LegacyCommit)
+	ReportLegacyCommit(outcome group.LegacyCommit)
 	// RefuseStale also closes the connection.
 	RefuseStale(k *Call, s txn.Stale)
 }

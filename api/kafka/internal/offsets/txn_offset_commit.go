@@ -75,7 +75,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 					k.Conn.RefuseStale(k, s)
 					return
 				}
-				k.Conn.ReportLegacyCommit(req, done.Legacy)
+				k.Conn.ReportLegacyCommit(done.Legacy)
 				k.Complete(done.TxnOffsetCommitResponse, err)
 			})
 		},

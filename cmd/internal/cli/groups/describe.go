@@ -116,6 +116,8 @@ func groupError(g *adminpb.DescribedGroup) error {
 		return usererror.Mark(errors.New(admin.AtBroker(g.GetGroup(), false)))
 	case g.GetAtBroker():
 		return fmt.Errorf("the broker owns group %q, and %s", g.GetGroup(), g.GetError())
+	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) && len(g.GetFindings()) > 0:
+		return usererror.Errorf("group %q has no offsets yet, because kcoord has refused its commits", g.GetGroup())
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return usererror.Errorf("there is no group %q", g.GetGroup())
 	}

@@ -43,11 +43,14 @@ func (t *Take) Run(ctx context.Context, a *cli.AdminFlags) error {
 }
 
 // GiveBack moves groups from kcoord to the broker.
-type GiveBack struct{ Flags }
+type GiveBack struct {
+	Flags
+	Force bool `help:"Also give back groups whose transactional commits kcoord has refused. Stop their applications first, or they may skip records."`
+}
 
 // Run prints the plan and applies it.
 func (g *GiveBack) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return (&move{Flags: g.Flags, admin: a, kind: Groups{}, to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
+	return (&move{Flags: g.Flags, admin: a, kind: Groups{g.Force}, to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
 }
 
 // TxnFlags are the arguments of the commands that move transactional ids.

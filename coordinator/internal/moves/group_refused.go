@@ -1,0 +1,42 @@
+package moves
+
+import (
+	"errors"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// The broker accepts commits without a member. So a give-back lifts kcoord's refusals, and kcoord cannot guard the next commit.
+const refusedRisk = "kcoord has refused its transactional commits, and if its application still runs, the broker lets it skip those records"
+
+// checkRefused fails if a refused application may still run. For a forced give-back, the result is a note for the plan instead.
+func checkRefused(status ownership.Status, d group.Drained, force bool) (note string, _ error) {
+	var members []membercheck.Fingerprint
+	for _, mb := range d.Members {
+		members = append(members, membercheck.FingerprintOf(mb.MemberID))
+	}
+	switch {
+	case !membercheck.Decode(status.Records[membercheck.Label]).MayRun(members):
+		return "", nil
+	case force:
+		return "; " + refusedRisk, nil
+	}
+	return "", errors.New(refusedRisk + ": stop the application first, and then give the group back with --force")
+}
+
+// checkRefusedSince fails if the first refusal came after the plan of a give-back.
+func checkRefusedSince(status ownership.Status, move ownership.Move) error {
+	refused := membercheck.Decode(status.Records[membercheck.Label])
+	for _, p := range refused.All {
+		if p.Since <= move.Began.UnixMilli() {
+			return nil
+		}
+	}
+	refused.Members = nil // the give-back has removed them
+	if refused.MayRun(nil) {
+		return errors.New(refusedRisk + ": stop the application first")
+	}
+	return nil
+}
