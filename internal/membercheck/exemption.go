@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // Pattern gives a policy to the groups that match it.
@@ -14,8 +15,31 @@ type Pattern[Policy any] struct {
 
 // Exemption returns the step that lets a group commit without a member.
 func Exemption(id string) string {
-	if id == "" || strings.Contains(id, ",") || strings.TrimSpace(id) != id { // the list cannot contain such a name
-		return "set transaction.offset.commit.legacy=warn in each kcoord, and send SIGHUP"
+	return fmt.Sprintf(`add "%s=allow" to transaction.offset.commit.legacy.groups in each kcoord, and send SIGHUP`, Escape(id))
+}
+
+var plainID = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.:/@-]*$`)
+
+// Escape returns the name that stands for exactly one group in the list of exemptions. An id that YAML or the list could
+// misread becomes a regular expression without wildcards, such as (a[,]b). Brackets are preferred to backslashes, which
+// a properties file would remove.
+func Escape(id string) string {
+	if plainID.MatchString(id) {
+		return id
 	}
-	return fmt.Sprintf("add %q to transaction.offset.commit.legacy.groups in each kcoord, and send SIGHUP", id+"=allow")
+	if id == "" {
+		return "(|)"
+	}
+	var name strings.Builder
+	for i, c := range id {
+		switch {
+		case unicode.IsLetter(c), unicode.IsNumber(c), c == '_', c == '-' && i > 0:
+			name.WriteRune(c)
+		case unicode.IsPrint(c) && !strings.ContainsRune(`\^"'`, c):
+			fmt.Fprintf(&name, "[%c]", c)
+		default:
+			fmt.Fprintf(&name, `\x{%x}`, c)
+		}
+	}
+	return "(" + name.String() + ")"
 }

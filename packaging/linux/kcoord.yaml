@@ -26,6 +26,15 @@ data: /var/lib/kcoord
 # Read the coordinator's settings from the broker's own file. The user kcoord must be able to read it.
 #properties: /etc/kafka/server.properties
 
+# Begin as a mere proxy: these two lines leave all new groups and transactional ids to the broker. Without them, kcoord
+# coordinates new groups at once, and refuses their transactional commits if these name no member.
+# `kcoord groups member-check` lists such groups.
+#broker.groups: .*
+#broker.transactional.ids: .*
+
+# Groups that may commit without a member. If an application is already refused, stop it before you add its group.
+#transaction.offset.commit.legacy.groups: billing=allow,reports-.*=allow
+
 #log.level: debug
 
 # A gateway has one port for each broker. Here broker 1 gets port 9201, and so on.

@@ -43,7 +43,7 @@ func DoubtPattern(pattern string) string {
 // doubt explains why a valid value is probably not what its author meant. Otherwise it returns "".
 func (k *Key) doubt(value string) string {
 	hasHost := strings.Contains(k.Allowed, "HOST")
-	hasNames := strings.Contains(k.Allowed, "=POLICY") || k.Name == nodePrincipalsKey
+	hasNames := k.Name == legacyClientsName || k.Name == nodePrincipalsKey
 	switch {
 	case k.Name == lagRulesName:
 		return doubtLagRules(value)
@@ -55,6 +55,8 @@ func (k *Key) doubt(value string) string {
 		return "contains *, but is not a pattern: write each name in full"
 	case k.Name == nodePrincipalsKey && strings.Contains(strings.ReplaceAll(value, " ", ""), ",User:"):
 		return "has a comma between two principals, so they count as one: use a semicolon"
+	case k.Name == legacyGroupsName, k.Name == legacyClientsName:
+		return doubtExceptions(value, k.Name == legacyGroupsName)
 	}
 	return ""
 }

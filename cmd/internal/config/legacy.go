@@ -1,10 +1,16 @@
 package config
 
 import (
-	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/membercheck"
+)
+
+const (
+	legacyGroupsName  = "transaction.offset.commit.legacy.groups"
+	legacyClientsName = "legacy.clients.ids"
 )
 
 var legacyPolicies = map[string]group.LegacyPolicy{"deny": group.DenyLegacy, "warn": group.WarnLegacy, "allow": group.AllowLegacy}
@@ -14,7 +20,8 @@ func legacyCommitKeys() []Key {
 	policy := choice("transaction.offset.commit.legacy", nil,
 		"What kcoord does with transactional offset commits that do not name a current group member with its generation or epoch. "+
 			"Consumers that use `assign()` send them, and so do clients from before KIP-447. A stale instance could commit old "+
-			"offsets in this way. `deny` refuses them, and the client aborts the transaction. `warn` accepts them and logs the client. `allow` accepts them like Kafka.", "deny", "warn", "allow")
+			"offsets in this way. `deny` refuses them: the application then fails or skips the records, and may leave its transaction open. "+
+			"`warn` accepts them and logs the client. `allow` accepts them like Kafka.", "deny", "warn", "allow")
 	policy.Unsupported = false
 	policy.parse = func(c *Config, s string) error {
 		p, is := legacyPolicies[strings.ToLower(s)]
@@ -25,18 +32,48 @@ func legacyCommitKeys() []Key {
 		return nil
 	}
 	return []Key{policy, {
-		Name: "transaction.offset.commit.legacy.groups", Allowed: "a comma-separated list of GROUP=POLICY, or empty; the policies are deny, warn and allow",
-		Doc:   "Exceptions from `transaction.offset.commit.legacy` for single groups, such as `old-app=allow,other=warn`.",
+		Name: legacyGroupsName, Allowed: "a comma-separated list of GROUP=POLICY, or empty; the policies are deny, warn and allow",
+		Doc: "Exceptions from `transaction.offset.commit.legacy` for groups or patterns, such as `old-app=allow,reports-.*=warn`. " +
+			"An exact name wins, and then the first matching pattern. Stop a refused application before you exempt its group.",
 		parse: parseLegacyGroups,
 	}}
 }
 
-func parseLegacyGroups(c *Config, s string) (err error) {
-	c.Group.LegacyTxnCommitOf, err = parseExceptions(s, legacyPolicies)
-	if _, hasEmptyID := c.Group.LegacyTxnCommitOf[""]; hasEmptyID {
-		return errValue
+func parseLegacyGroups(c *Config, s string) error {
+	exceptions, err := parseExceptions(s)
+	if err != nil {
+		return err
 	}
-	return err
+	g := &c.Group
+	g.LegacyTxnCommitOf, g.LegacyTxnCommitPatterns = nil, nil
+	if len(exceptions) > 0 {
+		g.LegacyTxnCommitOf = map[string]group.LegacyPolicy{}
+	}
+	for _, e := range exceptions {
+		if e.name == "" {
+			return errValue
+		}
+		policy := legacyPolicies[e.policy]
+		if id, isEscaped := unescapeGroup(e.name); isEscaped {
+			g.LegacyTxnCommitOf[id] = policy
+			continue
+		}
+		g.LegacyTxnCommitOf[e.name] = policy // a group's id may look like a pattern
+		if pattern := groupPattern(e.name); pattern != nil {
+			g.LegacyTxnCommitPatterns = append(g.LegacyTxnCommitPatterns, membercheck.Pattern[group.LegacyPolicy]{Regexp: pattern, Policy: policy})
+		}
+	}
+	return nil
+}
+
+// unescapeGroup reverses membercheck.Escape. So an entry from kcoord's advice is an exact name, which wins over patterns.
+func unescapeGroup(name string) (id string, isEscaped bool) {
+	pattern, err := regexp.Compile(name)
+	if err != nil {
+		return "", false
+	}
+	id, _ = pattern.LiteralPrefix()
+	return id, membercheck.Escape(id) == name
 }
 
 // legacyClientKeys returns the keys for the request versions that Kafka 4 removed.
@@ -46,38 +83,20 @@ func legacyClientKeys() []Key {
 			"`deny` acts like Kafka 4: kcoord does not announce these versions, and closes a connection that uses one. "+
 			"`kcoord clients list --old` shows the clients.", "allow", "warn", "deny")
 	return []Key{policy, {
-		Name: "legacy.clients.ids", Allowed: "a comma-separated list of CLIENT-ID=POLICY, or empty; the policies are allow, warn and deny",
-		Doc: "Exceptions from `legacy.clients` for single client ids, such as `netscaler=allow,billing=warn`. The entry `=allow` applies to clients without an id.",
-		parse: func(c *Config, s string) (err error) {
-			c.LegacyClientIDs, err = parseExceptions(s, map[string]string{"allow": "allow", "warn": "warn", "deny": "deny"})
-			return err
-		},
+		Name: legacyClientsName, Allowed: "a comma-separated list of CLIENT-ID=POLICY, or empty; the policies are allow, warn and deny",
+		Doc:   "Exceptions from `legacy.clients` for single client ids, such as `netscaler=allow,billing=warn`. The entry `=allow` applies to clients without an id.",
+		parse: parseLegacyClients,
 	}}
 }
 
-// errSpaces refuses "a = allow". The spaces cannot be trimmed, because an id may end with one.
-var errSpaces = errors.New("remove the spaces around =")
-
-// parseExceptions parses ID=POLICY,… It splits each entry at the last =, because an id may contain this character.
-func parseExceptions[P any](s string, policies map[string]P) (map[string]P, error) {
-	if s == "" {
-		return nil, nil
+func parseLegacyClients(c *Config, s string) error {
+	exceptions, err := parseExceptions(s)
+	c.LegacyClientIDs = nil
+	if len(exceptions) > 0 {
+		c.LegacyClientIDs = map[string]string{}
 	}
-	of := map[string]P{}
-	for entry := range strings.SplitSeq(s, ",") {
-		entry = strings.TrimSpace(entry)
-		at := strings.LastIndexByte(entry, '=')
-		if at < 0 {
-			return nil, errValue
-		}
-		if strings.TrimSpace(entry[at+1:]) != entry[at+1:] {
-			return nil, errSpaces
-		}
-		p, is := policies[strings.ToLower(entry[at+1:])]
-		if _, twice := of[entry[:at]]; !is || twice {
-			return nil, errValue
-		}
-		of[entry[:at]] = p
+	for _, e := range exceptions {
+		c.LegacyClientIDs[e.name] = e.policy
 	}
-	return of, nil
+	return err
 }

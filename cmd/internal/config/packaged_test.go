@@ -41,6 +41,12 @@ func TestPackagedSettings(t *testing.T) {
 	if cases["quorum.listen"] == "" {
 		t.Fatal("found no commented settings of a quorum")
 	}
+	proxy, err := Load(Sources{YAML: write("kcoord.yaml", cases["broker.groups"])})
+	for _, names := range []*regexp.Regexp{proxy.BrokerGroups, proxy.BrokerTxns} {
+		if err != nil || names == nil || !names.MatchString("any name") {
+			t.Errorf("the settings of a mere proxy leave only %v to the broker, error %v", names, err)
+		}
+	}
 	for name, text := range cases {
 		c, err := Load(Sources{YAML: write("kcoord.yaml", text)})
 		if err != nil || len(c.Warnings)+len(c.Ignored)+len(c.Unsupported) > 0 {

@@ -95,6 +95,9 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 	}
 	switch n.Kind {
 	case yaml.MappingNode:
+		if prefix == legacyGroupsName || prefix == legacyClientsName {
+			return y.addExceptions(prefix, n)
+		}
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			key := n.Content[i].Value
 			if prefix != "" {
@@ -134,6 +137,18 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 		}
 	}
 	return nil
+}
+
+// addExceptions adds a mapping from names to policies as one list.
+func (y *yamlFile) addExceptions(key string, n *yaml.Node) error {
+	var entries []string
+	for pair := range slices.Chunk(n.Content, 2) {
+		if pair[0].Kind != yaml.ScalarNode || pair[1].Kind != yaml.ScalarNode {
+			return y.errorAt(pair[0], "the items of %s must be plain values", key)
+		}
+		entries = append(entries, pair[0].Value+"="+pair[1].Value)
+	}
+	return y.add(key, strings.Join(entries, ","), n)
 }
 
 // variable matches the placeholders of config providers and of shells.

@@ -1,0 +1,93 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/kcoord/kcoord/internal/topicregex"
+)
+
+// exception is an entry NAME=POLICY. The policy is in lower case.
+type exception struct{ name, policy string }
+
+// errSpaces refuses "a = allow". The spaces cannot be trimmed, because an id may end with one.
+var errSpaces = errors.New("remove the spaces around =")
+
+var (
+	anyPolicy = regexp.MustCompile(`(?i)=(allow|warn|deny)`)
+	// A space also ends an exception, because YAML folds lines into spaces.
+	endOfException = regexp.MustCompile(anyPolicy.String() + `[,\s\pZ]`)
+	// foldedEntry matches a line with a misspelled policy that YAML has joined to the next one.
+	foldedEntry = regexp.MustCompile(`=\s*\w+\s`)
+	// patternSigns matches a repeated class, as in .* and [0-9]+, and parentheses around |, [ or \.
+	patternSigns = regexp.MustCompile(`(\.|\]|\\[dw])[*+{]|\(.*[|[\\].*\)`)
+)
+
+// splitExceptions cuts after each policy first, so that a bracket in one name cannot hide the next entry.
+func splitExceptions(list string) (entries []string) {
+	for line := range strings.SplitSeq(endOfException.ReplaceAllString(list, "=$1\n"), "\n") {
+		entries = append(entries, splitPatterns(line)...)
+	}
+	return entries
+}
+
+// parseExceptions cuts each entry at the last =, because an id may contain this character.
+func parseExceptions(list string) (exceptions []exception, err error) {
+	isListed := map[string]bool{}
+	for _, entry := range splitExceptions(list) {
+		at := strings.LastIndexByte(entry, '=')
+		if at < 0 {
+			return nil, errValue
+		}
+		name, policy := entry[:at], strings.ToLower(entry[at+1:])
+		if strings.TrimSpace(policy) != policy {
+			return nil, errSpaces
+		}
+		if _, isPolicy := legacyPolicies[policy]; !isPolicy {
+			return nil, errValue
+		}
+		if isListed[name] {
+			return nil, entryError{entry, "repeats a name: keep only one entry for it"}
+		}
+		isListed[name] = true
+		exceptions = append(exceptions, exception{name, policy})
+	}
+	return exceptions, nil
+}
+
+// groupPattern returns nil for a plain name. Ids such as a.b and a+b are valid regular expressions too, but they must
+// not exempt other groups.
+func groupPattern(name string) *regexp.Regexp {
+	if !patternSigns.MatchString(name) {
+		return nil
+	}
+	compiled, err := topicregex.Compile(name)
+	if err != nil {
+		return nil
+	}
+	return compiled.Regexp()
+}
+
+// doubtExceptions explains why an entry probably matches other names than its author meant. Otherwise it returns "".
+func doubtExceptions(list string, hasPatterns bool) string {
+	exceptions, _ := parseExceptions(list) // an invalid list gets an error instead
+	for i, e := range exceptions {
+		var doubt string
+		switch {
+		case anyPolicy.MatchString(e.name), foldedEntry.MatchString(e.name):
+			doubt = "seems to be several entries: check the policies, and put commas between the entries"
+		case strings.HasPrefix(e.name, "- "), strings.HasPrefix(e.name, "#"):
+			doubt = "begins with - or #, which counts as part of the name: remove the character or the entry"
+		case hasPatterns && groupPattern(e.name) != nil:
+			doubt = DoubtPattern(e.name)
+		case hasPatterns && (strings.ContainsAny(e.name, `*?^|[\`) || patternSigns.MatchString(e.name)):
+			doubt = "is one exact name, and not a pattern: write patterns like app-.*, app-[0-9]+ or (a|b)"
+		}
+		if doubt != "" {
+			return fmt.Sprintf("has a doubtful entry. Entry %d %s", i+1, doubt)
+		}
+	}
+	return ""
+}
