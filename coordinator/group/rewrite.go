@@ -4,6 +4,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
+	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // rewrite replaces stored records of a group. It skips a record if its partition has a pending offset. If the record
@@ -29,6 +31,9 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 		done.Count(rec.Tombstone)
 		if rec.Kind == state.KindOther && rec.Tombstone {
 			deleted++
+			if rec.Type() == groupmeta.TypeConsumerGroupMetadata { // the first record to go, even if the group takes several steps
+				m.rememberDowngrade(e, out)
+			}
 		}
 	}
 	if deleted > 0 && e.kind == kindConsumer {
@@ -43,4 +48,17 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 		m.checkSoon(e)
 	}
 	return done
+}
+
+// rememberDowngrade writes an event if a consumer group that is being deleted has members.
+func (m *Machine) rememberDowngrade(e *entry, out *output) {
+	if !m.cfg.History || e.consumer() == nil || e.members.Empty() {
+		return
+	}
+	observed := e.members.Observe()
+	r := Rebalance{Cause: history.RemovedByDowngrade, Generation: observed.Generation}
+	for _, member := range observed.Consumer.Members {
+		r.Turnover = r.Turnover.Leave(member.MemberID)
+	}
+	m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
 }

@@ -123,6 +123,9 @@ type Position struct {
 	TopicID     [16]byte  // zero: unknown
 }
 
+// RemovedByDowngrade is the Cause of a Rebalance in which a consumer group has lost its records. It is stored, so it never changes.
+const RemovedByDowngrade = "a forced downgrade removed all members"
+
 // Rebalance is a finished or interrupted rebalance. Event.By is the member that caused it, and Event.At is its end.
 type Rebalance struct {
 	Cause         string

@@ -36,6 +36,9 @@ func (s signature) maxPause() time.Duration {
 }
 
 func signatureOf(e *history.Event) unique.Handle[signature] {
+	if e.Rebalance != nil && e.Rebalance.Cause == history.RemovedByDowngrade { // the members' return must not hide it
+		return unique.Make(signature{kind: e.Kind, detail: e.Rebalance.Cause})
+	}
 	if e.Kind == history.Rebalanced {
 		return unique.Make(signature{kind: e.Kind})
 	}
