@@ -70,6 +70,9 @@ type Options struct {
 	PreviousEpoch int32
 	// RestoredUntil is the time up to which a restored log is complete; zero: unknown.
 	RestoredUntil time.Time
+	// RestoredIsLatest means that the restored log is that of a stopped quorum, and no backup. The mirror's known copies
+	// are then older than its offsets, whatever their times say.
+	RestoredIsLatest bool
 	// Failover is true if the node takes over in a running quorum. Then its log is complete.
 	Failover bool
 	// SessionsFrom is the earliest time at which the sessions of stored members start.

@@ -276,14 +276,10 @@ func (p *Plan) writeClients(out io.Writer, listed []Fatal) {
 	}
 }
 
-// writeSteps writes whether the target's release tolerates newer records. If it does not, the steps follow.
+// writeSteps writes the steps for a release that does not tolerate newer records.
 func (p *Plan) writeSteps(out io.Writer) {
 	steps := p.Steps()
-	switch {
-	case p.To.Version >= p.From.Version:
-	case len(steps) == 0:
-		fmt.Fprintf(out, "Kafka %s tolerates newer records (KIP-915).\n", p.To.Release)
-	default:
+	if len(steps) > 0 {
 		fmt.Fprintf(out, "Kafka %s does not tolerate newer records. Check the brokers before a rollback:\n", p.To.Release)
 	}
 	for i, s := range steps {

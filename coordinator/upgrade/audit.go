@@ -21,7 +21,7 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	switch cause, followsCluster := c.By.(features.Cause); {
 	case followsCluster:
 		undo = cause.Undo()
-	case r != nil && r.Checkpoint != "":
+	case r != nil && r.Checkpoint != "" && !r.isLossless:
 		undo = "stop kcoord, then run: " + shell.Command("kcoord downgrade restore %s --yes", r.Checkpoint)
 	case from.Version == to.Version:
 		undo = undoFeatures(from, to)

@@ -150,7 +150,7 @@ func (v *Versions) beginRewrite(c Change, res *Result) error {
 	now := time.Now().UTC()
 	r := &Rewrite{
 		From: res.From.String(), To: res.To.String(), Release: res.To.Release.String(), Began: now,
-		Forced: res.Plan.Refusal() != "", Planned: res.Plan.Rewritten + res.Plan.Deleted,
+		Forced: res.Plan.Refusal() != "", Planned: res.Plan.Rewritten + res.Plan.Deleted, isLossless: !res.Plan.Lossy(),
 	}
 	if v.o.Folder != "" {
 		name := fmt.Sprintf("%s-%s-to-%s", now.Format("20060102T150405.000Z"), res.From.Version, res.To.Version)

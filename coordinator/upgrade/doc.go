@@ -21,6 +21,12 @@
 //
 // The package does not know what a shard stores. It uses shards only through the type Shard.
 //
+// # The way back
+//
+// Undo keeps the current log, because its offsets, transactions and private records must agree with each other and with
+// the brokers. It takes a record from the checkpoint only if the current one is exactly the result of rewriting it. So no
+// clock decides which of the two counts.
+//
 // # Levels
 //
 // Earlier releases of kcoord finalize features that they cannot serve, such as group.version. So each release also has

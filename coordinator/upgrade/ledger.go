@@ -57,6 +57,8 @@ type Rewrite struct {
 	Rewritten       int64             `json:"rewritten"`
 	Deleted         int64             `json:"deleted"`
 	Lost            map[string]int64  `json:"lost,omitempty"` // number of records for each kind of loss
+
+	isLossless bool // according to the plan; not stored
 }
 
 func (r *Rewrite) clone() *Rewrite {
@@ -194,13 +196,17 @@ func parseLedger(value []byte) (*ledger, error) {
 	return l, nil
 }
 
-// write stores the ledger and waits until it is durable. If the context is canceled, it stops waiting.
-func (l *ledger) write(closing context.Context, b storage.Backend) error {
+func (l *ledger) encode() ([]byte, error) {
 	stored := *l
 	stored.Rewrite, stored.Last = l.Rewrite.clone(), l.Last.clone()
 	stored.Rewrite.locate("")
 	stored.Last.locate("")
-	value, err := json.Marshal(stored)
+	return json.Marshal(stored)
+}
+
+// write stores the ledger and waits until it is durable. If the context is canceled, it stops waiting.
+func (l *ledger) write(closing context.Context, b storage.Backend) error {
+	value, err := l.encode()
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type Restoration struct {
 	release func() error
 	// keepsStaged means that the staged folder must outlast Close, because it keeps Open from creating an empty log.
 	keepsStaged bool
+	isComplete  bool // see Continue
 }
 
 // BeginRestore locks a data folder and creates an empty staged one. It fails with ErrLocked if the folder is open.
@@ -112,10 +113,25 @@ func (r *Restoration) MarkAlone() error {
 	return finishFormat(r.fs, r.Staged())
 }
 
+// Continue declares that the staged folder has all records of the data folder. It reports whether these include all
+// acknowledged ones, in which case Commit leaves no note. That is unknown for a replica, for a folder that has lost its
+// last writes, and for one that still has the note of another restore.
+func (r *Restoration) Continue() (isComplete bool) {
+	format, err := readFormat(r.fs, r.dir)
+	if err == nil {
+		_, err = checkDB(r.fs, r.dir)
+	}
+	r.isComplete = err == nil && format != formatReplica && !exists(r.fs, r.dir+restoredSuffix)
+	return r.isComplete
+}
+
 // Commit replaces the data folder with the staged one, which must be closed. It leaves the note for Backend.Restored.
 func (r *Restoration) Commit() error {
 	fs, dir, parent := r.fs, r.dir, r.fs.PathDir(r.dir)
-	err := errors.Join(createSynced(fs, dir+restoredSuffix), fs.RemoveAll(dir+replacedSuffix))
+	err := fs.RemoveAll(dir + replacedSuffix)
+	if err == nil && !r.isComplete {
+		err = createSynced(fs, dir+restoredSuffix)
+	}
 	if err == nil {
 		r.keepsStaged = true
 		err = errors.Join(fs.Rename(dir, dir+replacedSuffix), syncFolder(fs, parent))

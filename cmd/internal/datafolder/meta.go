@@ -26,6 +26,7 @@ const (
 	joinsKey      = "quorum.joins"          // "true" for Membership.Joins
 	authorizerKey = "upstream.authorizer"   // "true" if the brokers may have an authorizer
 	restoreKey    = "quorum.restore"        // exists only during Restore
+	latestKey     = "restored.latest"       // see RestoredIsLatest
 	untilKey      = "restored.until"        // see RestoredUntil; in Unix milliseconds
 
 	standaloneVoters = "standalone"

@@ -3,7 +3,6 @@ package datafolder
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -34,11 +33,18 @@ type Staged struct {
 	folder string
 	log    *pebblelog.Restoration
 	epoch  int32 // the highest coordinator epoch of the source
+
+	isLatest bool // see RestoredIsLatest
 }
 
 // stage lets a function fill a staged log. It then reads the whole log, so that a damaged one replaces nothing.
 func stage(folder string, fill func(*Staged) error) (*Staged, error) {
-	log, err := pebblelog.BeginRestore(vfs.Default, filepath.Join(folder, LogFolder))
+	return stageAs(folder, LogFolder, fill)
+}
+
+// stageAs is like stage for any subfolder of the data folder.
+func stageAs(folder, name string, fill func(*Staged) error) (*Staged, error) {
+	log, err := pebblelog.BeginRestore(vfs.Default, filepath.Join(folder, name))
 	if err != nil {
 		return nil, stageError(err)
 	}
@@ -92,11 +98,15 @@ func (s *Staged) copyLog(from string) (st raftlog.State, err error) {
 }
 
 func noRecordsError(log string) error {
-	return usererror.Errorf("%s has no records of its quorum: use another node, or run kcoord backup restore", log)
+	return usererror.Errorf("%s %w: use another node, or run kcoord backup restore", log, errNoRecords)
+}
+
+func (s *Staged) open() (*pebblelog.Backend, error) {
+	return pebblelog.Open(s.log.Staged(), coordinator.Index, s.logOptions())
 }
 
 func (s *Staged) readContents() error {
-	b, err := pebblelog.Open(s.log.Staged(), coordinator.Index, s.logOptions())
+	b, err := s.open()
 	if err != nil {
 		return err
 	}
@@ -114,6 +124,11 @@ func (s *Staged) Commit() (*Membership, error) {
 	}
 	if err := remember(s.folder, untilKey, strconv.FormatInt(s.Contents.LatestRecord, 10)); err != nil {
 		return nil, err
+	}
+	if s.isLatest != RestoredIsLatest(s.folder) {
+		if err := remember(s.folder, latestKey, strconv.FormatBool(s.isLatest)); err != nil {
+			return nil, err
+		}
 	}
 	next, err := leaveQuorum(s.folder)
 	if err != nil {
@@ -143,26 +158,6 @@ func RestoredUntil(folder string) time.Time {
 
 // Close deletes the staged log unless it was committed, and unlocks the data folder.
 func (s *Staged) Close() error { return s.log.Close() }
-
-// Restore replaces the log of a data folder with a checkpoint, or with a copy of a node's log. See Staged.Commit.
-func Restore(folder, checkpoint string) (*Membership, error) {
-	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, filepath.Join(folder, LogFolder)); err != nil {
-		return nil, OpenLogError(err)
-	}
-	s, err := stage(folder, func(s *Staged) error {
-		_, err := s.copyLog(checkpoint)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("%s was not restored: %w", checkpoint, err)
-	}
-	// An unreadable log must not prevent its restore. The brokers' markers then raise the epoch.
-	if st, err := raftlog.ReadState(vfs.Default, filepath.Join(folder, LogFolder)); err == nil {
-		s.epoch = max(s.epoch, st.Epoch)
-	}
-	next, err := s.Commit()
-	return next, errors.Join(err, s.Close())
-}
 
 // leaveQuorum keeps a formatted folder from starting until its next membership is written, and returns that membership.
 // Otherwise a crash could leave a node with its old identity, but without its vote and its acknowledged entries.

@@ -39,6 +39,15 @@ func usedVoter(t *testing.T) (folder, checkpoint string) {
 	return folder, checkpoint
 }
 
+func restoreCheckpoint(folder, checkpoint string) error {
+	u, err := StageUndo(folder, checkpoint)
+	if err != nil {
+		return err
+	}
+	_, err = u.Commit()
+	return errors.Join(err, u.Close())
+}
+
 func TestInterruptedRestoreOfVoter(t *testing.T) {
 	folder, checkpoint := usedVoter(t)
 	if _, err := leaveQuorum(folder); err != nil {
@@ -48,7 +57,7 @@ func TestInterruptedRestoreOfVoter(t *testing.T) {
 		t.Errorf("a start during the restore: %v", err)
 	}
 	for range 2 {
-		if _, err := Restore(folder, checkpoint); err != nil {
+		if err := restoreCheckpoint(folder, checkpoint); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -70,7 +79,7 @@ func TestRestoreOfDamagedVoter(t *testing.T) {
 			err = errors.Join(err, readErr, os.Remove(f), os.WriteFile(f, data, 0o644))
 		}
 		if err == nil {
-			_, err = Restore(folder, checkpoint)
+			err = restoreCheckpoint(folder, checkpoint)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", pattern, err)

@@ -32,7 +32,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	c := s.currentConfig()
 	o.Shards, o.TxnShards, o.Group, o.Txn = s.config.Shards, s.config.TxnShards, c.Group, c.Txn
-	o.Downgrades, o.Log, o.Watch, o.WatchOnly = s.path(datafolder.DowngradesFolder), s.log, c.WatchesBroker, c.WatchesOnly
+	o.Downgrades, o.Log, o.Watch, o.WatchOnly = s.downgradesFolder(), s.log, c.WatchesBroker, c.WatchesOnly
 	if !c.WatchesOnly {
 		o.ProducerIDs, o.Brokers = s.producerIDs, s.markers
 	}
@@ -46,6 +46,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	if s.config.Data != "" {
 		o.RestoredUntil = datafolder.RestoredUntil(s.config.Data)
+		o.RestoredIsLatest = datafolder.RestoredIsLatest(s.config.Data)
 	}
 	if node, err = coordinator.Open(o); err != nil {
 		return nil, nil, err

@@ -74,6 +74,15 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 // path returns the path of a file in the data folder.
 func (s *server) path(name string) string { return filepath.Join(s.config.Data, name) }
 
+// downgradesFolder returns an absolute path, so that the printed commands work in any folder.
+func (s *server) downgradesFolder() string {
+	folder := s.path(datafolder.DowngradesFolder)
+	if absolute, err := filepath.Abs(folder); err == nil {
+		return absolute
+	}
+	return folder
+}
+
 // openStorage opens the coordinator's log. The log is replicated if the data folder was formatted for a quorum.
 func (s *server) openStorage(ctx context.Context) error {
 	m, err := datafolder.ReadMembership(s.config.Data)

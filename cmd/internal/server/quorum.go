@@ -66,7 +66,7 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	logOptions.Writes = &q.writes
 	logOptions.DeferredBytes = min(logOptions.DeferredBytes, maxReplicaDeferredBytes)
 	q.store, err = raftlog.Open(s.path(datafolder.LogFolder), coordinator.Index, raftlog.Options{
-		Log: logOptions, Checkpoints: s.path(datafolder.DowngradesFolder), Logger: s.log,
+		Log: logOptions, Checkpoints: s.downgradesFolder(), Logger: s.log,
 	})
 	if err != nil {
 		return datafolder.OpenLogError(err)

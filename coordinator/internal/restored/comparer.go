@@ -1,6 +1,7 @@
 package restored
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -60,6 +61,7 @@ type mover struct {
 type past struct {
 	wasMoving   bool
 	servedUntil time.Time
+	isLatest    bool // see coordinator.Options.RestoredIsLatest
 }
 
 // Step implements ownership.Mover.
@@ -73,7 +75,7 @@ func (m mover) Step(ctx context.Context, id string, move ownership.Move) (owners
 	case m.kind == entity.Txn:
 		compare = m.compareTxn
 	}
-	owner, err := compare(ctx, name, past{string(move.Data) == wasMoving, servedUntil(move.Data)})
+	owner, err := compare(ctx, name, past{string(move.Data) == wasMoving, servedUntil(move.Data), bytes.HasPrefix(move.Data, []byte(latestPrefix))})
 	switch {
 	case err == nil || ctx.Err() != nil:
 	case errors.Is(err, errUnreadable):

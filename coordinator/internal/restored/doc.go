@@ -25,6 +25,7 @@
 // restored one, it always counts. If it is higher, it may come from a bypass, so it counts only if its commit time is also
 // after the end of the log. A lower offset that the note has is a lagging copy only if it has the time of the noted write.
 // Otherwise it counts as a reset. An offset that the broker lacks stays, because it may have expired there.
+// When a quorum undoes a downgrade, its log is the latest one, so offsets that the note has are always lagging copies.
 //
 // The phase is safe to repeat: each of its steps leads to the same decision.
 package restored

@@ -111,6 +111,9 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	// The mirror may write an older offset after the group's latest commit.
 	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
+	if p.isLatest && len(unnoted) == 0 {
+		return nil, true, nil
+	}
 	isHigher := func(o cluster.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
 	}

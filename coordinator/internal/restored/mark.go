@@ -1,6 +1,7 @@
 package restored
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -14,10 +15,13 @@ import (
 // wasMoving is the Data of a mark that has replaced a phase in which kcoord did not serve the name.
 const wasMoving = "moving"
 
+// latestPrefix precedes the time in the Data of a mark if the log is the latest one. For older releases, the time is then unknown.
+const latestPrefix = "latest "
+
 // servedUntil reads the Data of a mark for a name without a move: a time at which kcoord still served it. The zero value
 // means unknown.
 func servedUntil(data []byte) (until time.Time) {
-	_ = until.UnmarshalText(data)
+	_ = until.UnmarshalText(bytes.TrimPrefix(data, []byte(latestPrefix)))
 	return until
 }
 
@@ -26,13 +30,17 @@ const maxStep = 256 << 10
 
 // Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The log is
 // complete up to the time until, which may be zero. The function prepare must succeed before the first mark is written.
-func Mark(b storage.Backend, shard storage.ShardID, until time.Time, prepare func() error) (names int, err error) {
+func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bool, prepare func() error) (names int, err error) {
 	d := newDurability()
 	log, err := b.Open(shard, d.report)
 	if err != nil {
 		return 0, err
 	}
-	all, err := namesOf(log, until.UTC().AppendFormat(nil, time.RFC3339Nano))
+	var prefix []byte
+	if isLatest {
+		prefix = []byte(latestPrefix)
+	}
+	all, err := namesOf(log, until.UTC().AppendFormat(prefix, time.RFC3339Nano))
 	if err == nil && len(all) > 0 {
 		err = prepare()
 	}

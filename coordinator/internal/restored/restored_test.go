@@ -100,6 +100,20 @@ func TestWrongClocksSkipNothing(t *testing.T) {
 	}
 }
 
+func TestLatestLogIgnoresLaggingCopy(t *testing.T) {
+	for name, c := range map[string]struct{ there, want offsets }{
+		"the noted copy":                   {offsets{0: 5}, offsets{0: 50}},
+		"a reset that the node has missed": {offsets{0: 3}, offsets{0: 3}},
+	} {
+		inWorld(t, name, func(w *world) {
+			w.backUp("g", offsets{0: 50}, offsets{0: 5})
+			w.isLatest = true
+			w.restore(func(b *broker) { b.offsets["g"], b.committed = c.there, time.Now().Add(time.Hour) })
+			w.expectOffsets("g", c.want)
+		})
+	}
+}
+
 func TestNewerOffsetsDoNotExpireWithTheRestoredGroup(t *testing.T) {
 	inWorld(t, "classic", func(w *world) {
 		m := w.joinClassic("")

@@ -66,6 +66,7 @@ type world struct {
 	disk        disk
 	isAlone     bool // the next start has no broker
 	backedUp    time.Time
+	isLatest    bool
 	producerIDs atomic.Int64
 
 	mu     sync.Mutex
@@ -103,7 +104,7 @@ func (w *world) start() {
 			},
 		},
 	}
-	o.RestoredUntil = w.backedUp
+	o.RestoredUntil, o.RestoredIsLatest = w.backedUp, w.isLatest
 	if !w.isAlone {
 		o.Cluster = func() (cluster.Sender, func()) { return w, func() {} }
 	}

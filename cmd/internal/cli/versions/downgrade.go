@@ -25,7 +25,7 @@ import (
 type DowngradeCommand struct {
 	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first. Needs --force if it is not backward compatible or loses data."`
 	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions and the progress of the latest downgrade."`
-	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade by restoring its checkpoint. kcoord must be stopped."`
+	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade with its checkpoint, and keep later commits. kcoord must be stopped."`
 }
 
 type downgradeToCommand struct {
@@ -193,10 +193,7 @@ func (d *downgradeToCommand) printStarted(s *adminpb.DowngradeStarted) error {
 	if s.GetCheckpoint() == "" {
 		return nil
 	}
-	return errors.Join(
-		d.PrintNote(fmt.Sprintf("Checkpoint, %s:\n  %s", cli.FormatBytes(s.GetCheckpointBytes()), table.Plain(s.GetCheckpoint()))),
-		d.PrintNote("To undo the downgrade, stop kcoord and run\n  "+shell.Command("kcoord downgrade restore %s", s.GetCheckpoint())),
-	)
+	return d.PrintNote(fmt.Sprintf("Checkpoint, %s:\n  %s", cli.FormatBytes(s.GetCheckpointBytes()), table.Plain(s.GetCheckpoint())))
 }
 
 func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite) error {
@@ -207,5 +204,13 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite) error {
 		return d.PrintData(r)
 	}
 	fmt.Printf("Downgraded to %s: %s rewritten, %d deleted.\n", r.GetTo(), table.Count(r.GetRewritten(), "record"), r.GetDeleted())
-	return printLost(r)
+	return errors.Join(printLost(r), d.PrintNote(wayBack(r)))
+}
+
+// wayBack says how to undo a finished downgrade.
+func wayBack(r *adminpb.Rewrite) string {
+	if len(r.GetLost()) == 0 || r.GetCheckpoint() == "" {
+		return "To undo the downgrade, leave kcoord running and run\n  " + shell.Command("kcoord upgrade --to %s", r.GetFrom())
+	}
+	return "To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
 }

@@ -7,12 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 type downgradeRestoreCommand struct {
@@ -21,7 +19,7 @@ type downgradeRestoreCommand struct {
 	cli.ChangeFlags
 }
 
-// Run replaces the coordinator's log with the checkpoint.
+// Run prints the plan, and undoes the downgrade.
 func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	checkpoint, err := filepath.Abs(r.Checkpoint)
 	if err != nil {
@@ -40,24 +38,53 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 	if _, err := os.Stat(filepath.Join(data, datafolder.ShardsFile)); errors.Is(err, os.ErrNotExist) {
 		return usererror.Errorf("%s is not a data folder of kcoord: name the checkpoint as DATA/downgrades/NAME/checkpoint, or set the data folder with --data", data)
 	}
-	log := filepath.Join(data, datafolder.LogFolder)
-	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); err != nil {
-		return datafolder.OpenLogError(err)
+	undo, err := datafolder.StageUndo(data, checkpoint)
+	if err != nil {
+		return err
 	}
-	fmt.Printf("Replace the groups, offsets and transactions in %s\nwith those of the checkpoint %s.\nAll later commits will be lost. Transactional producers that are still running will be fenced.\n", data, checkpoint)
+	return errors.Join(r.apply(ctx, undo, data, checkpoint), undo.Close())
+}
+
+func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Undo, data, checkpoint string) error {
+	fmt.Printf("Return %s to metadata.version %s,\nwith the checkpoint %s.\n", table.Plain(data), undo.Contents.MetadataVersion, table.Plain(checkpoint))
+	fmt.Println(laterCommits(undo))
+	afterStart := "Restart the clients that the downgrade has stopped. All others may keep running.\n"
+	if !undo.IsComplete {
+		fmt.Println("Transactional producers that are still running will be fenced.")
+		afterStart = cli.AfterStart
+	}
 	if datafolder.IsFormatted(data) {
 		fmt.Println(cli.NewQuorumWarning)
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
 	}
 	if ok, err := r.Confirm(ctx, &cli.AdminFlags{}, "restore the checkpoint"); !ok {
 		return err
 	}
-	quorum, err := datafolder.Restore(data, checkpoint)
+	quorum, err := undo.Commit()
 	if err != nil {
 		return err
 	}
-	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\n%s", data, cli.AfterStart)
+	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\n%s", table.Plain(data), afterStart)
 	if quorum != nil {
 		fmt.Print(cli.RejoinAdvice(quorum.ClusterID))
 	}
 	return nil
+}
+
+// laterCommits says what happens to the changes after the checkpoint.
+func laterCommits(undo *datafolder.Undo) string {
+	switch {
+	case undo.Unusable != nil:
+		return "The current data cannot be kept: " + table.Plain(undo.Unusable.Error()) + ".\n" +
+			"All later commits will be lost, unless the mirror has them. Consumers then repeat records.\n" +
+			"Repeat later resets and deletions before their consumers start, or they can skip records."
+	case undo.IsComplete:
+		return "All later commits, resets, deletions and transactions are kept."
+	case undo.LastEntry.Index > 0:
+		return fmt.Sprintf("Later commits are kept up to this node's last entry: term %d, index %d.\n", undo.LastEntry.Term, undo.LastEntry.Index) +
+			"To keep all, compare the nodes with --dry-run. Restore the one with the highest term, and then the highest index."
+	}
+	return "The later commits in this folder are kept, but its last ones may be missing.\nkcoord compares the data with the brokers when it starts."
 }

@@ -1,0 +1,156 @@
+package datafolder
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/kcoord/kcoord/cmd/internal/backup"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+	"github.com/kcoord/kcoord/storage/raftlog"
+)
+
+// checkpointCopy names a temporary copy of the checkpoint in the data folder. Opening the original would change it.
+const checkpointCopy = "checkpoint.copy"
+
+var (
+	errNoLog        = errors.New("it is missing")
+	errNoRecords    = errors.New("has no records of its quorum")
+	errNoCheckpoint = errors.New("the source is the log of a node, and not the checkpoint of a downgrade")
+)
+
+// Undo is a staged log in which a downgrade is undone.
+type Undo struct {
+	*Staged
+	// Unusable says why the folder's own log cannot be kept. If it is not nil, only the checkpoint is staged.
+	Unusable error
+	// IsComplete means that the staged log has all acknowledged changes, so that the next start is an ordinary one.
+	IsComplete bool
+	// LastEntry is zero unless the log of a quorum's node is kept.
+	LastEntry raftlog.Position
+}
+
+// StageUndo stages the log of a data folder, with the version and the lost data of a checkpoint. So offsets,
+// transactions and private records keep their latest state, and agree with each other.
+func StageUndo(folder, checkpoint string) (*Undo, error) {
+	log := filepath.Join(folder, LogFolder)
+	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); err != nil {
+		return nil, OpenLogError(err)
+	}
+	u := &Undo{}
+	_, err := os.Stat(filepath.Join(checkpoint, "LOCK"))
+	switch {
+	case err == nil:
+		u.Unusable = errNoCheckpoint
+	case !pebblelog.HasDatabase(vfs.Default, log):
+		u.Unusable, err = errNoLog, nil
+	default:
+		err = u.stageOwnLog(folder, checkpoint)
+	}
+	if u.Unusable != nil {
+		u.Staged, err = stageCheckpoint(folder, LogFolder, checkpoint)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s was not restored: %w", checkpoint, err)
+	}
+	// An unreadable log must not prevent its restore. The brokers' markers then raise the epoch.
+	if st, err := raftlog.ReadState(vfs.Default, log); err == nil {
+		u.epoch = max(u.epoch, st.Epoch)
+	}
+	return u, nil
+}
+
+func stageCheckpoint(folder, name, checkpoint string) (*Staged, error) {
+	return stageAs(folder, name, func(s *Staged) error {
+		_, err := s.copyLog(checkpoint)
+		return err
+	})
+}
+
+// stageOwnLog sets either Staged or Unusable, unless the failure says nothing about the log.
+func (u *Undo) stageOwnLog(folder, checkpoint string) error {
+	old, err := stageCheckpoint(folder, checkpointCopy, checkpoint)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = old.Close() }() // the next restore removes what is left
+	log := filepath.Join(folder, LogFolder)
+	u.Staged, err = stage(folder, func(s *Staged) error {
+		st, err := s.copyLog(log)
+		hasOldTxns := false
+		if err == nil {
+			hasOldTxns, err = s.undoDowngrade(old)
+		}
+		switch {
+		case err == nil:
+			u.IsComplete = !hasOldTxns && s.log.Continue()
+			u.LastEntry, s.isLatest = st.Last, st.Last.Index > 0
+		case errors.Is(err, upgrade.ErrOtherLog):
+			u.Unusable = err
+		case errors.Is(err, errNoRecords):
+			u.Unusable = errNoLog
+		case isUnreadable(err):
+			u.Unusable = fmt.Errorf("it is unreadable (%w)", err)
+		default: // for example a full disk, which must not cost the later commits
+			return usererror.Errorf("the later commits in %s cannot be read or copied (%w): fix that, or move this folder away to restore without them", log, err)
+		}
+		return err
+	})
+	return err
+}
+
+func isUnreadable(err error) bool {
+	return pebble.IsCorruptionError(err) || errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFormat) || errors.Is(err, os.ErrNotExist)
+}
+
+// undoDowngrade calls upgrade.Undo for the staged log.
+func (s *Staged) undoDowngrade(checkpoint *Staged) (hasOldTxns bool, err error) {
+	current, err := s.open()
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = cmp.Or(err, current.Close()) }()
+	if err := current.Export(new(backup.Contents).Add, func(int) {}); err != nil { // finds damage in any record
+		return false, err
+	}
+	old, err := checkpoint.open()
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = cmp.Or(err, old.Close()) }()
+	shards, err := shardsWithNames(old)
+	if err != nil {
+		return false, err
+	}
+	return upgrade.Undo(current, old, shards)
+}
+
+func shardsWithNames(b *pebblelog.Backend) (map[storage.ShardID]metadataversion.Log, error) {
+	shards := map[storage.ShardID]metadataversion.Log{}
+	return shards, b.Export(func(key, value []byte) error {
+		e, err := pebblelog.DecodeExported(key, value)
+		switch {
+		case e.IsEntity && e.Shard < coordinator.TxnShards:
+			shards[e.Shard] = metadataversion.GroupLog
+		case e.IsEntity:
+			shards[e.Shard] = metadataversion.TransactionsLog
+		}
+		return err
+	}, func(int) {})
+}
+
+// RestoredIsLatest reports whether the folder's latest restore has kept the log of a node whose quorum was stopped for it.
+func RestoredIsLatest(folder string) bool {
+	meta, _ := readMeta(folder)
+	return meta[latestKey] == "true"
+}

@@ -1,0 +1,231 @@
+package upgrade
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// ErrOtherLog means that a log lacks records of a checkpoint, or has other records in their place.
+var ErrOtherLog = errors.New("it does not continue the checkpoint")
+
+// stoppedLog is a backend that no coordinator uses.
+type stoppedLog interface {
+	storage.Backend
+	storage.Compactor
+	DurableEnd(storage.ShardID) (storage.Offset, error)
+}
+
+// Undo returns a log to the version of its checkpoint, and puts back the data that downgrades have removed since. All
+// other changes stay. The argument shards lists the checkpoint's shards of groups and transactional ids.
+//
+// If hasOldTxns is true, deleted transactional ids have returned, and the log must be treated as a restored one. Undo is
+// not atomic, so current must be a copy.
+func Undo(current, checkpoint stoppedLog, shards map[storage.ShardID]metadataversion.Log) (hasOldTxns bool, err error) {
+	now, nowErr := readLedger(current)
+	before, err := readLedger(checkpoint)
+	if err := cmp.Or(err, nowErr); err != nil {
+		return false, err
+	}
+	if now == nil || before == nil || now.Epoch < before.Epoch {
+		return false, ErrOtherLog
+	}
+	u := undo{current: current, checkpoint: checkpoint, now: now, before: before}
+	if err := u.findRewriters(); err != nil {
+		return false, err
+	}
+	for id, log := range shards {
+		records, err := u.lostRecords(id, log)
+		if err == nil {
+			err = appendDurably(current, id, records)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return u.hasOldTxns, u.writeLedger()
+}
+
+type undo struct {
+	current, checkpoint stoppedLog
+	now, before         *ledger
+
+	possible   []*metadataversion.Rewriter // for each target, because the ledger names only the latest downgrade
+	latest     *metadataversion.Rewriter   // of the latest downgrade after the checkpoint; may be nil
+	hasOldTxns bool
+}
+
+func (u *undo) findRewriters() error {
+	r := cmp.Or(u.now.Rewrite, u.now.Last)
+	if r != nil && (u.before.Last == nil || !u.before.Last.Began.Equal(r.Began)) {
+		target, err := metadataversion.ParseTarget(r.Release)
+		if err != nil {
+			return err
+		}
+		u.latest = metadataversion.NewRewriter(target)
+		u.possible = append(u.possible, u.latest)
+	}
+	for v := range metadataversion.All() {
+		u.possible = append(u.possible, metadataversion.NewRewriter(metadataversion.TargetOf(v)))
+	}
+	return nil
+}
+
+// shardRecords has Kafka's live records of one shard.
+type shardRecords struct {
+	end        storage.Offset
+	byOffset   map[storage.Offset]storage.Record // includes pending records
+	committed  map[string]storage.Offset         // by key
+	hasPending map[string]bool                   // by key
+}
+
+func readShard(b stoppedLog, id storage.ShardID) (s shardRecords, err error) {
+	s = shardRecords{byOffset: map[storage.Offset]storage.Record{}, committed: map[string]storage.Offset{}, hasPending: map[string]bool{}}
+	if s.end, err = b.DurableEnd(id); err != nil {
+		return s, err
+	}
+	return s, latestOfKafka(b, id, func(at storage.Offset, r storage.Record) error {
+		switch {
+		case r.Value == nil:
+			return nil
+		case r.Txn.Kind == storage.Pending:
+			s.hasPending[string(r.Key)] = true
+		default:
+			s.committed[string(r.Key)] = at
+		}
+		s.byOffset[at] = storage.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Time: r.Time}
+		return nil
+	})
+}
+
+// continues reports whether appending to an earlier log can have led to this one.
+func (s shardRecords) continues(earlier shardRecords) bool {
+	for at, r := range s.byOffset {
+		old := earlier.byOffset[at]
+		if at < earlier.end && (!bytes.Equal(old.Key, r.Key) || !bytes.Equal(old.Value, r.Value)) {
+			return false
+		}
+	}
+	return s.end >= earlier.end
+}
+
+// lostRecords returns the checkpoint's records that only a downgrade has changed or deleted.
+func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []storage.Record, err error) {
+	now, nowErr := readShard(u.current, id)
+	before, err := readShard(u.checkpoint, id)
+	if err := cmp.Or(err, nowErr); err != nil {
+		return nil, err
+	}
+	if !now.continues(before) {
+		return nil, ErrOtherLog
+	}
+	unfinished := map[string]bool{} // consumer groups that an interrupted rewrite may have deleted in part
+	for at, r := range now.byOffset {
+		if group, is := consumerGroupOf(log, r.Key); is && at < before.end && u.isDeletingConsumerGroups() {
+			unfinished[group] = true
+		}
+	}
+	for key, oldAt := range before.committed {
+		old := before.byOffset[oldAt]
+		at, exists := now.committed[key]
+		group, isOfConsumerGroup := consumerGroupOf(log, old.Key)
+		isLost := false
+		switch {
+		case now.hasPending[key]: // a later record would hide the transaction's offset
+		case exists && at < u.now.Restored[id]: // a later record would revive a producer that a restore has fenced
+		case exists:
+			isLost = u.isRewritten(log, old, now.byOffset[at].Value)
+		case isOfConsumerGroup: // removed members must not return, because others may have had their partitions since
+			isLost = unfinished[group]
+		case u.latest != nil && u.latest.Rewrite(nil, log, old.Key, old.Value).Action == metadataversion.Delete:
+			isLost = true
+			u.hasOldTxns = u.hasOldTxns || log == metadataversion.TransactionsLog
+		}
+		if isLost {
+			lost = append(lost, old)
+		}
+	}
+	slices.SortFunc(lost, func(a, b storage.Record) int {
+		return cmp.Compare(before.committed[string(a.Key)], before.committed[string(b.Key)])
+	})
+	return lost, nil
+}
+
+func (u *undo) isDeletingConsumerGroups() bool {
+	return u.now.Rewrite != nil && u.now.Features[metadataversion.GroupVersion.String()] == 0
+}
+
+// consumerGroupOf returns the group of a key whose type only consumer groups use.
+func consumerGroupOf(log metadataversion.Log, key []byte) (group string, ok bool) {
+	t, err := groupmeta.TypeOfKey(key)
+	if log != metadataversion.GroupLog || err != nil || !strings.HasPrefix(t.KeyName(), "ConsumerGroup") {
+		return "", false
+	}
+	id, _, err := groupmeta.GroupOfKey(key)
+	return string(id), err == nil
+}
+
+// isRewritten reports whether a value is an old record in the format of an older version.
+func (u *undo) isRewritten(log metadataversion.Log, old storage.Record, value []byte) bool {
+	if bytes.Equal(old.Value, value) {
+		return false
+	}
+	scratch := make([]byte, 0, 2*len(old.Value))
+	return slices.ContainsFunc(u.possible, func(rw *metadataversion.Rewriter) bool {
+		res := rw.Rewrite(scratch, log, old.Key, old.Value)
+		return res.Action == metadataversion.Replace && bytes.Equal(res.Value, value)
+	})
+}
+
+// writeLedger ends the downgrade. It keeps a higher version than the checkpoint's, because later records may need it.
+func (u *undo) writeLedger() error {
+	f, nowErr := u.now.finalized()
+	before, err := u.before.finalized()
+	if err := cmp.Or(err, nowErr); err != nil {
+		return err
+	}
+	f.Version, f.Epoch = max(f.Version, before.Version), f.Epoch+1
+	for feature, level := range before.Levels {
+		f.Levels[feature] = max(f.Levels[feature], level)
+	}
+	l := u.now.with(f)
+	l.Rewrite, l.Last, l.Pending = nil, u.before.Last, nil
+	// The time of the latest record says up to when a log is complete, so the ledger keeps its time.
+	var written time.Time
+	readErr := u.current.Latest(LedgerShard, func(_ storage.Offset, r storage.Record) error {
+		written = r.Time
+		return nil
+	})
+	value, err := l.encode()
+	if err := cmp.Or(err, readErr); err != nil {
+		return err
+	}
+	return appendDurably(u.current, LedgerShard, []storage.Record{{Key: ledgerKey, Value: value, Time: written}})
+}
+
+// appendDurably makes each record a step, because their times differ.
+func appendDurably(b storage.Backend, id storage.ShardID, records []storage.Record) error {
+	log, err := b.Open(id, func(storage.Offset, error) {})
+	if err != nil {
+		return err
+	}
+	for step := range slices.Chunk(records, 1) {
+		if err := log.Append(step); err != nil {
+			return err
+		}
+	}
+	end := log.End()
+	log, err = b.Open(id, func(storage.Offset, error) {}) // waits for the appended records
+	if err == nil && log.End() < end {
+		return fmt.Errorf("a write to shard %d has failed", id)
+	}
+	return err
+}
