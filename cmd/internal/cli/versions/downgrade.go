@@ -66,7 +66,7 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 			return err
 		}
 		if now.GetRewrite().GetUnderWay() && !d.DryRun { // skip the plan: until the running downgrade has ended, kcoord refuses any other one
-			return d.apply(ctx, api)
+			return d.apply(ctx, api, nil)
 		}
 		plan, err := d.plan(ctx, api)
 		if err != nil {
@@ -84,7 +84,7 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 				return err
 			}
 		}
-		return d.apply(ctx, api)
+		return d.apply(ctx, api, plan)
 	})
 }
 
@@ -141,8 +141,8 @@ func (d *downgradeToCommand) printDowngradePlan(plan *adminpb.DowngradePlan) err
 	return nil
 }
 
-// apply requests the downgrade and shows its progress until all records are rewritten.
-func (d *downgradeToCommand) apply(ctx context.Context, api cli.API) error {
+// apply requests the downgrade and shows its progress until all records are rewritten. The plan may be nil.
+func (d *downgradeToCommand) apply(ctx context.Context, api cli.API, plan *adminpb.DowngradePlan) error {
 	stream, err := api.Downgrade(ctx, &adminpb.DowngradeRequest{To: d.To, Force: d.Force})
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (d *downgradeToCommand) apply(ctx context.Context, api cli.API) error {
 		switch {
 		case errors.Is(err, io.EOF):
 			bar.Clear()
-			return d.printOutcome(latest)
+			return d.printOutcome(latest, plan)
 		case err != nil && latest != nil && status.Code(err) == codes.Unavailable:
 			return fmt.Errorf("the connection to kcoord on %s broke: the downgrade continues when kcoord runs again, or on the next leader of its quorum (see kcoord downgrade status)", d.Admin)
 		case err != nil:
@@ -196,7 +196,7 @@ func (d *downgradeToCommand) printStarted(s *adminpb.DowngradeStarted) error {
 	return d.PrintNote(fmt.Sprintf("Checkpoint, %s:\n  %s", cli.FormatBytes(s.GetCheckpointBytes()), table.Plain(s.GetCheckpoint())))
 }
 
-func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite) error {
+func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.DowngradePlan) error {
 	switch {
 	case r == nil:
 		return nil
@@ -204,12 +204,13 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite) error {
 		return d.PrintData(r)
 	}
 	fmt.Printf("Downgraded to %s: %s rewritten, %d deleted.\n", r.GetTo(), table.Count(r.GetRewritten(), "record"), r.GetDeleted())
-	return errors.Join(printLost(r), d.PrintNote(wayBack(r)))
+	return errors.Join(printLost(r), d.PrintNote(wayBack(r, plan)))
 }
 
-// wayBack says how to undo a finished downgrade.
-func wayBack(r *adminpb.Rewrite) string {
-	if len(r.GetLost()) == 0 || r.GetCheckpoint() == "" {
+// wayBack says how to undo a finished downgrade. The plan counts too, because the rewrite misses the losses of records
+// that clients replace first.
+func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan) string {
+	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
 		return "To undo the downgrade, leave kcoord running and run\n  " + shell.Command("kcoord upgrade --to %s", r.GetFrom())
 	}
 	return "To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())

@@ -75,16 +75,17 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 
 // laterCommits says what happens to the changes after the checkpoint.
 func laterCommits(undo *datafolder.Undo) string {
+	const repeatResets = "Repeat lost resets and deletions before their consumers start, or they can skip records."
 	switch {
 	case undo.Unusable != nil:
 		return "The current data cannot be kept: " + table.Plain(undo.Unusable.Error()) + ".\n" +
 			"All later commits will be lost, unless the mirror has them. Consumers then repeat records.\n" +
-			"Repeat later resets and deletions before their consumers start, or they can skip records."
+			repeatResets
 	case undo.IsComplete:
 		return "All later commits, resets, deletions and transactions are kept."
 	case undo.LastEntry.Index > 0:
 		return fmt.Sprintf("Later commits are kept up to this node's last entry: term %d, index %d.\n", undo.LastEntry.Term, undo.LastEntry.Index) +
 			"To keep all, compare the nodes with --dry-run. Restore the one with the highest term, and then the highest index."
 	}
-	return "The later commits in this folder are kept, but its last ones may be missing.\nkcoord compares the data with the brokers when it starts."
+	return "The later commits in this folder are kept, but its last ones may be missing.\nkcoord compares the data with the brokers when it starts.\n" + repeatResets
 }
