@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -128,7 +129,7 @@ func (h *harness) stored() map[string][]located {
 		l := located{storage.Offset(i), r}
 		at := place{group: r.Group, key: recordKey(r)}
 		switch {
-		case history.IsKey(r.Key):
+		case ownership.IsPrivate(r.Key):
 		case r.Kind == state.KindMarker:
 			for p, l := range pending {
 				if p.producer != r.Txn.Producer {
@@ -167,6 +168,11 @@ func (h *harness) load(group string) {
 	for _, l := range h.stored()[group] {
 		l.rec.Offset.Habit = history.Habit{} // a real log does not store it
 		h.Machine.Apply(l.at, &l.rec)
+	}
+	for at, r := range h.Log {
+		if id, _, ok := ownership.ParseKey(r.Key); ok && id == group {
+			h.Machine.Apply(storage.Offset(at), &r)
+		}
 	}
 }
 
@@ -209,7 +215,7 @@ func (h *harness) size() int {
 	var codec state.Codec
 	var recs []storage.Record
 	for i := range h.Out.Records {
-		if key, value, _ := codec.Append(nil, nil, &h.Out.Records[i]); !history.IsKey(key) {
+		if key, value, _ := codec.Append(nil, nil, &h.Out.Records[i]); !ownership.IsPrivate(key) {
 			recs = append(recs, storage.Record{Key: key, Value: value})
 		}
 	}
@@ -264,6 +270,12 @@ func (h *harness) effect(eff Effect) {
 	if job, is := eff.(Assign); is {
 		h.Printf("%s: asks for an assignment\n", job.Group)
 		h.jobs = append(h.jobs, job)
+	}
+	if w, is := eff.(membercheck.Warning); is {
+		h.Printf("%s: warning, %d left out\n", w.Group, w.Unlogged)
+	}
+	if d, is := eff.(membercheck.Doubt); is {
+		h.Printf("%s: warning of a skip from %d\n", d.Group, d.Changes[0].Before.Offset)
 	}
 	c, is := eff.(Check)
 	if !is { // a Refusal or a history.Written

@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 // answer returns a response as text.
@@ -125,6 +126,8 @@ func (h *harness) record(r state.Record) string {
 	switch {
 	case history.IsKey(r.Key):
 		return h.event(r)
+	case strings.HasSuffix(string(r.Key), membercheck.Label):
+		return refusedRecord(r.Value)
 	case r.Kind == state.KindOffset && r.Tombstone && r.LegacyKey:
 		return fmt.Sprintf("record %s: tombstone of %s-%d under a legacy key", r.Group, r.Topic, r.Partition)
 	case r.Kind == state.KindOffset && r.Tombstone:
@@ -208,4 +211,21 @@ func text(b []byte) string {
 		return fmt.Sprint(slices.Compact(s.Topics))
 	}
 	return string(bytes.ToValidUTF8(b, []byte("?")))
+}
+
+func refusedRecord(value []byte) string {
+	if value == nil {
+		return "refused: nothing"
+	}
+	text := "refused:"
+	for tp, p := range membercheck.Decode(value).All {
+		text += fmt.Sprintf(" %s=%d..%d", tp, p.Lowest, p.Highest)
+		if p.WasFetched {
+			text += " (fetched)"
+		}
+		if p.IsInDoubt {
+			text += " (in doubt)"
+		}
+	}
+	return text
 }

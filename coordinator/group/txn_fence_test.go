@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 )
 
@@ -137,7 +138,8 @@ func (g fenceGroup) expect(t *testing.T, config, policy string, version int, c f
 	s.h.seen = func(_ string, resp Response) { got = resp.(TxnCommitted) }
 	before := len(s.h.Log)
 	s.run(line)
-	err, isStored := kerr.TypedErrorForCode(got.Topics[0].Partitions[0].ErrorCode), len(s.h.Log) > before
+	err := kerr.TypedErrorForCode(got.Topics[0].Partitions[0].ErrorCode)
+	isStored := slices.ContainsFunc(s.h.Log[before:], func(r state.Record) bool { return r.Kind != state.KindOrphan })
 	if want, legacy := g.answer(c, version, policy); err != want || got.Legacy != legacy || isStored != (want == nil) {
 		t.Errorf("%s: got %v, decision %d, stored: %t; want %v, decision %d", line, err, got.Legacy, isStored, want, legacy)
 	}

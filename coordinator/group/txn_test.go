@@ -45,7 +45,8 @@ func (s *script) txnCommit() {
 	r.Group, r.MemberID, r.Generation, r.InstanceID = s.group(), s.h.id(s.Str("m", "")), int32(s.Int("gen", -1)), s.StrPtr("instance")
 	r.ProducerID, r.ProducerEpoch = s.Int("pid", 7), int16(s.Int("pe", 0))
 	r.TransactionalID = s.Str("txn", "")
-	hasMember := s.Int("v", 3) >= 3
+	r.Version = int16(s.Int("v", 3))
+	hasMember := r.Version >= 3
 	if !hasMember {
 		r.MemberID, r.Generation, r.InstanceID = "", -1, nil
 	}

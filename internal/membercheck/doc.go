@@ -8,11 +8,10 @@
 // a partition decides:
 //
 //	the commit                                                          verdict
-//	moves the group by one record                                       accepted
+//	has only the next record                                            accepted
 //	has gone back to the first refused offset, or further               accepted
 //	seems restarted, and all members of the refusal have left           accepted
 //	is outside a transaction                                            accepted in doubt
-//	seems restarted, and does not exceed the first refused offset       accepted
 //	comes from a refused producer that has not started again            refused
 //	goes on after refused offsets, and follows no OffsetFetch           refused
 //	any other                                                           accepted in doubt

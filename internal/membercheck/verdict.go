@@ -51,8 +51,6 @@ func (r *Record) judge(c *Commit) []verdict {
 			verdicts[i] = skipsNothing
 		case !c.IsTransactional:
 			verdicts[i] = maySkip
-		case seemsRestarted && isAtStart:
-			verdicts[i] = skipsNothing
 		case isSameProducer, !p.WasFetched && !hasGoneBack && !isAtStart:
 			verdicts[i] = skips
 		default:
@@ -62,13 +60,9 @@ func (r *Record) judge(c *Commit) []verdict {
 	return verdicts
 }
 
-// isOfNextRecord reports whether a transaction moves the group by exactly one record.
+// isOfNextRecord reports whether a transaction commits one record, and names no other partition.
 func (c *Commit) isOfNextRecord() bool {
-	var records int64
-	for _, o := range c.Offsets {
-		records += max(o.Offset-max(o.Accepted, 0), 0)
-	}
-	return c.IsTransactional && records == 1
+	return c.IsTransactional && len(c.Offsets) == 1 && c.Offsets[0].Offset == max(c.Offsets[0].Accepted, 0)+1
 }
 
 // haveMembersLeft is false if the group had no members, as with assign().

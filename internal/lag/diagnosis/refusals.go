@@ -25,10 +25,10 @@ func (f *Facts) isRefused(now time.Time) bool {
 		return false
 	case r.Cause == membercheck.StaleMember:
 		return r.Count >= minRefusals && r.Last.Sub(r.Since) >= staleGrace && now.Sub(r.Last) < membercheck.MaxStalePause
+	case now.Sub(r.Last) >= maxAbsence:
+		return IsStalled(f, now) && !f.Committed.After(r.Last)
 	case IsStalled(f, now): // one refusal can end an application
 		return true
-	case now.Sub(r.Last) >= maxAbsence:
-		return false
 	case r.Count >= minRefusals:
 		return now.Sub(r.Since) >= refusalGrace
 	}

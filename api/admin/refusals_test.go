@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// refusedApp commits to the group g in transactions, and goes on after a refusal.
+type refusedApp struct {
+	*harness
+	member    string
+	epoch     int16
+	positions [2]int64
+}
+
+func (a *refusedApp) send(partition int32, member string, generation int32) {
+	a.positions[partition]++
+	done := ask[group.TxnCommitted](a.t, a.node, group.TxnCommit{HasMember: true, By: history.Actor{ClientID: "pay"}, TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+		Version: 3, TransactionalID: "pay-1", ProducerID: 7, ProducerEpoch: a.epoch, Group: "g", MemberID: member, Generation: generation,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: a.positions[partition]}},
+		}},
+	}})
+	marker := group.Marker{Producer: 7, Epoch: a.epoch, Commit: done.Topics[0].Partitions[0].ErrorCode == 0}
+	wait.Reply(a.t.Context(), func(reply func(group.Response, error)) {
+		a.node.Marker(int32(coordinator.ShardOf("g", 2)), marker, reply)
+	})
+}
+
+func (a *refusedApp) wait(d time.Duration) {
+	for ; d > 0; d -= 10 * time.Second {
+		<-time.After(10 * time.Second)
+		ask[any](a.t, a.node, group.Heartbeat{HeartbeatRequest: &kmsg.HeartbeatRequest{Group: "g", MemberID: a.member, Generation: 1}})
+	}
+}
+
+func (a *refusedApp) run(steps string) {
+	actions := map[string]func(){
+		"offsets":  func() { a.commit("g", 0, 10); a.commit("g", 1, 10) },
+		"join":     func() { a.member = a.join("g") },
+		"nameless": func() { a.send(0, "", -1) },
+		"other":    func() { a.send(1, "", -1) },
+		"stale":    func() { a.send(0, a.member, 0) },
+		"named":    func() { a.send(0, a.member, 1) },
+		"plain":    func() { a.commit("g", 0, a.positions[0]) },
+		"20s":      func() { a.wait(20 * time.Second) },
+		"20m":      func() { a.wait(20 * time.Minute) },
+		"3h":       func() { <-time.After(3 * time.Hour) },
+		"producer": func() { a.epoch++ },
+		"rewind":   func() { a.positions = [2]int64{10, 10} },
+		"delete":   func() { ask[any](a.t, a.node, group.Delete{Group: "g"}) },
+		"fetch": func() {
+			ask[any](a.t, a.node, group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: "g", MemberEpoch: -1}, Memory: &group.FetchMemory{}})
+		},
+		"exempt": func() {
+			a.node.Configure(group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy})
+		},
+	}
+	actions["rewind"]()
+	a.wait(20 * time.Second)
+	for step := range strings.FieldsSeq(steps) {
+		actions[step]()
+	}
+}
+
+func TestFindingsAboutRefusals(t *testing.T) {
+	const refused = " nameless nameless nameless 20s "
+	for steps, want := range map[string][]string{
+		"offsets join" + refused + "20m":                       {"commits-refused", `3 transactional commits, the last one from client "pay"`, "group metadata", `"g=allow"`},
+		"offsets join nameless 20m":                            {"commits-refused"},
+		"offsets nameless 20m":                                 {"commits-refused"},
+		refused:                                                {"commits-refused", "no offset for orders-0"},
+		"nameless 20m":                                         {"commits-refused"},
+		refused + "3h":                                         {""},
+		refused + "delete":                                     {""},
+		"offsets join nameless 20s":                            {""},
+		"offsets join" + refused + "named":                     {""},
+		"offsets join stale stale stale 20s":                   {""},
+		"offsets join stale 20m":                               {"stuck"},
+		"offsets join stale 20s stale 20s stale":               {"commits-refused", "ILLEGAL_GENERATION"},
+		"offsets join stale 20s named stale 20s stale stale":   {""},
+		"offsets" + refused + "exempt producer nameless":       {"commits-refused", "is now exempt"},
+		"offsets" + refused + "exempt rewind nameless":         {""},
+		"offsets" + refused + "exempt producer fetch nameless": {"went-past-refused", "up to 4 records", "kcoord offsets undo g"},
+		"offsets" + refused + "plain":                          {"went-past-refused", "up to 3 records", "kcoord offsets undo g"},
+		refused + "exempt producer fetch nameless":             {"went-past-refused", "auto.offset.reset", "kcoord offsets history g"},
+	} {
+		withFakeTime(t, func(w *harness, s *lagService) {
+			(&refusedApp{harness: w}).run(steps)
+			resp, err := s.SurveyGroups(w.t.Context(), &adminpb.SurveyGroupsRequest{})
+			var kinds, text string
+			for _, g := range resp.GetAttention().GetWorst() {
+				for _, f := range g.Group.Findings {
+					if f.Kind != "not-judged" { // the logs lack the second partition
+						kinds, text = kinds+f.Kind, text+f.Text+f.Command
+					}
+				}
+			}
+			if err != nil || kinds != want[0] {
+				t.Errorf("%s: got %q, want %q: %v", steps, kinds, want[0], err)
+			}
+			for _, part := range want[1:] {
+				if !strings.Contains(text, part) {
+					t.Errorf("%s: %q lacks %q", steps, text, part)
+				}
+			}
+		})
+	}
+}
+
+func TestUndoLeadsBackToTheLastAcceptedOffsets(t *testing.T) {
+	withFakeTime(t, func(w *harness, _ *lagService) {
+		(&refusedApp{harness: w}).run("offsets nameless other nameless other exempt producer fetch nameless nameless 20m other other nameless")
+		events, err := w.node.GroupHistory(w.t.Context(), "g", history.Query{Kinds: restore.Evidence, WithCurrent: true})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		judged := restore.Judge(events[:len(events)-1], events[len(events)-1], func([]string) map[restore.Partition]history.Position { return nil })
+		first, second := entity.PartitionOf("orders", 0), entity.PartitionOf("orders", 1)
+		r := restore.Undo(judged, map[restore.Partition]int64{first: 15, second: 14})
+		if got := fmt.Sprint(r.Targets[first].Offset, r.Targets[second].Offset); got != "10 10" {
+			t.Errorf("got %s from %+v", got, judged)
+		}
+	})
+}

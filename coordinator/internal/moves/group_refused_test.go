@@ -1,0 +1,51 @@
+package moves_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+)
+
+func TestGiveBackAfterRefusals(t *testing.T) {
+	const advice = "stop the application first"
+	refuse := func(w *world) {
+		w.config.LegacyTxnCommit = group.DenyLegacy
+		w.kcoord.Configure(w.config)
+		commitInTxn(w.kcoord, "g", 20)
+	}
+	leave := func(w *world, m member) {
+		do[any](w.kcoord, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
+	}
+	inWorld(t, "a new group without members, and a restart", func(w *world) {
+		refuse(w)
+		w.kcoord.Close()
+		w.start()
+		if report, err := w.kcoord.MemberChecks(); err != nil || len(report.Groups) != 1 || report.Groups[0].Refusals.Count != 1 {
+			w.t.Errorf("%+v, %v", report, err)
+		}
+		w.expect(giveBack, advice)
+		w.expect((*coordinator.Node).ForceGiveBackGroups, "moved")
+		if report, _ := w.kcoord.MemberChecks(); !report.Groups[0].IsAtBroker || report.Groups[0].Refusals.Count != 0 {
+			w.t.Errorf("%+v", report)
+		}
+	})
+	inWorld(t, "the members leave", func(w *world) {
+		m := join(w.kcoord, "g", false)
+		refuse(w)
+		w.expect(giveBack, advice)
+		leave(w, m)
+		w.expect(giveBack, "moved")
+	})
+	inWorld(t, "the first refusal comes during the move", func(w *world) {
+		m := join(w.kcoord, "g", false)
+		time.AfterFunc(10*time.Second, func() {
+			refuse(w)
+			leave(w, m)
+		})
+		w.expect(giveBack, advice)
+	})
+}
