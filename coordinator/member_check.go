@@ -33,6 +33,7 @@ func (c *memberChecks) add(e group.Effect) {
 // MemberChecks returns the groups whose transactional commits name no current member, sorted by id. Of the time before the node
 // opened, it knows only the refusals. After an error, the report has the shards that could be read.
 func (n *Node) MemberChecks() (report membercheck.Report, err error) {
+	report.Since = n.openedAt
 	for i, s := range n.groups {
 		if isLoaded := &n.memberChecks.isLoaded[i]; !isLoaded.Load() {
 			loadErr := askRefused(s, func(id string) group.Request { return ownership.Inspect{Name: entity.Name{Kind: entity.Group, ID: id}} })

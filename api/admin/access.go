@@ -123,6 +123,7 @@ var readMethods = map[string]bool{
 	adminpb.History_PlanRestores_FullMethodName:                     true,
 	adminpb.Lags_ListGroupLag_FullMethodName:                        true,
 	adminpb.Lags_SurveyGroups_FullMethodName:                        true,
+	adminpb.MemberChecks_ListMemberChecks_FullMethodName:            true,
 	adminpb.Moves_PlanMoves_FullMethodName:                          true,
 	adminpb.Offsets_CheckOffsets_FullMethodName:                     true,
 	adminpb.Offsets_ListOffsets_FullMethodName:                      true,

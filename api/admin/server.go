@@ -75,6 +75,8 @@ type Options struct {
 	FeatureNeeds func() []features.Need
 	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents and samples the logs, until Drain.
 	Metrics prometheus.Registerer
+	// Condition returns the part of the node's description that changes. It may be nil.
+	Condition func(context.Context) *adminpb.NodeCondition
 }
 
 // node returns the Node behind Coordinator, or nil if there is none.
@@ -142,8 +144,9 @@ func New(o Options) *Server {
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
+		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.node, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterRecordsServer(g, recordService)
-		adminpb.RegisterNodeServer(g, &node{description: o.Node})
+		adminpb.RegisterNodeServer(g, &node{description: o.Node, condition: o.Condition})
 		grpc_health_v1.RegisterHealthServer(g, s.health)
 		reflection.Register(g)
 	}
@@ -192,14 +195,4 @@ func (s *Server) awaitExtras(ctx context.Context) {
 	case <-ended:
 	case <-ctx.Done():
 	}
-}
-
-type node struct {
-	adminpb.UnimplementedNodeServer
-	description *adminpb.DescribeNodeResponse
-}
-
-// DescribeNode returns a description that does not change while the process runs.
-func (n *node) DescribeNode(context.Context, *adminpb.DescribeNodeRequest) (*adminpb.DescribeNodeResponse, error) {
-	return n.description, nil
 }

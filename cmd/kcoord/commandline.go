@@ -230,10 +230,10 @@ func (l commandLine) checkBrokerFlags() error {
 func worksAtWatch(command *kong.Node) bool {
 	switch family, name, _ := strings.Cut(command.Path(), " "); family {
 	case "groups":
-		return !slices.Contains([]string{"take", "give-back", "resume-mirror", "quarantined"}, name)
+		return !slices.Contains([]string{"take", "give-back", "resume-mirror", "quarantined", "member-check"}, name)
 	case "txns":
 		return name == "list" || name == "find-hanging"
 	default:
-		return family == "offsets"
+		return family == "offsets" || family == "status"
 	}
 }

@@ -17,13 +17,15 @@ var helpSections = []struct {
 	title    string
 	commands []string
 }{
+	{"First look:", []string{"status"}},
 	{"Run kcoord:", []string{"demo", "dev", "serve", "watch", "check", "config", "token"}},
 	{"Everyday commands:", []string{
 		"groups list", "groups describe", "groups watch", "groups history",
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",
 	}},
 	{"Move in and out:", []string{
-		"place-topics", "groups take", "groups give-back", "groups resume-mirror", "txns take", "txns give-back", "offsets import", "offsets export",
+		"place-topics", "groups member-check", "groups take", "groups give-back", "groups resume-mirror",
+		"txns take", "txns give-back", "offsets import", "offsets export",
 	}},
 	{"More on groups, offsets and clients:", []string{"groups", "offsets", "clients"}},
 	{"Transactions:", []string{"txns"}},

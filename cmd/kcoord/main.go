@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli/logs"
 	"github.com/kcoord/kcoord/cmd/internal/cli/offsets"
 	"github.com/kcoord/kcoord/cmd/internal/cli/quorum"
+	"github.com/kcoord/kcoord/cmd/internal/cli/status"
 	"github.com/kcoord/kcoord/cmd/internal/cli/txns"
 	"github.com/kcoord/kcoord/cmd/internal/cli/versions"
 	"github.com/kcoord/kcoord/cmd/internal/logqueue"
@@ -30,6 +31,7 @@ type commands struct {
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show each part of kcoord at work. It needs no Kafka."`
+	Status    status.Command            `cmd:"" help:"Show on one screen how a running kcoord is doing, what needs attention, and the next commands."`
 	Groups    groups.Command            `cmd:"" help:"List, describe, watch, move and delete groups."`
 	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
 	Txns      txns.Command              `cmd:"" help:"List, explain, move and abort transactions."`

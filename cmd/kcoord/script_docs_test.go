@@ -152,7 +152,7 @@ var changing = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b(\d+m)?\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
 	`\b(\d{12,19}|4700\d)\b`, `127\.0\.0\.1:\d+`, `/\d+\.0\.\d+\.\d+\b`, ` {2,}`,
 	`\b[0-9a-f]{64}\b`, `(new quorum|--cluster-id) [\w-]{22}`, `Size +\S+ \w+`, `term \d+, index \d+`, `Unconfirmed +\d+`,
-	`\b\d+d\d\dh\b`, `<1s`,
+	`\b\d+d\d\dh\b`, `<1s`, `kcoord \d+\.\d+\.\d+\S*,`,
 }, "|"))
 
 // withoutVariables replaces the text that differs in each run, so that the output of two runs can be compared.

@@ -15,6 +15,7 @@ import (
 //
 //	begin ID TOPIC          begin a transaction, write a record to partition 0, and leave the transaction open
 //	pending ID GROUP TOPIC  begin a transaction, add an offset of the group, and leave the transaction open
+//	! pending …             the same, but the offset must be refused
 //	takeover ID             initialize another producer with the same transactional id
 
 func beginTxn(ts *testscript.TestScript, _ bool, args []string) {
@@ -28,7 +29,7 @@ func beginTxn(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv("EPOCH", fmt.Sprint(epoch))
 }
 
-func pendingOffset(ts *testscript.TestScript, _ bool, args []string) {
+func pendingOffset(ts *testscript.TestScript, isRefused bool, args []string) {
 	id, group, topic := args[0], args[1], args[2]
 	ctx := context.Background()
 	c := scriptClient(ts, kgo.TransactionalID(id))
@@ -47,7 +48,9 @@ func pendingOffset(ts *testscript.TestScript, _ bool, args []string) {
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
 	resp, err := req.RequestWith(ctx, c)
 	ts.Check(err)
-	ts.Check(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); (err != nil) != isRefused {
+		ts.Fatalf("the result of the commit is %v", err)
+	}
 }
 
 func takeOver(ts *testscript.TestScript, _ bool, args []string) {

@@ -2,6 +2,7 @@ package membercheck
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -29,12 +30,31 @@ type Group struct {
 	IsAtBroker bool
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
+	// Denied counts the refusals of commits without a member. It is 0 if the latest such commit was accepted.
+	Denied int64
+}
+
+// NextStep says what to do about the group's commits without a member. It returns "" if they need nothing.
+func (g Group) NextStep() string {
+	remedies := fmt.Sprintf("let the application subscribe and %s. Or exempt the group: %s.", namingCall, Exemption(g.ID))
+	switch {
+	case g.Denied > 0 && g.IsExempt:
+		return NotRestarted.Advice(g.ID) + "."
+	case g.Denied > 0:
+		return NoMember.Advice(g.ID) + "."
+	case g.IsExempt:
+		return ""
+	case g.IsAtBroker:
+		return "Before you take the group, " + remedies
+	}
+	return "If that client still runs, stop it first. Then " + remedies
 }
 
 // Report has the groups of some tables.
 type Report struct {
 	Groups      []Group
-	IsTruncated bool // a full table has dropped groups
+	IsTruncated bool      // a full table has dropped groups
+	Since       time.Time // earlier commits are known only if they were refused
 }
 
 // Table has the groups of one shard. It is soft state, which outlasts the eviction of a group. The zero value is empty.
@@ -90,7 +110,7 @@ func (t *Table) NoteWithoutMember(id string, by Client, at time.Time, isAtBroker
 
 // NoteMember forgets the commits without a member of a producer that now names one.
 func (t *Table) NoteMember(id, transactionalID string) {
-	if r := t.rows[id]; r != nil && r.By.TransactionalID == transactionalID && r.Refusals.Cause == 0 {
+	if r := t.rows[id]; r != nil && r.By.TransactionalID == transactionalID {
 		r.By, r.Seen = Client{}, time.Time{}
 		t.dropIfEmpty(r)
 	}
@@ -106,6 +126,7 @@ func (t *Table) NoteRecord(id string, value []byte) {
 	if r.Seen.IsZero() {
 		r.By, r.Seen = r.Refusals.By, r.Refusals.Last
 	}
+	t.dropIfEmpty(r)
 }
 
 // NoteStale notes that a stale member has tried to move a partition's offset forward.
@@ -139,7 +160,7 @@ func (t *Table) NoteMove(id string, isAtBroker bool) {
 func (t *Table) Forget(id string) { delete(t.rows, id) }
 
 func (t *Table) dropIfEmpty(r *row) {
-	if r.Seen.IsZero() && r.stale.Cause == 0 {
+	if r.Seen.IsZero() && r.Refusals.Cause == 0 && r.stale.Cause == 0 {
 		t.Forget(r.ID)
 	}
 }
@@ -161,6 +182,9 @@ func (t *Table) AddTo(report *Report, isExempt func(id string) bool) {
 	for _, r := range t.rows {
 		g := r.Group
 		g.IsExempt = isExempt(g.ID)
+		if !g.IsAtBroker && g.Seen.UnixMilli() <= g.Refusals.Last.UnixMilli() {
+			g.Denied = g.Refusals.Count
+		}
 		if r.stale.Last.After(g.Refusals.Last) {
 			g.Refusals = r.stale
 		} else if g.IsExempt && g.Refusals.Cause == NoMember {

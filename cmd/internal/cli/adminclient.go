@@ -58,6 +58,9 @@ type API struct {
 	adminpb.MovesClient
 	adminpb.HistoryClient
 	adminpb.RecordsClient
+	adminpb.LagsClient
+	adminpb.ProducersClient
+	adminpb.MemberChecksClient
 }
 
 // WatchesOnly reports whether the server is known to be a kcoord watch.
@@ -99,11 +102,17 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 	}
 	defer conn.Close()
 	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
-	return a.ConvertError(f(ctx, API{
+	return a.ConvertError(f(ctx, NewAPI(conn)))
+}
+
+// NewAPI returns the clients of all services.
+func NewAPI(conn grpc.ClientConnInterface) API {
+	return API{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
 		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
-		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn), adminpb.NewRecordsClient(conn),
-	}))
+		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn), adminpb.NewRecordsClient(conn), adminpb.NewLagsClient(conn),
+		adminpb.NewProducersClient(conn), adminpb.NewMemberChecksClient(conn),
+	}
 }
 
 // userName returns the user who runs this command, for the log of changes.

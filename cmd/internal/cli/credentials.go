@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/client"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/textfile"
 )
 
@@ -26,6 +28,26 @@ func AdminAt(address string) *AdminFlags {
 	return &AdminFlags{Admin: address, tlsFlags: tlsFlags{
 		TLS: hasTLS, TLSCA: os.Getenv("KCOORD_TLS_CA"), TLSCert: os.Getenv("KCOORD_TLS_CERT"), TLSKey: os.Getenv("KCOORD_TLS_KEY"),
 	}}
+}
+
+// ConnectionFlags returns the flags with which another command reaches the same kcoord. It leaves out those that the
+// environment or the defaults supply.
+func (a *AdminFlags) ConnectionFlags() string {
+	implied := AdminAt(cmp.Or(os.Getenv("KCOORD_ADMIN"), DefaultAdmin))
+	var words []string
+	add := func(flag, value, impliedValue string) {
+		if value != impliedValue {
+			words = append(words, flag, value)
+		}
+	}
+	add("--admin", a.Admin, implied.Admin)
+	add("--tls-ca", a.TLSCA, implied.TLSCA)
+	add("--tls-cert", a.TLSCert, implied.TLSCert)
+	add("--tls-key", a.TLSKey, implied.TLSKey)
+	if a.TLS && !implied.TLS {
+		words = append(words, "--tls")
+	}
+	return shell.Command("%s", words)
 }
 
 func (f tlsFlags) hasTLS() bool { return f != tlsFlags{} }

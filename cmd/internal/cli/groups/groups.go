@@ -16,6 +16,7 @@ type Command struct {
 	Watch        watchCommand         `cmd:"" help:"Show each rebalance of a group: its cause, its duration and what it changed."`
 	History      history.Group        `cmd:"" help:"Show what has happened to a group: rebalances, resets, deletions and moves."`
 	Events       history.Events       `cmd:"" help:"Show what has happened to all groups, by default in the last day."`
+	MemberCheck  memberCheckCommand   `cmd:"" help:"List the groups that commit in transactions without a member, and whether kcoord refuses them."`
 	Take         moves.Take           `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
 	GiveBack     moves.GiveBack       `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`
 	ResumeMirror resumeCommand        `cmd:"" help:"Let the mirror overwrite offsets that another client has committed at the broker."`

@@ -1,0 +1,128 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+const (
+	// partTimeout exceeds the times for which kcoord waits for a leader or a broker, so that it can name the cause.
+	partTimeout = 8 * time.Second
+	// surveyInterval is the pause between two surveys while kcoord computes the lag.
+	surveyInterval = 200 * time.Millisecond
+	// freshPatience is how long the command waits for findings that are newer than itself, if it has older ones.
+	freshPatience = time.Second
+
+	olderRelease = "the server runs an older release of kcoord"
+)
+
+// answer is the result of a call. Both fields are nil if the call was not needed.
+type answer[T any] struct {
+	resp *T
+	err  error
+}
+
+func (a *answer[T]) set(resp *T, err error) { a.resp, a.err = resp, err }
+
+// failure returns why the call has failed, or "".
+func (a *answer[T]) failure() string {
+	s := grpcstatus.Convert(a.err)
+	switch {
+	case admin.IsLeaderChange(a.err):
+		return "no leader of the quorum has answered"
+	case admin.IsOldLeader(a.err):
+		return "the quorum's leader runs an older release of kcoord"
+	case s.Code() == codes.Unimplemented:
+		return olderRelease
+	case s.Code() == codes.DeadlineExceeded:
+		return fmt.Sprintf("kcoord has not answered within %s", partTimeout)
+	}
+	return s.Message()
+}
+
+// answers has the results of all calls.
+type answers struct {
+	node            *adminpb.DescribeNodeResponse
+	quorum          answer[adminpb.DescribeQuorumResponse]
+	versions        answer[adminpb.DescribeVersionsResponse]
+	survey          answer[adminpb.SurveyGroupsResponse]
+	txns            answer[adminpb.ListTransactionsResponse]
+	open            answer[adminpb.ListOpenTransactionsResponse]
+	quarantined     answer[adminpb.ListQuarantinedResponse]
+	quarantinedTxns answer[adminpb.ListQuarantinedTransactionsResponse]
+	memberChecks    answer[adminpb.ListMemberChecksResponse]
+	oldClients      answer[adminpb.ListOldClientsResponse]
+}
+
+// brokersUnknown returns why the node has reached no broker, or "".
+func (a *answers) brokersUnknown() string { return a.node.GetCondition().GetBrokersUnknown() }
+
+// ask fails only if the node itself does not answer, or if ctx ends.
+func ask(ctx context.Context, api cli.API) (*answers, error) {
+	node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{Condition: true})
+	if err != nil {
+		return nil, err
+	}
+	a := &answers{node: node}
+	a.askForParts(ctx, api)
+	return a, context.Cause(ctx)
+}
+
+// askForParts makes its calls concurrently. It does not wait for a broker that is known to be down.
+func (a *answers) askForParts(ctx context.Context, api cli.API) {
+	ctx, cancel := context.WithTimeout(ctx, partTimeout)
+	defer cancel()
+	hasBroker := a.brokersUnknown() == ""
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	calls.Go(func() { a.quorum.set(api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{})) })
+	calls.Go(func() { a.survey.set(survey(ctx, api, hasBroker)) })
+	calls.Go(func() {
+		a.txns.set(api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Broker: hasBroker, Bypasses: hasBroker}))
+	})
+	calls.Go(func() {
+		a.open.set(api.ListOpenTransactions(ctx, &adminpb.ListOpenTransactionsRequest{Limit: 1, Broker: hasBroker}))
+	})
+	if a.node.GetWatchesOnly() {
+		return
+	}
+	calls.Go(func() { a.versions.set(api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})) })
+	calls.Go(func() { a.quarantined.set(api.ListQuarantined(ctx, &adminpb.ListQuarantinedRequest{})) })
+	calls.Go(func() {
+		a.quarantinedTxns.set(api.ListQuarantinedTransactions(ctx, &adminpb.ListQuarantinedTransactionsRequest{}))
+	})
+	calls.Go(func() {
+		a.memberChecks.set(api.ListMemberChecks(ctx, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true}))
+	})
+	calls.Go(func() { a.oldClients.set(api.ListOldClients(ctx, &adminpb.ListOldClientsRequest{})) })
+}
+
+// survey repeats its call while kcoord computes the findings. If that takes too long, it returns the latest survey.
+func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGroupsResponse, error) {
+	req, began := &adminpb.SurveyGroupsRequest{Limit: 1}, time.Now()
+	latest, err := api.SurveyGroups(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	for mayWait && isWorthRepeating(latest, time.Since(began)) && wait.Sleep(ctx, surveyInterval) == nil {
+		if next, err := api.SurveyGroups(ctx, req); err == nil {
+			latest = next
+		}
+	}
+	return latest, nil
+}
+
+func isWorthRepeating(s *adminpb.SurveyGroupsResponse, waited time.Duration) bool {
+	isOld := s.GetLagAgeMs() > waited.Milliseconds()
+	return s.GetLagPending() || s.GetBrokerPending() || isOld && waited < freshPatience
+}

@@ -1,0 +1,155 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+const (
+	// maxHeight leaves two lines of a terminal's 24 for an error and the prompt.
+	maxHeight    = 22
+	defaultWidth = 80
+	minWidth     = 40
+	// maxGapLines limits the reasons why parts are unknown.
+	maxGapLines = 5
+	// shortProblem limits the lines of each problem's text, if the problems do not fit otherwise.
+	shortProblem = 3
+	// oldFindings is the age from which the screen says how old the findings are.
+	oldFindings = 10 * time.Second
+
+	wideCommand = "kcoord status -o wide"
+)
+
+// screen formats a report for people.
+type screen struct {
+	style  table.Style
+	isWide bool   // nothing is cut or left out
+	flags  string // that the printed commands need
+}
+
+func (s screen) width() int { return max(cmp.Or(s.style.Width, defaultWidth), minWidth) }
+
+func (s screen) format(r *report) string {
+	top := slices.Concat(s.summaryLines(r), []string{""}, s.gapLines(r.Unknown))
+	var notes []string
+	if f := r.Findings; f != nil && f.AgeMs >= oldFindings.Milliseconds() {
+		notes = append(notes, fmt.Sprintf("The findings of groups are %s old.", formatAge(f.AgeMs)))
+	}
+	if s.flags != "" {
+		notes = append(notes, "Add to these commands: "+s.flags)
+	}
+	attention := s.attentionLines(r, maxHeight-s.height(top)-s.height(notes))
+	return strings.Join(slices.Concat(top, attention, notes), "\n") + "\n"
+}
+
+func (s screen) summaryLines(r *report) (lines []string) {
+	for _, row := range r.summary() {
+		line := fmt.Sprintf("%-9s %s", row.label, table.Plain(row.text))
+		if row.command != "" {
+			line = fmt.Sprintf("%-51s  %s", line, row.command)
+		} else if !s.isWide {
+			line = table.Fit(line, s.width())
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+func (s screen) gapLines(gaps []gap) (lines []string) {
+	for _, g := range gaps {
+		lines = append(lines, s.wrap(fmt.Sprintf("Unknown (%s): %s.", strings.Join(g.Parts, ", "), g.Reason))...)
+	}
+	if len(lines) > maxGapLines && !s.isWide {
+		return append(lines[:maxGapLines-1], "  … "+wideCommand+" shows the rest.")
+	}
+	return lines
+}
+
+// attentionLines shows as many problems as fit into a number of lines.
+func (s screen) attentionLines(r *report, room int) []string {
+	switch {
+	case r.Healthy:
+		return []string{s.style.Paint(table.Green, "Nothing needs attention.")}
+	case len(r.Attention) == 0:
+		return []string{s.style.Paint(table.Yellow, "kcoord cannot tell whether something needs attention.")}
+	}
+	heading := []string{s.style.Paint(table.Red, "Needs attention:")}
+	list := func(shown int, format func(problem) []string) []string {
+		var lines []string
+		for _, p := range r.Attention[:shown] {
+			lines = append(lines, format(p)...)
+		}
+		return slices.Concat(heading, lines, leftOut(r, shown))
+	}
+	lines := list(len(r.Attention), s.wholeProblem)
+	for shown := min(len(r.Attention), maxHeight); shown >= 0 && !s.isWide && s.height(lines) > room; shown-- {
+		lines = list(shown, s.shortenedProblem)
+	}
+	return lines
+}
+
+// wholeProblem never breaks the command, so that it can be copied.
+func (s screen) wholeProblem(p problem) []string {
+	lines := s.wrap("- " + p.Text)
+	if p.Command != "" {
+		lines = append(lines, "    "+p.Command)
+	}
+	return lines
+}
+
+// shortenedProblem cuts a long text. It then leads to the whole text, which may say what to do before the problem's command.
+func (s screen) shortenedProblem(p problem) []string {
+	if whole := s.wholeProblem(p); s.height(whole) <= shortProblem+1 {
+		return whole
+	}
+	command := wideCommand
+	if p.Group != nil && len(*p.Group) <= s.width() {
+		command = shell.Command("kcoord groups describe %s", *p.Group)
+	}
+	lines := strings.Split(cli.WrapIndented("- "+p.Text, s.width()-2), "\n")
+	if len(lines) > shortProblem {
+		lines = lines[:shortProblem]
+		lines[shortProblem-1] += " …"
+	}
+	return append(lines, "    "+command)
+}
+
+// leftOut says where to find the problems after the first few.
+func leftOut(r *report, shown int) (lines []string) {
+	if shown < len(r.Attention) {
+		lines = append(lines, "There is more: "+wideCommand)
+	}
+	isShown := map[groupID]bool{}
+	for _, p := range r.Attention[:shown] {
+		if p.Group != nil {
+			isShown[*p.Group] = true
+		}
+	}
+	if f := r.Findings; f != nil && f.Groups > len(isShown) {
+		lines = append(lines, fmt.Sprintf("Findings in %s: kcoord groups list --only-with-findings", count(f.Groups, "group")))
+	}
+	return lines
+}
+
+func (s screen) wrap(text string) []string {
+	if s.isWide {
+		return []string{text}
+	}
+	return strings.Split(cli.WrapIndented(text, s.width()), "\n")
+}
+
+// height counts the lines that the terminal shows. It breaks the long ones.
+func (s screen) height(lines []string) (n int) {
+	for _, line := range lines {
+		n += 1 + max(utf8.RuneCountInString(line)-1, 0)/s.width()
+	}
+	return n
+}

@@ -1,0 +1,166 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+// server has the responses of each method in protobuf's text format. The last one repeats. "hang" and "old" are failures.
+type server struct {
+	grpc.ClientConnInterface
+	responses map[string]*[]string
+}
+
+func healthyServer() server {
+	return server{responses: map[string]*[]string{
+		"DescribeNode":     {`version: "1.0.0" upstream: "b:1" condition {setup: "sidecar" node_id: 2 brokers: [1, 2]}`},
+		"DescribeQuorum":   {`leader_id: 1 voters {node_id: 1 silent_ms: -1} voters {node_id: 2}`},
+		"SurveyGroups":     {`attention {} totals {groups: 5 broker_groups: 2}`},
+		"DescribeVersions": {`metadata_version: "4.1-IV1"`},
+
+		"ListTransactions": {""}, "ListOpenTransactions": {""}, "ListQuarantined": {""}, "ListQuarantinedTransactions": {""},
+		"ListMemberChecks": {""}, "ListOldClients": {""},
+	}}
+}
+
+func (s server) with(method string, responses ...string) server {
+	s.responses[method] = &responses
+	return s
+}
+
+func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grpc.CallOption) error {
+	left := s.responses[path.Base(method)]
+	text := (*left)[0]
+	if len(*left) > 1 {
+		*left = (*left)[1:]
+	}
+	switch text {
+	case "hang":
+		<-ctx.Done()
+		return grpcstatus.FromContextError(ctx.Err()).Err()
+	case "old":
+		return grpcstatus.Error(codes.Unimplemented, "unknown service")
+	}
+	return prototext.Unmarshal([]byte(text), resp.(proto.Message))
+}
+
+func (s server) report(t *testing.T) (r *report) {
+	synctest.Test(t, func(t *testing.T) {
+		a, err := ask(t.Context(), cli.NewAPI(s))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r = newReport(a, time.UnixMilli(1_000_000))
+	})
+	return r
+}
+
+func expect(t *testing.T, r *report, isHealthy bool, want string) {
+	t.Helper()
+	text := screen{isWide: true}.format(r)
+	if r.Healthy != isHealthy || strings.Contains(text, "Nothing needs attention") != isHealthy || !strings.Contains(text, want) {
+		t.Errorf("want healthy=%t and %q in:\n%s", isHealthy, want, text)
+	}
+}
+
+func TestFailedCallIsNeverHealthy(t *testing.T) {
+	expect(t, healthyServer().report(t), true, "3 at kcoord, 2 at the broker")
+	for method := range healthyServer().responses {
+		if method != "DescribeNode" {
+			expect(t, healthyServer().with(method, "hang").report(t), false, "has not answered within")
+			expect(t, healthyServer().with(method, "old").report(t), false, olderRelease)
+		}
+	}
+}
+
+func TestEachFaultShows(t *testing.T) {
+	for _, c := range []struct{ method, response, want string }{
+		{"DescribeNode", `upstream: "b:1"`, "Unknown (readiness, brokers): " + olderRelease},
+		{"DescribeNode", `condition {problem: "the disk is full"}`, "says: the disk is full"},
+		{"DescribeNode", `condition {brokers_unknown: "down"}`, "3 at kcoord, unknown at the broker"},
+		{"DescribeNode", `condition {missing_brokers: [2, 3]}`, "that are down: 2-3"},
+		{"DescribeNode", `condition {brokers_without_sidecar: 4}`, "without a sidecar: 4"},
+		{"DescribeQuorum", `leader_id: -1`, "The quorum has no leader"},
+		{"DescribeQuorum", `voters {node_id: 3 silent_ms: 5000}`, "Node 3 does not respond"},
+		{"DescribeQuorum", `observers {node_id: 3 warnings: "slow"}`, "Node 3: slow"},
+		{"DescribeVersions", `rewrite {under_way: true problem: "full"}`, "makes no progress: full"},
+		{"DescribeVersions", `cluster_features {too_low {text: "Low." command: "raise"}}`, "- Low.\n    raise\n"},
+		{"SurveyGroups", ``, "Unknown (findings): " + olderRelease},
+		{"SurveyGroups", `attention {} lag_pending: true`, "still computing"},
+		{"SurveyGroups", `attention {} broker_pending: true`, "unknown at the broker"},
+		{"SurveyGroups", `attention {} broker_unknown: "denied"`, "groups): denied"},
+		{"SurveyGroups", `attention {} ends_unknown: "offline"`, "groups): offline"},
+		{"SurveyGroups", `attention {count: 1 worst {group {group: "g" findings {kind: "commits-refused"}}}}`, "1 group with refused commits"},
+		{"ListTransactions", `broker_unknown: "denied"`, "0 at kcoord, unknown at the broker"},
+		{"ListTransactions", `transactions {bypass: "open"}`, "directly at the broker"},
+		{"ListTransactions", `broker_transactions {move_problem: "no"}`, "1 transactional id could not move"},
+		{"ListOpenTransactions", `transactions {transactional_id: "a b" started_ms: 1}`, "kcoord txns describe 'a b'"},
+		{"ListQuarantined", `groups {}`, "kcoord groups quarantined"},
+		{"ListQuarantinedTransactions", `transactions {}`, "kcoord txns quarantined"},
+		{"ListMemberChecks", `checks {group: "g"}`, `without a member in group "g"`},
+		{"ListMemberChecks", `incomplete: "full"`, "Unknown (refusals): full"},
+		{"ListOldClients", `clients {outcome: "denied" version: 0} clients {outcome: "denied" version: 1}`, "refused 1 old client "},
+	} {
+		expect(t, healthyServer().with(c.method, c.response).report(t), false, c.want)
+	}
+}
+
+func TestWaitsForFindings(t *testing.T) {
+	const old, fresh = `attention {} lag_age_ms: 40000`, `attention {} totals {groups: 7}`
+	expect(t, healthyServer().with("SurveyGroups", `lag_pending: true`, old, fresh).report(t), true, "7 at kcoord")
+	expect(t, healthyServer().with("SurveyGroups", old).report(t), true, "are 40s old")
+}
+
+func surveyOf(name, text string) string {
+	worst := fmt.Sprintf(`worst {group {group: %q findings {text: %q command: "kcoord offsets undo"}}} `, name, text)
+	return `totals {groups: 100000} lag_age_ms: 60000 attention {count: 100000 ` + strings.Repeat(worst, 20) + `}`
+}
+
+func TestFitsOneScreen(t *testing.T) {
+	long := strings.Repeat("many words ", 300)
+	for _, name := range []string{"billing", "odd\n\x1b[31m", long} {
+		for _, text := range []string{"is stuck.", long} {
+			for _, reason := range []string{"", long} {
+				r := healthyServer().with("SurveyGroups", surveyOf(name, text)).with("ListTransactions", fmt.Sprintf("broker_unknown: %q", reason)).report(t)
+				got := screen{flags: "--admin a:1"}.format(r)
+				lines := 0
+				for line := range strings.Lines(got) {
+					lines += 1 + (len([]rune(line))-2)/80
+				}
+				if lines > 22 || strings.Contains(got, "\x1b") || !strings.Contains(got, "\n- Group ") || !strings.Contains(got, "Findings in 100000 groups") {
+					t.Errorf("%d lines:\n%s", lines, got)
+				}
+				if isCut := text == long; strings.Contains(got, "kcoord offsets undo") == isCut {
+					t.Errorf("only a whole text may have its command:\n%s", got)
+				}
+			}
+		}
+	}
+}
+
+func TestJSONKeepsNames(t *testing.T) {
+	for _, name := range []string{"", "123", "null", "2027-01-01", "<<", "\n\ta", "\x1b\u009b", " a: b "} {
+		var out strings.Builder
+		if err := cli.PrintResult(&out, "json", healthyServer().with("SurveyGroups", surveyOf(name, name)).report(t), ""); err != nil {
+			t.Fatal(err)
+		}
+		var got struct{ Attention []struct{ Group string } }
+		if err := json.Unmarshal([]byte(out.String()), &got); err != nil || got.Attention[0].Group != name {
+			t.Errorf("%q: %v in %.900s", name, err, &out)
+		}
+	}
+}
