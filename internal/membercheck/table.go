@@ -36,7 +36,7 @@ type Group struct {
 
 // NextStep says what to do about the group's commits without a member. It returns "" if they need nothing.
 func (g Group) NextStep() string {
-	remedies := fmt.Sprintf("let the application subscribe and %s. Or exempt the group: %s.", namingCall, Exemption(g.ID))
+	remedies := fmt.Sprintf("let the application use subscribe() and not assign(), and %s. Or exempt the group: %s.", namingCall, Exemption(g.ID))
 	switch {
 	case g.Denied > 0 && g.IsExempt:
 		return NotRestarted.Advice(g.ID) + "."

@@ -134,7 +134,7 @@ type MemberCheck struct {
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	// What happens to its next such commit: "refused", "exempt", or "broker" if the broker owns the group.
 	Outcome string `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
-	// The group's policy is allow or warn. Otherwise a take of a group of the broker is refused. An exempt group with
+	// The group's policy is allow or warn. Otherwise kcoord refuses such commits once it owns the group. An exempt group with
 	// "refusals" has the outcome "refused", because its application must start again.
 	Exempt          bool   `protobuf:"varint,3,opt,name=exempt,proto3" json:"exempt,omitempty"`
 	ClientId        string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`

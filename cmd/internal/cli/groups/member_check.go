@@ -51,7 +51,7 @@ func formatCheck(c *adminpb.MemberCheck) string {
 	case isAtBroker && c.GetExempt():
 		return "broker, exempt"
 	case isAtBroker:
-		return "broker, take refused"
+		return "broker, refused if taken"
 	case isRefused && c.GetExempt():
 		return "refused until restart"
 	case isRefused && c.GetRefusals() == 0:

@@ -18,7 +18,7 @@ import (
 const (
 	// partTimeout exceeds the times for which kcoord waits for a leader or a broker, so that it can name the cause.
 	partTimeout = 8 * time.Second
-	// surveyInterval is the pause between two surveys while kcoord computes the lag.
+	// surveyInterval is the shortest pause between two surveys while kcoord computes the lag.
 	surveyInterval = 200 * time.Millisecond
 	// freshPatience is how long the command waits for findings that are newer than itself, if it has older ones.
 	freshPatience = time.Second
@@ -114,7 +114,8 @@ func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGrou
 	if err != nil {
 		return nil, err
 	}
-	for mayWait && isWorthRepeating(latest, time.Since(began)) && wait.Sleep(ctx, surveyInterval) == nil {
+	pause := max(surveyInterval, 2*time.Since(began)) // large surveys would slow the computation down
+	for mayWait && isWorthRepeating(latest, time.Since(began)) && wait.Sleep(ctx, pause) == nil {
 		if next, err := api.SurveyGroups(ctx, req); err == nil {
 			latest = next
 		}

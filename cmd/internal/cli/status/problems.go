@@ -12,6 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -127,6 +128,9 @@ func groupProblems(survey *adminpb.SurveyGroupsResponse) (all []problem) {
 	for _, worst := range survey.GetAttention().GetWorst() {
 		id := worst.GetGroup().GetGroup()
 		for _, f := range worst.GetGroup().GetFindings() {
+			if survey.GetLagPending() && f.GetKind() == string(diagnosis.NotJudged) { // the report says that once for all groups
+				continue
+			}
 			command := cmp.Or(f.GetCommand(), shell.Command("kcoord groups describe %s", id))
 			p := newProblem(f.GetKind(), command, "Group %s %s", shortName(id), f.GetText())
 			p.Group = new(groupID(id))

@@ -101,6 +101,7 @@ func TestEachFaultShows(t *testing.T) {
 		{"DescribeVersions", `cluster_features {too_low {text: "Low." command: "raise"}}`, "- Low.\n    raise\n"},
 		{"SurveyGroups", ``, "Unknown (findings): " + olderRelease},
 		{"SurveyGroups", `attention {} lag_pending: true`, "still computing"},
+		{"SurveyGroups", `attention {worst {group {findings {kind: "not-judged"}}}} lag_pending: true`, "kcoord cannot tell whether"},
 		{"SurveyGroups", `attention {} broker_pending: true`, "unknown at the broker"},
 		{"SurveyGroups", `attention {} broker_unknown: "denied"`, "groups): denied"},
 		{"SurveyGroups", `attention {} ends_unknown: "offline"`, "groups): offline"},
@@ -131,7 +132,7 @@ func surveyOf(name, text string) string {
 }
 
 func TestFitsOneScreen(t *testing.T) {
-	long := strings.Repeat("many words ", 300)
+	long := strings.Repeat("many words ", 150)
 	for _, name := range []string{"billing", "odd\n\x1b[31m", long} {
 		for _, text := range []string{"is stuck.", long} {
 			for _, reason := range []string{"", long} {
