@@ -173,7 +173,7 @@ func TestFindingsAtFirstSight(t *testing.T) {
 				w.leave("flaps", w.join("flaps"))
 			}
 		}
-		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. The next command shows the first record that waits. kafka-console-consumer.sh --bootstrap-server kafka:9092 --topic orders --partition 0 --offset 5 --max-messages 1
+		want := `7m0s: stuck is stuck at offset 5 of orders-0, with a lag of 486 records. The partition belongs to client "c" at /10.0.0.7. If the consumer works but commits rarely, skip nothing, and give the group more time in the setting lag.rules. The next command shows the first record that waits. kafka-console-consumer.sh --bootstrap-server kafka:9092 --topic orders --partition 0 --offset 5 --max-messages 1
 2m0s: left has no members, and is 131 records and 2 minutes behind. kcoord groups history left
 0s: wrong one was reset. Its offsets went back by 470 records. kcoord offsets undo 'wrong one'
 0s: flaps has rebalanced 10 times in 51 seconds, and client "c" at /10.0.0.7 has caused 10 of these rebalances. The latest cause: a member left. kcoord groups history flaps

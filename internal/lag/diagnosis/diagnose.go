@@ -274,8 +274,21 @@ type storm struct {
 	cause    string // of that client's latest one
 }
 
+// latestRun returns the rebalances since the group was last empty.
+func latestRun(all []Rebalance) []Rebalance {
+	for i, r := range slices.Backward(all) {
+		if r.Members == 0 {
+			return all[i+1:]
+		}
+	}
+	return all
+}
+
 func (f *Facts) storm(now time.Time) (s storm) {
 	all := f.Past.Rebalances
+	if f.LateAfter > 0 { // the operator expects the group to come and go
+		all = latestRun(all)
+	}
 	if len(all) == 0 || now.Sub(all[len(all)-1].At) >= RebalanceWindow/2 {
 		return s
 	}

@@ -58,6 +58,7 @@ func rebalances(n int, client func(i int) string, members func(i int) int) (all 
 func TestDiagnose(t *testing.T) {
 	one, each := func(int) string { return "c" }, func(i int) string { return fmt.Sprint(i / 2) }
 	flapping, growing := func(i int) int { return 1 + i%2 }, func(i int) int { return i }
+	runs := func(i int) int { return []int{1, 2, 1, 0}[i%4] }
 	for name, tc := range map[string]struct {
 		change     func(*Facts)
 		want, text string // the kinds with their durations, and a part of the first text and its command
@@ -126,6 +127,11 @@ func TestDiagnose(t *testing.T) {
 		"caught up":    {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Back: 5} }, "reset 1m0s", "kcoord offsets history"},
 		"a mixed plan": {func(f *Facts) { f.Past.Reset = Reset{At: ago(minute), Back: 5, Deleted: 2} }, "reset 1m0s", "5 records. The reset also deleted its offsets of 2 partitions."},
 		"an old reset": {func(f *Facts) { f.Past.Reset = Reset{At: ago(24 * hour), Back: 5} }, "", ""},
+
+		"a job":                   {func(f *Facts) { f.Past.Rebalances = rebalances(8, one, runs) }, "repeated-rebalances 1m20s", ""},
+		"a job with its own time": {func(f *Facts) { f.LateAfter, f.Past.Rebalances = hour, rebalances(40, one, runs) }, "", ""},
+		"a client flaps in a run": {func(f *Facts) { f.LateAfter, f.Past.Rebalances = hour, rebalances(8, one, flapping) }, "repeated-rebalances 1m20s", ""},
+		"rare commits":            {func(f *Facts) { f.lastCommit(4 * minute) }, "stuck 4m0s", "lag.rules"},
 
 		"a client flaps":     {func(f *Facts) { f.Past.Rebalances = rebalances(8, one, flapping) }, "repeated-rebalances 1m20s", `client "c" has caused 8`},
 		"a rolling restart":  {func(f *Facts) { f.Past.Rebalances = rebalances(20, each, flapping) }, "", ""},

@@ -44,6 +44,9 @@ func (f *Facts) explainStuck(now time.Time) (text, command string) {
 	if p.firstRecord() > p.Offset {
 		text += fmt.Sprintf(". The next readable record has the offset %d", p.firstRecord())
 	}
+	if SkipCommand(f, Stuck, now) != "" {
+		text += ". If the consumer works but commits rarely, skip nothing, and give the group more time in the setting lag.rules"
+	}
 	const show = "kafka-console-consumer.sh --bootstrap-server %s --topic %s --partition %s --offset %s --max-messages 1"
 	return text + ". The next command shows the first record that waits.", shell.Command(show, cmp.Or(f.Bootstrap, "BROKER"), p.Topic, p.Number, p.firstRecord())
 }
