@@ -56,6 +56,7 @@ func (h *historyService) ListEvents(ctx context.Context, req *adminpb.ListEvents
 		}
 		resp.Entries = append(resp.Entries, &adminpb.EventSeries{
 			Event: groupEvent(e.Latest), Groups: validTexts(named), GroupCount: int32(len(e.Groups)), EventCount: e.Count, FirstMs: e.First,
+			UndoCommand: unlessZero(e.UndoCommand(req.GetPattern())),
 		})
 	}
 	return resp, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // LagSource returns the source from which the lag of a node's groups is computed.
@@ -43,6 +44,7 @@ func (s *lagService) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroups
 	v, err := s.lags.Survey(ctx, lags.Query{
 		Sort: req.GetSort(), FindingsFirst: req.GetFindingsFirst(), Skip: int(req.GetSkip()), Limit: int(req.GetLimit()),
 		State: req.GetState(), Owner: req.GetOwner(), Topic: req.GetTopic(), Search: req.GetSearch(), ReadersOf: req.GetTopics(),
+		JoinsAccidents: req.GetJoinAccidents(),
 	})
 	if err != nil {
 		return nil, err
@@ -87,6 +89,7 @@ func surveyMessage(in *inspect.Inspector, v *lags.Survey) *adminpb.SurveyGroupsR
 			LateGroups: v.Totals.Late, UnjudgedGroups: v.Totals.Unjudged, IgnoredGroups: v.Totals.Ignored, Members: v.Totals.Members, Lag: v.Totals.Lag,
 		},
 	}
+	addSharedAccidents(resp, v)
 	for topic, readers := range v.Readers {
 		resp.Readers[topic] = worst(readers)
 	}
@@ -99,6 +102,21 @@ func surveyMessage(in *inspect.Inspector, v *lags.Survey) *adminpb.SurveyGroupsR
 		})
 	}
 	return resp
+}
+
+// addSharedAccidents replaces the findings that they stand for.
+func addSharedAccidents(resp *adminpb.SurveyGroupsResponse, v *lags.Survey) {
+	const examples = 5
+	for _, a := range v.SharedAccidents {
+		resp.SharedAccidents = append(resp.SharedAccidents, &adminpb.SharedAccident{
+			GroupCount: int32(len(a.Groups)), Groups: validTexts(a.Groups[:min(len(a.Groups), examples)]),
+			Text: validText(a.Text), SinceMs: a.Since.UnixMilli(), Command: a.Command,
+		})
+	}
+	for i, r := range v.Attention.Sorted() {
+		g := resp.Attention.Worst[i].Group
+		g.Findings = slices.DeleteFunc(g.Findings, func(f *adminpb.Finding) bool { return v.IsJoined(r.ID, diagnosis.Kind(f.GetKind())) })
+	}
 }
 
 // addVerdict sets the lag and the findings of a group.

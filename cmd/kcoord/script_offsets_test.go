@@ -138,6 +138,23 @@ func commitAsMember(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
+// deleteAsTool deletes groups like kafka-consumer-groups.
+func deleteAsTool(ts *testscript.TestScript, _ bool, groups []string) {
+	c := scriptClient(ts, kgo.ClientID("tool"))
+	defer c.Close()
+	deleted, err := kadm.NewClient(c).DeleteGroups(context.Background(), groups...)
+	ts.Check(err)
+	ts.Check(deleted.Error())
+}
+
+// deleteOffsetAsTool has the arguments GROUP TOPIC:PARTITION.
+func deleteOffsetAsTool(ts *testscript.TestScript, _ bool, args []string) {
+	c := scriptClient(ts, kgo.ClientID("tool"))
+	defer c.Close()
+	_, err := kadm.NewClient(c).DeleteOffsets(context.Background(), args[0], offsetOf(ts, args[1], "0").TopicsSet())
+	ts.Check(err)
+}
+
 // deleteRecords has the arguments TOPIC:PARTITION START.
 func deleteRecords(ts *testscript.TestScript, _ bool, args []string) {
 	c := scriptClient(ts)

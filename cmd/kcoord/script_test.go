@@ -91,7 +91,7 @@ func TestScripts(t *testing.T) {
 			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "eventually-get": eventuallyGet, "many-groups": createGroups, "terminal": runOnTerminal, "docs": runDocumented,
 			"docs-settings": saveDocumentedSettings, "docs-grpcurl": listDocumentedGroups,
 			"request": sendRequest, "eventually": eventually, "consumer": joinConsumerGroup, "heartbeat": sendHeartbeats,
-			"hide-days": hideDays, "commits": commitAs, "member-commits": commitAsMember, "delete-records": deleteRecords,
+			"hide-days": hideDays, "tool-deletes": deleteAsTool, "tool-deletes-offset": deleteOffsetAsTool, "commits": commitAs, "member-commits": commitAsMember, "delete-records": deleteRecords,
 		},
 	}
 	maps.Copy(params.Cmds, segmentCommands(sets))

@@ -4,20 +4,33 @@ import (
 	"iter"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/history/restore"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // Accident is what a group's history says about the recent changes of its offsets.
 type Accident struct {
-	Reset      diagnosis.Reset // zero if there was no accident
-	ToolCommit time.Time       // see diagnosis.Past
-	IsUnread   bool            // the history may have an accident, but was not read yet
+	Reset      diagnosis.Reset      // zero if there was no accident
+	Change     *restore.GroupChange // of Reset; nil if an undo of many groups cannot reverse it
+	ToolCommit time.Time            // see diagnosis.Past
+	IsUnread   bool                 // the history may have an accident, but was not read yet
 }
 
 // addTo adds the accident to the facts of a group that exists.
 func (a *Accident) addTo(f *diagnosis.Facts) {
 	f.Past.Reset, f.Past.ToolCommit, f.IsPastUnread = a.Reset, a.ToolCommit, f.IsPastUnread || a.IsUnread
 	f.Past.Reset.IsGone = false
+}
+
+// Accidents returns the recent accidents by group. It leaves out ignored groups.
+func (s *Snapshot) Accidents() map[string]*Accident {
+	recent := map[string]*Accident{}
+	for id, a := range s.evidence.Accidents {
+		if s.Began.Sub(a.Reset.At) < diagnosis.ResetWindow && !s.rules.Of(id).IsIgnored {
+			recent[id] = a
+		}
+	}
+	return recent
 }
 
 // Absent returns the facts of the groups that do not exist, in any order. They were recently deleted, have expired, or kcoord

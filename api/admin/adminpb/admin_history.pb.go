@@ -360,7 +360,9 @@ type EventSeries struct {
 	GroupCount int32       `protobuf:"varint,3,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
 	EventCount int64       `protobuf:"varint,4,opt,name=event_count,json=eventCount,proto3" json:"event_count,omitempty"`
 	// The time of the first event.
-	FirstMs       int64 `protobuf:"varint,5,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"`
+	FirstMs int64 `protobuf:"varint,5,opt,name=first_ms,json=firstMs,proto3" json:"first_ms,omitempty"`
+	// The command that reverses a reset or deletion of many groups, without flags for the admin API. Absent for other entries.
+	UndoCommand   *string `protobuf:"bytes,6,opt,name=undo_command,json=undoCommand,proto3,oneof" json:"undo_command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -428,6 +430,13 @@ func (x *EventSeries) GetFirstMs() int64 {
 		return x.FirstMs
 	}
 	return 0
+}
+
+func (x *EventSeries) GetUndoCommand() string {
+	if x != nil && x.UndoCommand != nil {
+		return *x.UndoCommand
+	}
+	return ""
 }
 
 type GroupEvent struct {
@@ -1625,7 +1634,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x0epending_groups\x18\x03 \x01(\x05R\rpendingGroups\x12\x1f\n" +
 	"\vhistory_off\x18\x04 \x01(\bR\n" +
 	"historyOff\x12\x1a\n" +
-	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\xb5\x01\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\xee\x01\n" +
 	"\vEventSeries\x121\n" +
 	"\x05event\x18\x01 \x01(\v2\x1b.kcoord.admin.v1.GroupEventR\x05event\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x1f\n" +
@@ -1633,7 +1642,9 @@ const file_admin_history_proto_rawDesc = "" +
 	"groupCount\x12\x1f\n" +
 	"\vevent_count\x18\x04 \x01(\x03R\n" +
 	"eventCount\x12\x19\n" +
-	"\bfirst_ms\x18\x05 \x01(\x03R\afirstMs\"\x99\x03\n" +
+	"\bfirst_ms\x18\x05 \x01(\x03R\afirstMs\x12&\n" +
+	"\fundo_command\x18\x06 \x01(\tH\x00R\vundoCommand\x88\x01\x01B\x0f\n" +
+	"\r_undo_command\"\x99\x03\n" +
 	"\n" +
 	"GroupEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -1831,6 +1842,7 @@ func file_admin_history_proto_init() {
 		return
 	}
 	file_admin_proto_init()
+	file_admin_history_proto_msgTypes[4].OneofWrappers = []any{}
 	file_admin_history_proto_msgTypes[5].OneofWrappers = []any{}
 	file_admin_history_proto_msgTypes[6].OneofWrappers = []any{}
 	file_admin_history_proto_msgTypes[7].OneofWrappers = []any{}

@@ -40,6 +40,8 @@ type SurveyGroupsRequest struct {
 	Topic string `protobuf:"bytes,8,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Put the groups with the most urgent findings first, and ignored groups last. "sort" decides among equals.
 	FindingsFirst bool `protobuf:"varint,9,opt,name=findings_first,json=findingsFirst,proto3" json:"findings_first,omitempty"`
+	// Return "shared_accidents", and leave their findings out of "attention".
+	JoinAccidents bool `protobuf:"varint,10,opt,name=join_accidents,json=joinAccidents,proto3" json:"join_accidents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -137,6 +139,13 @@ func (x *SurveyGroupsRequest) GetFindingsFirst() bool {
 	return false
 }
 
+func (x *SurveyGroupsRequest) GetJoinAccidents() bool {
+	if x != nil {
+		return x.JoinAccidents
+	}
+	return false
+}
+
 type SurveyGroupsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The page. It has the groups of kcoord and of the broker.
@@ -176,9 +185,11 @@ type SurveyGroupsResponse struct {
 	// The topics with the most lag among the groups that match, at most 50 of them.
 	TopicTotals []*TopicTotals `protobuf:"bytes,19,rep,name=topic_totals,json=topicTotals,proto3" json:"topic_totals,omitempty"`
 	// Why the history of the broker's groups is sampled. Empty: it is exact, or there is none.
-	Sampled       string `protobuf:"bytes,20,opt,name=sampled,proto3" json:"sampled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sampled string `protobuf:"bytes,20,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	// Only with "join_accidents". The latest comes first, and there are at most 20.
+	SharedAccidents []*SharedAccident `protobuf:"bytes,21,rep,name=shared_accidents,json=sharedAccidents,proto3" json:"shared_accidents,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SurveyGroupsResponse) Reset() {
@@ -351,6 +362,95 @@ func (x *SurveyGroupsResponse) GetSampled() string {
 	return ""
 }
 
+func (x *SurveyGroupsResponse) GetSharedAccidents() []*SharedAccident {
+	if x != nil {
+		return x.SharedAccidents
+	}
+	return nil
+}
+
+// SharedAccident stands for the findings "reset" or "deleted" of several groups that one command has changed.
+type SharedAccident struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of groups that still have the finding.
+	GroupCount int32 `protobuf:"varint,1,opt,name=group_count,json=groupCount,proto3" json:"group_count,omitempty"`
+	// The first few of them.
+	Groups []string `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Whole sentences.
+	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// The time of the first change, in milliseconds since 1970.
+	SinceMs int64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	// The command that reverses all changes, without flags for the admin API.
+	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedAccident) Reset() {
+	*x = SharedAccident{}
+	mi := &file_admin_lag_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedAccident) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedAccident) ProtoMessage() {}
+
+func (x *SharedAccident) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_lag_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedAccident.ProtoReflect.Descriptor instead.
+func (*SharedAccident) Descriptor() ([]byte, []int) {
+	return file_admin_lag_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SharedAccident) GetGroupCount() int32 {
+	if x != nil {
+		return x.GroupCount
+	}
+	return 0
+}
+
+func (x *SharedAccident) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *SharedAccident) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *SharedAccident) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *SharedAccident) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 type TopicTotals struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Topic  string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -366,7 +466,7 @@ type TopicTotals struct {
 
 func (x *TopicTotals) Reset() {
 	*x = TopicTotals{}
-	mi := &file_admin_lag_proto_msgTypes[2]
+	mi := &file_admin_lag_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +478,7 @@ func (x *TopicTotals) String() string {
 func (*TopicTotals) ProtoMessage() {}
 
 func (x *TopicTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[2]
+	mi := &file_admin_lag_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +491,7 @@ func (x *TopicTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicTotals.ProtoReflect.Descriptor instead.
 func (*TopicTotals) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{2}
+	return file_admin_lag_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TopicTotals) GetTopic() string {
@@ -451,7 +551,7 @@ type GroupTotals struct {
 
 func (x *GroupTotals) Reset() {
 	*x = GroupTotals{}
-	mi := &file_admin_lag_proto_msgTypes[3]
+	mi := &file_admin_lag_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +563,7 @@ func (x *GroupTotals) String() string {
 func (*GroupTotals) ProtoMessage() {}
 
 func (x *GroupTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[3]
+	mi := &file_admin_lag_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +576,7 @@ func (x *GroupTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTotals.ProtoReflect.Descriptor instead.
 func (*GroupTotals) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{3}
+	return file_admin_lag_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GroupTotals) GetGroups() int32 {
@@ -554,7 +654,7 @@ type GroupFindings struct {
 
 func (x *GroupFindings) Reset() {
 	*x = GroupFindings{}
-	mi := &file_admin_lag_proto_msgTypes[4]
+	mi := &file_admin_lag_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +666,7 @@ func (x *GroupFindings) String() string {
 func (*GroupFindings) ProtoMessage() {}
 
 func (x *GroupFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[4]
+	mi := &file_admin_lag_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +679,7 @@ func (x *GroupFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFindings.ProtoReflect.Descriptor instead.
 func (*GroupFindings) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{4}
+	return file_admin_lag_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GroupFindings) GetCount() int32 {
@@ -607,7 +707,7 @@ type GroupFinding struct {
 
 func (x *GroupFinding) Reset() {
 	*x = GroupFinding{}
-	mi := &file_admin_lag_proto_msgTypes[5]
+	mi := &file_admin_lag_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +719,7 @@ func (x *GroupFinding) String() string {
 func (*GroupFinding) ProtoMessage() {}
 
 func (x *GroupFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[5]
+	mi := &file_admin_lag_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +732,7 @@ func (x *GroupFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFinding.ProtoReflect.Descriptor instead.
 func (*GroupFinding) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{5}
+	return file_admin_lag_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GroupFinding) GetGroup() *ListedGroup {
@@ -661,7 +761,7 @@ type ListGroupLagRequest struct {
 
 func (x *ListGroupLagRequest) Reset() {
 	*x = ListGroupLagRequest{}
-	mi := &file_admin_lag_proto_msgTypes[6]
+	mi := &file_admin_lag_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +773,7 @@ func (x *ListGroupLagRequest) String() string {
 func (*ListGroupLagRequest) ProtoMessage() {}
 
 func (x *ListGroupLagRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[6]
+	mi := &file_admin_lag_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +786,7 @@ func (x *ListGroupLagRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupLagRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupLagRequest) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{6}
+	return file_admin_lag_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListGroupLagRequest) GetGroup() string {
@@ -724,7 +824,7 @@ type ListGroupLagResponse struct {
 
 func (x *ListGroupLagResponse) Reset() {
 	*x = ListGroupLagResponse{}
-	mi := &file_admin_lag_proto_msgTypes[7]
+	mi := &file_admin_lag_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +836,7 @@ func (x *ListGroupLagResponse) String() string {
 func (*ListGroupLagResponse) ProtoMessage() {}
 
 func (x *ListGroupLagResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[7]
+	mi := &file_admin_lag_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +849,7 @@ func (x *ListGroupLagResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupLagResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupLagResponse) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{7}
+	return file_admin_lag_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListGroupLagResponse) GetPoints() []*LagPoint {
@@ -786,7 +886,7 @@ type LagPoint struct {
 
 func (x *LagPoint) Reset() {
 	*x = LagPoint{}
-	mi := &file_admin_lag_proto_msgTypes[8]
+	mi := &file_admin_lag_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +898,7 @@ func (x *LagPoint) String() string {
 func (*LagPoint) ProtoMessage() {}
 
 func (x *LagPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_lag_proto_msgTypes[8]
+	mi := &file_admin_lag_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +911,7 @@ func (x *LagPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LagPoint.ProtoReflect.Descriptor instead.
 func (*LagPoint) Descriptor() ([]byte, []int) {
-	return file_admin_lag_proto_rawDescGZIP(), []int{8}
+	return file_admin_lag_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LagPoint) GetAtMs() int64 {
@@ -839,7 +939,7 @@ var File_admin_lag_proto protoreflect.FileDescriptor
 
 const file_admin_lag_proto_rawDesc = "" +
 	"\n" +
-	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\xec\x01\n" +
+	"\x0fadmin_lag.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"\x93\x02\n" +
 	"\x13SurveyGroupsRequest\x12\x16\n" +
 	"\x06search\x18\x01 \x01(\tR\x06search\x12\x12\n" +
 	"\x04sort\x18\x02 \x01(\tR\x04sort\x12\x12\n" +
@@ -849,7 +949,9 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x14\n" +
 	"\x05topic\x18\b \x01(\tR\x05topic\x12%\n" +
-	"\x0efindings_first\x18\t \x01(\bR\rfindingsFirst\"\xbb\b\n" +
+	"\x0efindings_first\x18\t \x01(\bR\rfindingsFirst\x12%\n" +
+	"\x0ejoin_accidents\x18\n" +
+	" \x01(\bR\rjoinAccidents\"\x87\t\n" +
 	"\x14SurveyGroupsResponse\x124\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.ListedGroupR\x06groups\x12\x18\n" +
 	"\amatches\x18\x02 \x01(\x05R\amatches\x124\n" +
@@ -876,10 +978,18 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\aunknown\x18\x11 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\aunknown\x12<\n" +
 	"\tattention\x18\x12 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\tattention\x12?\n" +
 	"\ftopic_totals\x18\x13 \x03(\v2\x1c.kcoord.admin.v1.TopicTotalsR\vtopicTotals\x12\x18\n" +
-	"\asampled\x18\x14 \x01(\tR\asampled\x1aZ\n" +
+	"\asampled\x18\x14 \x01(\tR\asampled\x12J\n" +
+	"\x10shared_accidents\x18\x15 \x03(\v2\x1f.kcoord.admin.v1.SharedAccidentR\x0fsharedAccidents\x1aZ\n" +
 	"\fReadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
-	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\x9d\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\x92\x01\n" +
+	"\x0eSharedAccident\x12\x1f\n" +
+	"\vgroup_count\x18\x01 \x01(\x05R\n" +
+	"groupCount\x12\x16\n" +
+	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x19\n" +
+	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x18\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\"\x9d\x01\n" +
 	"\vTopicTotals\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x16\n" +
 	"\x06groups\x18\x02 \x01(\x05R\x06groups\x12\x10\n" +
@@ -938,45 +1048,47 @@ func file_admin_lag_proto_rawDescGZIP() []byte {
 	return file_admin_lag_proto_rawDescData
 }
 
-var file_admin_lag_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_admin_lag_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_admin_lag_proto_goTypes = []any{
 	(*SurveyGroupsRequest)(nil),  // 0: kcoord.admin.v1.SurveyGroupsRequest
 	(*SurveyGroupsResponse)(nil), // 1: kcoord.admin.v1.SurveyGroupsResponse
-	(*TopicTotals)(nil),          // 2: kcoord.admin.v1.TopicTotals
-	(*GroupTotals)(nil),          // 3: kcoord.admin.v1.GroupTotals
-	(*GroupFindings)(nil),        // 4: kcoord.admin.v1.GroupFindings
-	(*GroupFinding)(nil),         // 5: kcoord.admin.v1.GroupFinding
-	(*ListGroupLagRequest)(nil),  // 6: kcoord.admin.v1.ListGroupLagRequest
-	(*ListGroupLagResponse)(nil), // 7: kcoord.admin.v1.ListGroupLagResponse
-	(*LagPoint)(nil),             // 8: kcoord.admin.v1.LagPoint
-	nil,                          // 9: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
-	(*ListedGroup)(nil),          // 10: kcoord.admin.v1.ListedGroup
+	(*SharedAccident)(nil),       // 2: kcoord.admin.v1.SharedAccident
+	(*TopicTotals)(nil),          // 3: kcoord.admin.v1.TopicTotals
+	(*GroupTotals)(nil),          // 4: kcoord.admin.v1.GroupTotals
+	(*GroupFindings)(nil),        // 5: kcoord.admin.v1.GroupFindings
+	(*GroupFinding)(nil),         // 6: kcoord.admin.v1.GroupFinding
+	(*ListGroupLagRequest)(nil),  // 7: kcoord.admin.v1.ListGroupLagRequest
+	(*ListGroupLagResponse)(nil), // 8: kcoord.admin.v1.ListGroupLagResponse
+	(*LagPoint)(nil),             // 9: kcoord.admin.v1.LagPoint
+	nil,                          // 10: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
+	(*ListedGroup)(nil),          // 11: kcoord.admin.v1.ListedGroup
 }
 var file_admin_lag_proto_depIdxs = []int32{
-	10, // 0: kcoord.admin.v1.SurveyGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
-	3,  // 1: kcoord.admin.v1.SurveyGroupsResponse.totals:type_name -> kcoord.admin.v1.GroupTotals
-	4,  // 2: kcoord.admin.v1.SurveyGroupsResponse.stalled:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 3: kcoord.admin.v1.SurveyGroupsResponse.growing:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 4: kcoord.admin.v1.SurveyGroupsResponse.rebalancing:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 5: kcoord.admin.v1.SurveyGroupsResponse.unmirrored:type_name -> kcoord.admin.v1.GroupFindings
-	9,  // 6: kcoord.admin.v1.SurveyGroupsResponse.readers:type_name -> kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
-	4,  // 7: kcoord.admin.v1.SurveyGroupsResponse.lost:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 8: kcoord.admin.v1.SurveyGroupsResponse.unknown:type_name -> kcoord.admin.v1.GroupFindings
-	4,  // 9: kcoord.admin.v1.SurveyGroupsResponse.attention:type_name -> kcoord.admin.v1.GroupFindings
-	2,  // 10: kcoord.admin.v1.SurveyGroupsResponse.topic_totals:type_name -> kcoord.admin.v1.TopicTotals
-	5,  // 11: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
-	10, // 12: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
-	8,  // 13: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
-	4,  // 14: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
-	0,  // 15: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
-	6,  // 16: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
-	1,  // 17: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
-	7,  // 18: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
-	17, // [17:19] is the sub-list for method output_type
-	15, // [15:17] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	11, // 0: kcoord.admin.v1.SurveyGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
+	4,  // 1: kcoord.admin.v1.SurveyGroupsResponse.totals:type_name -> kcoord.admin.v1.GroupTotals
+	5,  // 2: kcoord.admin.v1.SurveyGroupsResponse.stalled:type_name -> kcoord.admin.v1.GroupFindings
+	5,  // 3: kcoord.admin.v1.SurveyGroupsResponse.growing:type_name -> kcoord.admin.v1.GroupFindings
+	5,  // 4: kcoord.admin.v1.SurveyGroupsResponse.rebalancing:type_name -> kcoord.admin.v1.GroupFindings
+	5,  // 5: kcoord.admin.v1.SurveyGroupsResponse.unmirrored:type_name -> kcoord.admin.v1.GroupFindings
+	10, // 6: kcoord.admin.v1.SurveyGroupsResponse.readers:type_name -> kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry
+	5,  // 7: kcoord.admin.v1.SurveyGroupsResponse.lost:type_name -> kcoord.admin.v1.GroupFindings
+	5,  // 8: kcoord.admin.v1.SurveyGroupsResponse.unknown:type_name -> kcoord.admin.v1.GroupFindings
+	5,  // 9: kcoord.admin.v1.SurveyGroupsResponse.attention:type_name -> kcoord.admin.v1.GroupFindings
+	3,  // 10: kcoord.admin.v1.SurveyGroupsResponse.topic_totals:type_name -> kcoord.admin.v1.TopicTotals
+	2,  // 11: kcoord.admin.v1.SurveyGroupsResponse.shared_accidents:type_name -> kcoord.admin.v1.SharedAccident
+	6,  // 12: kcoord.admin.v1.GroupFindings.worst:type_name -> kcoord.admin.v1.GroupFinding
+	11, // 13: kcoord.admin.v1.GroupFinding.group:type_name -> kcoord.admin.v1.ListedGroup
+	9,  // 14: kcoord.admin.v1.ListGroupLagResponse.points:type_name -> kcoord.admin.v1.LagPoint
+	5,  // 15: kcoord.admin.v1.SurveyGroupsResponse.ReadersEntry.value:type_name -> kcoord.admin.v1.GroupFindings
+	0,  // 16: kcoord.admin.v1.Lags.SurveyGroups:input_type -> kcoord.admin.v1.SurveyGroupsRequest
+	7,  // 17: kcoord.admin.v1.Lags.ListGroupLag:input_type -> kcoord.admin.v1.ListGroupLagRequest
+	1,  // 18: kcoord.admin.v1.Lags.SurveyGroups:output_type -> kcoord.admin.v1.SurveyGroupsResponse
+	8,  // 19: kcoord.admin.v1.Lags.ListGroupLag:output_type -> kcoord.admin.v1.ListGroupLagResponse
+	18, // [18:20] is the sub-list for method output_type
+	16, // [16:18] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_admin_lag_proto_init() }
@@ -985,16 +1097,16 @@ func file_admin_lag_proto_init() {
 		return
 	}
 	file_admin_proto_init()
-	file_admin_lag_proto_msgTypes[2].OneofWrappers = []any{}
-	file_admin_lag_proto_msgTypes[5].OneofWrappers = []any{}
-	file_admin_lag_proto_msgTypes[8].OneofWrappers = []any{}
+	file_admin_lag_proto_msgTypes[3].OneofWrappers = []any{}
+	file_admin_lag_proto_msgTypes[6].OneofWrappers = []any{}
+	file_admin_lag_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_lag_proto_rawDesc), len(file_admin_lag_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -16,7 +16,7 @@ const maxUnfolded = 3
 // Findings returns what needs attention, and what kcoord could not judge.
 func (n *nowView) Findings() []finding {
 	groups, leftOut := n.groupFindings()
-	return slices.Concat(n.nodeFindings(), fold(slices.Concat(groups, n.transactionFindings())), leftOut, n.unjudged())
+	return slices.Concat(n.nodeFindings(), fold(n.sharedAccidents()), fold(slices.Concat(groups, n.transactionFindings())), leftOut, n.unjudged())
 }
 
 // fold hides the end of a long list behind one line, so that the table of groups stays in sight.
@@ -62,6 +62,21 @@ func (n *nowView) nodeFindings() (all []finding) {
 	}
 	if r := n.Versions.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
 		add("warn", n.Command("kcoord downgrade status"), "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem())
+	}
+	return all
+}
+
+// sharedAccidents returns one finding for each command that has changed several groups.
+func (n *nowView) sharedAccidents() (all []finding) {
+	for _, a := range n.Survey.GetSharedAccidents() {
+		f := finding{
+			Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
+			Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: a.GetCommand() + n.adminFlags(),
+		}
+		if f.isUndo() {
+			f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."
+		}
+		all = append(all, f)
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/table"
 )
 
 // maxEntries limits the view Events. It has no pages, so that a rare event is never behind many frequent ones.
@@ -64,6 +65,14 @@ func (f *feedView) MoreCommand() string {
 		return f.Command("kcoord groups events --since %s --limit 10000", since)
 	}
 	return f.Command("kcoord groups events --since %s --limit 10000 --pattern %s", since, f.pattern())
+}
+
+// Undo returns the command that reverses a change of many groups, or "".
+func (f *feedView) Undo(s *adminpb.EventSeries) string {
+	if s.UndoCommand == nil {
+		return ""
+	}
+	return table.Plain(s.GetUndoCommand()) + f.adminFlags()
 }
 
 // Link returns the view of a group with the same range of time.

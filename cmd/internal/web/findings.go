@@ -22,6 +22,8 @@ type finding struct {
 	Command          string     // may be empty
 	Note             string     // about the command; may be empty
 	SkipCommand      string     // may be empty
+	Groups           []string   // some groups of a shared accident
+	Unnamed          int        // the number of its other groups
 	Examples         []finding
 	Folded           []finding // if there are any, the finding is only a line that opens them
 }

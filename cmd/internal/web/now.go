@@ -47,7 +47,7 @@ func loadNow(ctx context.Context, v *view) any {
 	}
 	n.State, n.Owner, n.Topic = oneOf(n.States(), v.Param("state")), oneOf(n.Owners(), v.Param("owner")), cut(strings.TrimSpace(v.Param("topic")), 1000)
 	survey := &adminpb.SurveyGroupsRequest{
-		Search: n.Search, State: n.State, Owner: n.Owner, Topic: n.Topic,
+		Search: n.Search, State: n.State, Owner: n.Owner, Topic: n.Topic, JoinAccidents: !n.isNarrowed(),
 		Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * rowsPerPage), Limit: rowsPerPage,
 	}
 	if n.Sort == "finding" {

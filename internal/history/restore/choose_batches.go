@@ -88,6 +88,12 @@ func (c *Choice) doubt() string {
 	return ""
 }
 
+// IsClear reports whether an undo would take the batch for one accident, without a question.
+func (b *Batch) IsClear() bool {
+	alone := Choice{Batches: []*Batch{b}}
+	return !b.isExpiry() && alone.doubt() == ""
+}
+
 // ChooseAt chooses the batch that has a change at a time.
 func ChooseAt(all []*Batch, at time.Time) Choice {
 	var found []*Batch

@@ -9,6 +9,7 @@ import (
 
 // Mistake is a change of offsets that is a fact, and that no operator has reversed. Its Result is the one that an undo of it gets. A skip
 // includes the resets that directly follow it, because only an undo of the skip recovers the records.
+// A deletion that an operator has confirmed is no mistake.
 type Mistake struct {
 	Result
 	// IsDefault means that Undo chooses it. HasUniqueTime means that UndoAt finds it by the time Reverses.At.
@@ -28,7 +29,8 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		for _, at := range slices.CompactFunc(slices.Clone(next.times), time.Time.Equal) {
 			changesAt[at.UnixMilli()]++
 		}
-		c := &candidate{change: next, latest: next.first()}
+		whole := next.event()
+		c := &candidate{change: next, latest: next.first(), isIntended: whole.IsConfirmedDeletion()}
 		c.isDefault = chosen.At.Equal(c.first()) && slices.EqualFunc(chosen.Changes, sorted(c.moves), isSameMove)
 		for p := range c.moves {
 			if ledgers[p] == nil {
@@ -39,7 +41,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		candidates = append(candidates, c)
 	}
 	for _, c := range slices.Backward(candidates) {
-		if !c.first().After(since) || !c.mayBeMistake() || (c.onlyCreates() && c.Origin() != history.PastRefused) {
+		if !c.first().After(since) || !c.mayBeMistake() || c.isIntended || (c.onlyCreates() && c.Origin() != history.PastRefused) {
 			continue
 		}
 		r := c.reverse(current)
@@ -58,6 +60,8 @@ type candidate struct {
 	*change
 	isDefault, maySkip, isPartlyReversed bool
 	latest                               time.Time
+	// An intended deletion is no mistake, but stays in the ledgers, so that its undo is none either.
+	isIntended bool
 }
 
 // maxLedger limits the changes of a partition that a later one can reverse.
@@ -127,6 +131,9 @@ func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 // include merges the move of a later reset into a recent skip or deletion, unless consumers have worked in between.
 // An undo of that reset is merged too.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
+	if o.isIntended || c.isIntended {
+		return false
+	}
 	own, m := o.moves[p], c.moves[p]
 	mayInclude := m.Before.Offset == o.offset && o.first().After(since) && (isSkip(own) || isDeletion(own))
 	if !slices.Contains(o.included, m.After.Offset) && (!mayInclude || c.Origin().IsRepair()) {

@@ -57,6 +57,11 @@ func TestMistakes(t *testing.T) {
 		"100 reset@op a:90>500; 200 restore@op a:500>700; 300 reset@op a:700>0": "200! 100",
 		"100 jump a:90>500; 200 reset@op a:600>900; 300 reset@op a:900>0":       "200 100",
 		"100 drop a:90>-; 200 expire b:90>-; 300 expired c:90>-":                "300* 200",
+
+		"100 deleted@plan a:90>-":                                              "",
+		"100 delete@plan a:90>-; 200 undo@plan a:10>90":                        "",
+		"100 reset@plan a:90>- b:90>0":                                         "100*",
+		"100 delete@plan a:90>-; 200 reset@op a:->500; 300 reset@op a:500>900": "300*",
 	} {
 		events, current := parse(text), map[Partition]int64{}
 		for _, e := range events {

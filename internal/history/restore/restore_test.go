@@ -42,6 +42,8 @@ func parse(text string) (events []history.Event) {
 			e.By = history.Actor{}
 		case user == "op":
 			e.By = history.Actor{User: user}
+		case user == "plan":
+			e.By = history.Actor{User: user, Command: history.Command{ID: e.At.Unix(), Groups: 1}}
 		case user == "broker":
 			e.By, e.Source = history.Actor{}, history.BrokerLog
 		case user == "check": // the coordinator differs from the log
@@ -51,7 +53,7 @@ func parse(text string) (events []history.Event) {
 		case kind == "single":
 			e.Doubt, e.Standing = history.Possible, history.Suspicion
 		}
-		e.IsCommit = user != "op" && (kind == "reset" || kind == "single")
+		e.IsCommit = user != "op" && user != "plan" && (kind == "reset" || kind == "single")
 		e.Detail = map[string]string{"drop": history.TopicDeleted.Phrase(), "undo": history.Undone.Phrase(), "newer": history.NewerAtBroker.Phrase(), "restore": history.RestoreReason(e.At)}[kind]
 		for _, word := range words[2:] {
 			topic, move, _ := strings.Cut(word, ":")

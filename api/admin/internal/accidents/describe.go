@@ -37,6 +37,9 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 		ranges, _ := logs.SharedRanges(ctx, topics) // they only lead to suspicions
 		return inspect.LogStarts(ranges, topics)
 	})
+	if end := p.end(); end != nil && end.IsConfirmedDeletion() { // its earlier mistakes no longer matter
+		return p, nil
+	}
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
 	p.mistakes = slices.DeleteFunc(p.mistakes, func(m restore.Mistake) bool {
 		return hasOnlyIgnoredTopics(&m.Reverses, rules) || isHarmless(ctx, &m.Reverses, logs)
@@ -75,7 +78,7 @@ func topicsOf(e *history.Event) (topics []string) {
 }
 
 // accident describes the latest mistake that an undo can reverse, or else the latest one.
-func (p *past) accident() *lag.Accident {
+func (p *past) accident(id string) *lag.Accident {
 	a := &lag.Accident{}
 	for i := range p.mistakes {
 		reset := p.describe(i)
@@ -83,6 +86,12 @@ func (p *past) accident() *lag.Accident {
 			a.Reset = reset
 		}
 		if reset.CanUndo || reset.IsGone {
+			break
+		}
+	}
+	for _, c := range restore.ChangesOf(id, p.events, func(restore.Partition) bool { return true }) {
+		if c.At.Equal(a.Reset.At) {
+			a.Change = &c
 			break
 		}
 	}

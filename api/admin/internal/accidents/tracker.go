@@ -276,7 +276,7 @@ func (t *Tracker) read(ctx context.Context, m *term, g *group, logs inspect.LogR
 	if !rules.Of(g.id).IsIgnored { // the result is kept, because the rules can change
 		t.announce(g, p)
 	}
-	t.setResult(m, g.id, p.accident())
+	t.setResult(m, g.id, p.accident(g.id))
 	if !slices.ContainsFunc(p.events, restore.IsUndecided) {
 		g.isQueued, g.readAt, g.newSince = false, time.Now(), time.Time{}
 	}

@@ -63,6 +63,9 @@ type Entry struct {
 	Groups []string
 	Count  int64
 	First  int64 // in milliseconds since 1970
+
+	canUndo      bool
+	isOneCommand bool // of kcoord itself
 }
 
 // Feed is safe for concurrent use.

@@ -122,6 +122,7 @@ func (s series) entry() Entry {
 	e.Latest, _ = history.DecodeEvent(s.latest().latest)
 	common := s.latest().signature.Value()
 	e.Latest.Standing = common.standing
+	e.canUndo, e.isOneCommand = len(e.Groups) > 1 && s.canUndo(&e.Latest), common.command != 0
 	if len(e.Groups) > 1 { // one group's client must not seem to be the author of all events
 		e.Latest.By = history.Actor{Principal: common.principal, User: common.user, Host: common.host}
 		e.Latest.Presumed = history.Actor{}

@@ -39,6 +39,8 @@ type Query struct {
 	State, Owner, Topic, Search string
 	// ReadersOf has the topics for Survey.Readers.
 	ReadersOf []string
+	// JoinsAccidents moves findings from Survey.Attention to Survey.SharedAccidents.
+	JoinsAccidents bool
 }
 
 func (q *Query) check() error {
@@ -71,9 +73,11 @@ type Survey struct {
 
 	Matches, Attention, Stalled, Growing, Rebalancing, Unmirrored, Lost, Unknown Top
 	// Readers has the groups with members that have unread records, by topic.
-	Readers map[string]*Top
+	Readers         map[string]*Top
+	SharedAccidents []SharedAccident // the latest first
 
-	query       Query // its search is in lower case
+	isJoined    map[string]bool // the groups of SharedAccidents
+	query       Query           // its search is in lower case
 	annotate    func(*inspect.Listed)
 	topicTotals topicTotals
 	topics      []lag.Topic // of the current group
@@ -101,6 +105,9 @@ func (s *Service) Survey(ctx context.Context, q Query) (*Survey, error) {
 	v.Node, v.Rules = node, s.Cache.Rules()
 	v.Snapshot, v.AtBroker = s.recentFacts(ctx, node)
 	v.annotate = s.Inspector.Annotator()
+	if q.JoinsAccidents && v.Snapshot != nil {
+		v.joinAccidents()
+	}
 	counted := v.addBrokerGroups()
 	for from, shards := 0, int(node.Partitions()); from < shards; from += shards/steps + 1 {
 		to := min(from+shards/steps+1, shards)
@@ -199,10 +206,7 @@ func (v *Survey) addAbsent(counted []string) {
 		}
 		r := Row{Listed: inspect.Listed{Listed: group.Listed{ID: id, State: "Dead"}}}
 		verdict := v.Verdict(&r.Listed)
-		if findings := diagnosis.Diagnose(&verdict.facts, verdict.at); len(findings) > 0 {
-			r.rank = diagnosis.Urgency(&verdict.facts, findings)
-			v.addFindings(&r, findings)
-		}
+		v.addFindings(&r, &verdict.facts, diagnosis.Diagnose(&verdict.facts, verdict.at))
 	}
 }
 
@@ -222,10 +226,8 @@ func (v *Survey) add(r *Row) {
 		r.Members = g.Members
 	}
 	findings, isIgnored := diagnosis.Diagnose(&verdict.facts, verdict.at), verdict.facts.IsIgnored
-	r.rank = diagnosis.Urgency(&verdict.facts, findings)
-	if len(findings) > 0 {
-		v.addFindings(r, findings)
-	}
+	v.addFindings(r, &verdict.facts, findings)
+	r.rank = diagnosis.Urgency(&verdict.facts, findings) // in the table, joined findings count too
 	if g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0 && !isIgnored {
 		v.Unknown.add(r)
 	}
@@ -249,7 +251,12 @@ func (v *Survey) add(r *Row) {
 }
 
 // addFindings adds a group to Attention, and to the lists for single kinds of findings.
-func (v *Survey) addFindings(r *Row, findings []diagnosis.Finding) {
+func (v *Survey) addFindings(r *Row, facts *diagnosis.Facts, findings []diagnosis.Finding) {
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f diagnosis.Finding) bool { return v.IsJoined(r.ID, f.Kind) })
+	if len(findings) == 0 {
+		return
+	}
+	r.rank = diagnosis.Urgency(facts, findings)
 	addSince := func(to *Top, since time.Time) {
 		r.Since = max(since.UnixMilli(), 0)
 		to.add(r)

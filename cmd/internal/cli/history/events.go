@@ -110,6 +110,9 @@ func formatSeries(s *adminpb.EventSeries) string {
 	if len(groups) == 1 && len(e.GetChanges()) > 0 {
 		details = append(details, "partitions: "+table.Plain(formatPartitions(e.GetChanges())))
 	}
+	if s.UndoCommand != nil {
+		details = append(details, "to undo: "+table.Plain(s.GetUndoCommand()))
+	}
 	headline := fmt.Sprintf("%s  %s  %s", cli.FormatTime(e.GetAtMs()), table.Plain(subject), what)
 	return strings.Join(append([]string{headline}, details...), "\n  ") + "\n"
 }

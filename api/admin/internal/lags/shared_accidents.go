@@ -1,0 +1,71 @@
+package lags
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// SharedAccident stands for the accidents of several groups that one undo reverses.
+type SharedAccident struct {
+	Groups        []string // sorted
+	Since         time.Time
+	Text, Command string
+}
+
+// joinAccidents divides the accidents by the rules of an undo of many groups.
+func (v *Survey) joinAccidents() {
+	accidents := v.Snapshot.Accidents()
+	var changes []restore.GroupChange
+	for _, a := range accidents {
+		if a.Change != nil && isJoinable(a.Reset.Kind()) {
+			changes = append(changes, *a.Change)
+		}
+	}
+	v.isJoined = map[string]bool{}
+	for _, b := range slices.Backward(restore.Batches(changes)) {
+		if len(b.Changes) < 2 || !b.IsClear() || len(v.SharedAccidents) == maxAttention {
+			continue
+		}
+		v.SharedAccidents = append(v.SharedAccidents, explainBatch(b, accidents))
+		for _, c := range b.Changes {
+			v.isJoined[c.Group] = true
+		}
+	}
+}
+
+func isJoinable(k diagnosis.Kind) bool { return k == diagnosis.WasReset || k == diagnosis.Deleted }
+
+// IsJoined reports whether one of the SharedAccidents stands for a finding of a group.
+func (v *Survey) IsJoined(id string, k diagnosis.Kind) bool { return isJoinable(k) && v.isJoined[id] }
+
+func explainBatch(b *restore.Batch, accidents map[string]*lag.Accident) SharedAccident {
+	shared := SharedAccident{Groups: b.Groups(), Since: b.First(), Command: "kcoord groups events"}
+	verb := "deleted"
+	canUndo := false
+	for _, id := range shared.Groups {
+		r := &accidents[id].Reset
+		canUndo = canUndo || r.CanUndo || r.IsGone
+		if r.Deleted == 0 && !r.IsGone {
+			verb = "reset"
+		}
+	}
+	if canUndo { // the time keeps the command right after later changes
+		shared.Command = "kcoord offsets undo --all-groups --event " + inspect.FormatEventTime(b.First())
+	}
+	shared.Text = fmt.Sprintf("The offsets of %s groups were %s together", table.Digits(int64(len(shared.Groups))), verb)
+	switch first := &accidents[shared.Groups[0]].Reset; {
+	case first.By != "":
+		shared.Text += " by " + first.By
+	case first.Cause != "":
+		shared.Text += ". The cause: " + first.Cause
+	}
+	shared.Text += "."
+	return shared
+}
