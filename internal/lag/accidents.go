@@ -13,6 +13,7 @@ type Accident struct {
 	Reset      diagnosis.Reset      // zero if there was no accident
 	Change     *restore.GroupChange // of Reset; nil if an undo of many groups cannot reverse it
 	ToolCommit time.Time            // see diagnosis.Past
+	Cleared    time.Time            // when a confirmed deletion has left the group without offsets, or zero
 	IsUnread   bool                 // the history may have an accident, but was not read yet
 }
 
@@ -31,6 +32,12 @@ func (s *Snapshot) Accidents() map[string]*Accident {
 		}
 	}
 	return recent
+}
+
+// WasCleared reports whether a confirmed deletion has recently left a group without offsets.
+func (s *Snapshot) WasCleared(id string) bool {
+	a := s.evidence.Accidents[id]
+	return a != nil && !a.Cleared.IsZero()
 }
 
 // Absent returns the facts of the groups that do not exist, in any order. They were recently deleted, have expired, or kcoord

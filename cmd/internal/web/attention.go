@@ -71,7 +71,7 @@ func (n *nowView) sharedAccidents() (all []finding) {
 	for _, a := range n.Survey.GetSharedAccidents() {
 		f := finding{
 			Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
-			Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: a.GetCommand() + n.adminFlags(),
+			Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
 		}
 		if f.isUndo() {
 			f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."

@@ -37,7 +37,7 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 		ranges, _ := logs.SharedRanges(ctx, topics) // they only lead to suspicions
 		return inspect.LogStarts(ranges, topics)
 	})
-	if end := p.end(); end != nil && end.IsConfirmedDeletion() { // its earlier mistakes no longer matter
+	if !p.clearedAt().IsZero() { // its earlier mistakes no longer matter
 		return p, nil
 	}
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
@@ -79,7 +79,7 @@ func topicsOf(e *history.Event) (topics []string) {
 
 // accident describes the latest mistake that an undo can reverse, or else the latest one.
 func (p *past) accident(id string) *lag.Accident {
-	a := &lag.Accident{}
+	a := &lag.Accident{Cleared: p.clearedAt()}
 	for i := range p.mistakes {
 		reset := p.describe(i)
 		if i == 0 || reset.CanUndo {
@@ -101,6 +101,22 @@ func (p *past) accident(id string) *lag.Accident {
 		}
 	}
 	return a
+}
+
+// clearedAt returns the value of lag.Accident.Cleared.
+func (p *past) clearedAt() time.Time {
+	if len(p.offsets) > 0 {
+		return time.Time{}
+	}
+	for _, e := range slices.Backward(p.events) {
+		if e.IsConfirmedDeletion() {
+			return e.At
+		}
+		if len(e.Changes) > 0 {
+			break
+		}
+	}
+	return time.Time{}
 }
 
 // end returns the event that has ended the group, or nil if the group has had offsets since.

@@ -295,7 +295,8 @@ func (t *Tracker) prune(m *term) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, a := range m.results {
-		if !a.Reset.At.After(since) && !a.ToolCommit.After(since) && !m.groups[id].announced.After(since) && !m.groups[id].isQueued {
+		isRecent := a.Reset.At.After(since) || a.ToolCommit.After(since) || a.Cleared.After(since)
+		if !isRecent && !m.groups[id].announced.After(since) && !m.groups[id].isQueued {
 			delete(m.results, id)
 			delete(m.groups, id)
 		}

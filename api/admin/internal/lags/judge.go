@@ -96,6 +96,7 @@ func (j Judge) RefusalsOf(id string) Verdict {
 	return v
 }
 
+// whyMissing says why the snapshot lacks a group. It is empty if there is nothing to judge.
 func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
 	case l.MovingTo != "":
@@ -111,6 +112,9 @@ func (j Judge) whyMissing(l *inspect.Listed) string {
 	case !l.IsAtBroker && j.Snapshot.GroupsUnknown != nil:
 		return j.Snapshot.GroupsUnknown.Error()
 	case l.IsAtBroker && !j.Node.Watcher().IsCurrent(l.ID): // the broker lists a group for a while after its last offset has gone
+		if l.Members == 0 && j.Snapshot.WasCleared(l.ID) {
+			return ""
+		}
 		return "kcoord sees neither offsets nor members of it. If its offsets were deleted, kcoord groups restore brings them back"
 	}
 	return "kcoord has not computed its lag yet"
