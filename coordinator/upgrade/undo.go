@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -29,7 +27,7 @@ type stoppedLog interface {
 //
 // If hasOldTxns is true, deleted transactional ids have returned, and the log must be treated as a restored one. Undo is
 // not atomic, so current must be a copy.
-func Undo(current, checkpoint stoppedLog, shards map[storage.ShardID]metadataversion.Log) (hasOldTxns bool, err error) {
+func Undo(current, checkpoint stoppedLog, index storage.Index, shards map[storage.ShardID]metadataversion.Log) (hasOldTxns bool, err error) {
 	now, nowErr := readLedger(current)
 	before, err := readLedger(checkpoint)
 	if err := cmp.Or(err, nowErr); err != nil {
@@ -38,7 +36,7 @@ func Undo(current, checkpoint stoppedLog, shards map[storage.ShardID]metadataver
 	if now == nil || before == nil || now.Epoch < before.Epoch {
 		return false, ErrOtherLog
 	}
-	u := undo{current: current, checkpoint: checkpoint, now: now, before: before}
+	u := undo{current: current, checkpoint: checkpoint, index: index, now: now, before: before}
 	if err := u.findRewriters(); err != nil {
 		return false, err
 	}
@@ -57,13 +55,18 @@ func Undo(current, checkpoint stoppedLog, shards map[storage.ShardID]metadataver
 type undo struct {
 	current, checkpoint stoppedLog
 	now, before         *ledger
+	index               storage.Index
 
-	possible   []*metadataversion.Rewriter // for each target, because the ledger names only the latest downgrade
-	latest     *metadataversion.Rewriter   // of the latest downgrade after the checkpoint; may be nil
-	hasOldTxns bool
+	classicOnly *metadataversion.Rewriter   // for group.version 0
+	possible    []*metadataversion.Rewriter // for each target, because the ledger names only the latest downgrade
+	latest      *metadataversion.Rewriter   // of the latest downgrade after the checkpoint; may be nil
+	hasOldTxns  bool
 }
 
 func (u *undo) findRewriters() error {
+	classicOnly := metadataversion.TargetOf(metadataversion.Latest)
+	classicOnly.Levels[metadataversion.GroupVersion] = 0
+	u.classicOnly = metadataversion.NewRewriter(classicOnly)
 	r := cmp.Or(u.now.Rewrite, u.now.Last)
 	if r != nil && (u.before.Last == nil || !u.before.Last.Began.Equal(r.Began)) {
 		target, err := metadataversion.ParseTarget(r.Release)
@@ -129,14 +132,14 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 	}
 	unfinished := map[string]bool{} // consumer groups that an interrupted rewrite may have deleted in part
 	for at, r := range now.byOffset {
-		if group, is := consumerGroupOf(log, r.Key); is && at < before.end && u.isDeletingConsumerGroups() {
+		if group, is := u.consumerGroupOf(id, log, r.Key); is && at < before.end && u.isDeletingConsumerGroups() {
 			unfinished[group] = true
 		}
 	}
 	for key, oldAt := range before.committed {
 		old := before.byOffset[oldAt]
 		at, exists := now.committed[key]
-		group, isOfConsumerGroup := consumerGroupOf(log, old.Key)
+		group, isOfConsumerGroup := u.consumerGroupOf(id, log, old.Key)
 		isLost := false
 		switch {
 		case now.hasPending[key]: // a later record would hide the transaction's offset
@@ -163,14 +166,13 @@ func (u *undo) isDeletingConsumerGroups() bool {
 	return u.now.Rewrite != nil && u.now.Features[metadataversion.GroupVersion.String()] == 0
 }
 
-// consumerGroupOf returns the group of a key whose type only consumer groups use.
-func consumerGroupOf(log metadataversion.Log, key []byte) (group string, ok bool) {
-	t, err := groupmeta.TypeOfKey(key)
-	if log != metadataversion.GroupLog || err != nil || !strings.HasPrefix(t.KeyName(), "ConsumerGroup") {
+// consumerGroupOf returns the group of a key that a downgrade to group.version 0 deletes.
+func (u *undo) consumerGroupOf(id storage.ShardID, log metadataversion.Log, key []byte) (group string, ok bool) {
+	if u.classicOnly.Rewrite(nil, log, key, nil).Action != metadataversion.Delete {
 		return "", false
 	}
-	id, _, err := groupmeta.GroupOfKey(key)
-	return string(id), err == nil
+	entity, class := u.index(id, key)
+	return string(entity), class != storage.Orphan
 }
 
 // isRewritten reports whether a value is an old record in the format of an older version.

@@ -42,7 +42,7 @@ func forceOldFormats(t *testing.T, n *coordinator.Node, fs vfs.FS) *pebblelog.Ba
 func undoAll(current, checkpoint *pebblelog.Backend) error {
 	shards := map[storage.ShardID]metadataversion.Log{}
 	eachShard(func(log metadataversion.Log, id storage.ShardID) { shards[id] = log })
-	_, err := upgrade.Undo(current, checkpoint, shards)
+	_, err := upgrade.Undo(current, checkpoint, coordinator.Index, shards)
 	return err
 }
 

@@ -132,7 +132,7 @@ func (s *Staged) undoDowngrade(checkpoint *Staged) (hasOldTxns bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	return upgrade.Undo(current, old, shards)
+	return upgrade.Undo(current, old, coordinator.Index, shards)
 }
 
 func shardsWithNames(b *pebblelog.Backend) (map[storage.ShardID]metadataversion.Log, error) {
