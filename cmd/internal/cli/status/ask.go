@@ -109,7 +109,7 @@ func (a *answers) askForParts(ctx context.Context, api cli.API) {
 
 // survey repeats its call while kcoord computes the findings. If that takes too long, it returns the latest survey.
 func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGroupsResponse, error) {
-	req, began := &adminpb.SurveyGroupsRequest{Limit: 1}, time.Now()
+	req, began := &adminpb.SurveyGroupsRequest{Limit: 1, JoinAccidents: true}, time.Now()
 	latest, err := api.SurveyGroups(ctx, req)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,8 @@ func problemsOf(a *answers, now time.Time) []problem {
 	for _, p := range cli.CoordinatorProblems(a.quorum.resp, a.quarantined.resp, a.quarantinedTxns.resp, a.versions.resp) {
 		all = append(all, newProblem(p.Kind, p.Command, "%s", p.Text))
 	}
-	return slices.Concat(all, refusalProblems(a), txnIDProblems(a.txns.resp), longTransactions(a.open.resp, now), groupProblems(a.survey.resp))
+	return slices.Concat(all, refusalProblems(a), txnIDProblems(a.txns.resp), longTransactions(a.open.resp, now),
+		sharedAccidents(a.survey.resp), groupProblems(a.survey.resp))
 }
 
 func nodeProblems(node *adminpb.DescribeNodeResponse) (all []problem) {
@@ -120,6 +121,14 @@ func longTransactions(open *adminpb.ListOpenTransactionsResponse, now time.Time)
 		}
 		all = append(all, newProblem("long-transaction", command, "Transaction %s has been open for %s. Consumers with read_committed wait for it",
 			shortName(t.GetTransactionalId()), cli.FormatLagTime(new(age.Seconds()))))
+	}
+	return all
+}
+
+// sharedAccidents returns one problem for each command that has changed several groups.
+func sharedAccidents(survey *adminpb.SurveyGroupsResponse) (all []problem) {
+	for _, a := range survey.GetSharedAccidents() {
+		all = append(all, newProblem("shared-accident", a.GetCommand(), "%s", a.GetText()))
 	}
 	return all
 }

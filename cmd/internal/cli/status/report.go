@@ -65,7 +65,7 @@ type refusals struct {
 	OldClients *int `yaml:"old_clients"` // that this node refuses
 }
 
-// findings describes the findings of all groups. Attention has only those of the most urgent groups.
+// findings describes the findings of all groups, except shared accidents. Attention has only the most urgent ones.
 type findings struct {
 	Groups int   `yaml:"groups"`
 	AgeMs  int64 `yaml:"age_ms"`
