@@ -68,7 +68,7 @@ const namingCall = "pass the consumer's group metadata to sendOffsetsToTransacti
 func (c Cause) Advice(group string) string {
 	switch c {
 	case NoMember:
-		return fmt.Sprintf("Stop the application first, because it may have gone past the refused records. Then let it use subscribe() and not assign(), and %s. Or exempt the group: %s",
+		return fmt.Sprintf("Stop the application first, because it may have gone past the refused records. Then either let it use subscribe() and not assign(), and %s. Or exempt the group: %s",
 			namingCall, Exemption(group))
 	case NotRestarted:
 		return "Stop all instances of the application, and start them again, so that they read the refused records. " +

@@ -64,7 +64,7 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 		case !c.DryRun:
 			return m.move(ctx, rep, first, false, r)
 		case rep.Type == "":
-			r.send(rep, Planned, "the group was deleted, so the move deletes the broker's copy, unless a client has used it there"+rep.Detail)
+			r.send(rep, Planned, "the group was deleted or has never committed, so the move deletes the broker's copy, unless a client has used it there"+rep.Detail)
 		case rep.Members == 0:
 			r.send(rep, Planned, "no rebalance"+rep.Detail)
 		default:

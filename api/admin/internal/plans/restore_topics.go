@@ -30,7 +30,7 @@ func formatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToSt
 
 // fitToTopics compares the targets with the broker's topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
-	isJump := r.Reverses.Kind == history.Jump
+	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // the partitions of a refusal are known
 	partitions := slices.Collect(maps.Keys(r.Targets))
 	if isJump {
 		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))

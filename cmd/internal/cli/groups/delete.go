@@ -114,6 +114,9 @@ func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*admin
 		var resp *adminpb.DescribeGroupsResponse
 		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 			resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true})
+			if slices.ContainsFunc(resp.GetGroups(), isMissing) { // it may have refusals, which a deletion ends
+				resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true, Findings: true})
+			}
 			return err
 		})
 		if err != nil {
@@ -167,7 +170,7 @@ func checkDeletable(groups []*adminpb.DescribedGroup) error {
 			errs = append(errs, cli.Refuse(fmt.Errorf("group %q is a share group, which kcoord cannot restore: use kafka-share-groups", g.GetGroup())))
 		case len(g.GetMembers()) > 0:
 			errs = append(errs, cli.Refuse(errors.New(admin.InUse(g.GetGroup(), g.GetState(), g.GetMembers()))))
-		default:
+		case !hasOnlyRefusals(g):
 			errs = append(errs, groupError(g))
 		}
 	}

@@ -107,6 +107,14 @@ func idsOf(groups []*adminpb.ListedGroup) (ids []string) {
 	return ids
 }
 
+func isMissing(g *adminpb.DescribedGroup) bool {
+	return g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code)
+}
+
+func hasOnlyRefusals(g *adminpb.DescribedGroup) bool {
+	return isMissing(g) && len(g.GetFindings()) > 0
+}
+
 // groupError returns the error of a group that could not be described, or nil.
 func groupError(g *adminpb.DescribedGroup) error {
 	switch {
@@ -116,7 +124,7 @@ func groupError(g *adminpb.DescribedGroup) error {
 		return usererror.Mark(errors.New(admin.AtBroker(g.GetGroup(), false)))
 	case g.GetAtBroker():
 		return fmt.Errorf("the broker owns group %q, and %s", g.GetGroup(), g.GetError())
-	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) && len(g.GetFindings()) > 0:
+	case hasOnlyRefusals(g):
 		return usererror.Errorf("group %q has no offsets yet, because kcoord has refused its commits", g.GetGroup())
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return usererror.Errorf("there is no group %q", g.GetGroup())
@@ -212,6 +220,8 @@ func formatState(g *adminpb.DescribedGroup) string {
 	switch {
 	case g.GetAtBroker() && g.GetErrorCode() != 0:
 		return "at the broker"
+	case hasOnlyRefusals(g):
+		return "has only refused commits"
 	case g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code):
 		return "does not exist"
 	case g.GetErrorCode() == int32(kerr.CoordinatorLoadInProgress.Code):

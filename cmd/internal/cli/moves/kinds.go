@@ -20,7 +20,13 @@ func (Groups) list(ctx context.Context, api cli.API, pattern string) (names []st
 	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		names = append(names, g.GetGroup())
 	}
-	return append(names, resp.GetDeletedGroups()...), resp.GetBrokerUnknown(), err
+	if err != nil {
+		return nil, "", err
+	}
+	refused, err := cli.RefusedGroups(ctx, api)
+	names = slices.Concat(names, resp.GetDeletedGroups(), refused)
+	slices.Sort(names)
+	return slices.Compact(names), resp.GetBrokerUnknown(), err
 }
 
 func (g Groups) request(to string, names []string) *adminpb.MovesRequest {

@@ -158,12 +158,13 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		return nil, err
 	}
 	names, brokerUnknown, err := m.kind.list(ctx, api, selector.ListPattern())
+	_, areGroups := m.kind.(Groups)
 	switch {
 	case err != nil:
 		return nil, err
 	case brokerUnknown != "" && m.to == admin.OwnerKcoord:
 		return nil, fmt.Errorf("nothing was changed, because the broker's %ss cannot be listed: %s", m.kind.noun(), brokerUnknown)
-	case brokerUnknown != "" && m.kind == Groups{}:
+	case brokerUnknown != "" && areGroups:
 		cli.PrintWarnings([]string{"the broker may keep the copies of deleted groups, because its groups cannot be listed: " + brokerUnknown})
 	}
 	names, noMatch := selector.Select(m.kind.noun(), names)

@@ -137,7 +137,7 @@ func TestTake(t *testing.T) {
 
 func TestGiveBackWarnsIfTheBrokersListIsIncomplete(t *testing.T) {
 	s := server{groups: 1, brokerUnknown: "no answer"}
-	code, text := s.run(t.Context(), t, (&GiveBack{allGroups}).Run, "")
+	code, text := s.run(t.Context(), t, (&GiveBack{Flags: allGroups}).Run, "")
 	if code != 0 || !regexp.MustCompile(`^kcoord: warning: .*copies of deleted groups.*: no answer\n`).Match(text) {
 		t.Errorf("exit code %d, and this output:\n%s", code, text)
 	}

@@ -1,0 +1,22 @@
+package cli
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// RefusedGroups returns the groups whose commits the member check has refused. Other lists lack those that have no offsets yet.
+func RefusedGroups(ctx context.Context, api API) (ids []string, _ error) {
+	resp, err := Call(ctx, api.ListMemberChecks, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
+	if code := status.Code(err); code == codes.Unimplemented || code == codes.FailedPrecondition { // an older server, or a watch
+		return nil, nil
+	}
+	for _, c := range resp.GetChecks() {
+		ids = append(ids, c.GetGroup())
+	}
+	return ids, err
+}
