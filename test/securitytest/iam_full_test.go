@@ -24,7 +24,7 @@ aws_access_key_id=WRONG
 aws_secret_access_key=hunter2
 `), 0o600))
 	t.Setenv("AWS_REGION", "eu-west-1")
-	library, err := rig.JavaLibrary("software.amazon.msk", "aws-msk-iam-auth", "2.4.0")
+	library, err := rig.JavaLibraries("software.amazon.msk:aws-msk-iam-auth:2.4.0")
 	rig.Check(t, err)
 	b := newLoginBroker(t, "AWS_MSK_IAM", "IamServer required;")
 	classes := t.TempDir()

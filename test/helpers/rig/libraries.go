@@ -43,11 +43,18 @@ func JavaClient(version string, more ...string) (string, error) {
 	return filepath.Join(dir, "*"), err
 }
 
-// JavaLibrary returns a class path with an artifact from Maven and its dependencies.
-func JavaLibrary(group, artifact, version string) (string, error) {
-	dir, err := installOnce("java-"+artifact+"-"+version, func(dir string) error {
-		return fetchDependencies(dir, fmt.Appendf(nil, mavenDependency, group, artifact, version))
-	})
+// JavaLibraries returns a class path with artifacts from Maven and their dependencies. Each is given as
+// GROUP:ARTIFACT:VERSION.
+func JavaLibraries(artifacts ...string) (string, error) {
+	var names []string
+	var dependencies []byte
+	for _, artifact := range artifacts {
+		group, rest, _ := strings.Cut(artifact, ":")
+		name, version, _ := strings.Cut(rest, ":")
+		names = append(names, name+"-"+version)
+		dependencies = fmt.Appendf(dependencies, mavenDependency, group, name, version)
+	}
+	dir, err := installOnce("java-"+strings.Join(names, "+"), func(dir string) error { return fetchDependencies(dir, dependencies) })
 	return filepath.Join(dir, "*"), err
 }
 

@@ -1,0 +1,159 @@
+//go:build kafka && full
+
+package frameworks
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
+)
+
+const (
+	partitions = 3
+	logger     = "org.slf4j:slf4j-simple:2.0.17"
+	// springLog selects the logger of the JDK, because Spring's errors do not appear in the log of slf4j-simple.
+	springLog   = "-Dorg.apache.commons.logging.LogFactory=org.apache.commons.logging.impl.LogFactoryImpl"
+	positionLog = "-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.consumer.internals.SubscriptionState=info"
+)
+
+type framework struct {
+	name      string
+	attempts  int    // how often it tries a record before it goes on
+	failure   string // its log has this text once for each failed attempt
+	classPath func() (string, error)
+}
+
+var (
+	spring = framework{name: "Spring", attempts: 10, failure: "Transaction rolled back",
+		classPath: compileOnce("SpringCopy.java", logger, "org.springframework.kafka:spring-kafka:4.2.0")}
+	// Micronaut Kafka names the core's version 4.9.4, of which Maven does not find all parts.
+	micronaut = framework{name: "Micronaut", attempts: 1, failure: "Error processing record",
+		classPath: compileOnce("MicronautCopy.java", logger,
+			"io.micronaut:micronaut-inject-java:4.9.9", "io.micronaut:micronaut-inject:4.9.9", "io.micronaut:micronaut-messaging:4.9.9",
+			"io.micronaut:micronaut-json-core:4.9.9", "io.micronaut:micronaut-jackson-databind:4.9.9", "io.micronaut.kafka:micronaut-kafka:5.9.0")}
+
+	frameworks = []framework{spring, micronaut}
+)
+
+// compileOnce runs the compiler itself, because rig.Java would leave out Micronaut's annotation processors.
+func compileOnce(file string, artifacts ...string) func() (classPath string, err error) {
+	return sync.OnceValues(func() (string, error) {
+		jars, err := rig.JavaLibraries(artifacts...)
+		if err != nil {
+			return "", err
+		}
+		dir := rig.Shared().TempDir()
+		out, err := rig.Java(rig.Shared().Context(), jars, "com.sun.tools.javac.Main", "-proc:full", "-d", dir, "testdata/"+file).CombinedOutput()
+		if err != nil {
+			return "", fmt.Errorf("compiling %s: %w: %s", file, err, out)
+		}
+		return jars + string(filepath.ListSeparator) + dir, nil
+	})
+}
+
+// application copies one topic to another.
+type application struct {
+	framework
+	t       *testing.T
+	group   string
+	address rig.Address
+	client  *kgo.Client // writes the input and reads the output, directly at the broker
+	process *rig.Process
+
+	written, copied []string
+	failures        int // the failed attempts in the log after the latest feed
+}
+
+func newApplication(t *testing.T, f framework, broker *rig.Broker, address rig.Address) *application {
+	t.Helper()
+	a := &application{framework: f, t: t, group: strings.ReplaceAll(t.Name(), "/", "."), address: address}
+	broker.CreateTopic(a.group+"-in", partitions, 1)
+	broker.CreateTopic(a.group+"-out", 1, 1)
+	a.client = broker.Direct.Franz(t, kgo.ConsumeTopics(a.group+"-out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	return a
+}
+
+func (a *application) start() {
+	a.t.Helper()
+	classPath, err := a.classPath()
+	rig.Check(a.t, err)
+	cmd := rig.Java(a.t.Context(), classPath, springLog, positionLog,
+		"-Dgroup="+a.group, "-Dkafka.bootstrap.servers="+string(a.address), "copy."+a.name+"Copy")
+	a.process, a.failures = rig.Background(a.t, a.name, cmd), 0
+}
+
+// startAsNewGroup waits until the consumer stands at the end of the empty input, by the default of auto.offset.reset.
+func (a *application) startAsNewGroup() {
+	a.t.Helper()
+	a.start()
+	rig.Await(a.t, "the consumer's first positions", func() bool { return strings.Count(a.process.Log(), "Resetting offset") >= partitions })
+}
+
+func (a *application) stop() {
+	a.t.Helper()
+	rig.Check(a.t, a.process.Signal(syscall.SIGTERM))
+	rig.Await(a.t, "the application to stop", func() bool { return !a.process.Runs() })
+}
+
+// write adds records to the partitions of the input in turn.
+func (a *application) write(count int) {
+	a.t.Helper()
+	var records []*kgo.Record
+	for i := range int32(count) {
+		value := fmt.Sprintf("%03d", len(a.written))
+		a.written = append(a.written, value)
+		records = append(records, &kgo.Record{Topic: a.group + "-in", Partition: i % partitions, Value: []byte(value)})
+	}
+	rig.Check(a.t, a.client.ProduceSync(a.t.Context(), records...).FirstErr())
+}
+
+// output returns the committed records that have arrived so far.
+func (a *application) output() []string {
+	for _, record := range a.client.PollFetches(nil).Records() { //nolint:staticcheck // without a context, franz-go does not wait
+		a.copied = append(a.copied, strings.Trim(string(record.Value), `"`)) // Micronaut writes JSON
+	}
+	return slices.Sorted(slices.Values(a.copied))
+}
+
+// feed writes more records, and waits until the application has copied them or has given up on them.
+func (a *application) feed() (isCopied bool) {
+	a.t.Helper()
+	a.write(partitions)
+	latest := a.written[len(a.written)-partitions:]
+	rig.Await(a.t, "the application to copy the records, or to give up", func() bool {
+		if !a.process.Runs() {
+			a.t.Fatal("the application has ended")
+		}
+		output := a.output()
+		isCopied = slices.Equal(output[max(0, len(output)-partitions):], latest)
+		return isCopied || a.countFailures() >= a.failures+partitions*a.attempts
+	})
+	a.failures = a.countFailures()
+	return isCopied
+}
+
+func (a *application) countFailures() int { return strings.Count(a.process.Log(), a.failure) }
+
+// expectRefusals writes more records, and waits until the application has gone past them.
+func (a *application) expectRefusals() {
+	a.t.Helper()
+	if a.feed() {
+		a.t.Fatalf("the commits were accepted: the output is %v", a.output())
+	}
+}
+
+// expectExactCopy writes more records. Once they are copied, no earlier record can still follow.
+func (a *application) expectExactCopy() {
+	a.t.Helper()
+	if !a.feed() || !slices.Equal(a.output(), a.written) {
+		a.t.Fatalf("the output is %v, and the input is %v", a.output(), a.written)
+	}
+}
