@@ -107,7 +107,7 @@ func checkData(t *testing.T, file string, isQuorum bool) {
 	}
 	rig.MustRun(t, "downgrade", "restore", checkpoints[0], "--yes")
 	s.Kcoord.Start()
-	s.expectOffset("solo", 7)
+	s.expectOffset("solo", 8) // committed after the checkpoint
 }
 
 func (s *recording) expectOffset(group string, want int64) {
