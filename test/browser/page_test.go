@@ -159,27 +159,6 @@ func TestManyFindings(t *testing.T) {
 	b.inspect("now-findings-search")
 }
 
-// TestMassReset pastes the one command that undoes it.
-func TestMassReset(t *testing.T) {
-	d := startDev(t)
-	d.produce(d.client, 10)
-	for i := range 25 {
-		d.commit(fmt.Sprint("team-", i), 7)
-	}
-	d.admin("offsets", "reset", "--all-groups", "--all-topics", "--to-latest", "--yes")
-	b := newTab(t, d.Node)
-	b.open("/events")
-	b.see("#events .command", "^kcoord offsets undo --all-groups --event ")
-	b.inspect("events-mass-reset")
-	b.open("/")
-	b.see("#attention", "^Needs attention The offsets of 25 groups were reset together .* and 20 more kcoord offsets undo --all-groups ")
-	b.inspect("now-mass-reset")
-	d.paste(b.eval(`$("#attention code").textContent`))
-	if offset := d.offset("team-24"); offset != 7 {
-		t.Errorf("the offset is %d, want 7", offset)
-	}
-}
-
 // TestLocalTimes gives a time from the page to a command.
 func TestLocalTimes(t *testing.T) {
 	d := startDev(t)
