@@ -46,6 +46,10 @@ func pendingOffset(ts *testscript.TestScript, isRefused bool, args []string) {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group, req.Generation = id, producer, epoch, group, -1
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}
+	if len(args) > 3 {
+		_, err := fmt.Sscan(args[3], &req.Topics[0].Partitions[0].Offset)
+		ts.Check(err)
+	}
 	resp, err := req.RequestWith(ctx, c)
 	ts.Check(err)
 	if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); (err != nil) != isRefused {

@@ -49,7 +49,7 @@ func (f *Facts) explainRefusals() (text, command string) {
 	}
 	text += r.Cause.Advice(f.Group) + "."
 	if r.HasNoOffset {
-		text += fmt.Sprintf(" The group has no offset for %s. If it uses auto.offset.reset=latest, set its offsets before the next start.", r.Partition)
+		text += fmt.Sprintf(" The group has no offset for %s. If it uses auto.offset.reset=latest, set its offsets before the next start, with kcoord offsets reset.", r.Partition)
 	}
 	return text, shell.Command("kcoord groups history %s", f.Group)
 }
