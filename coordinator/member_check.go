@@ -89,11 +89,11 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 		e = e.Int("unlogged", w.Unlogged)
 	}
 	const commit = "a transactional offset commit without a group member "
-	switch w.Cause {
+	switch w.Refusals.Cause {
 	case membercheck.NoMember:
-		e.Msg(commit + "was denied (transaction.offset.commit.legacy). " + w.Cause.Advice(w.Group))
+		e.Msg(commit + "was denied (transaction.offset.commit.legacy). " + w.Refusals.Advice(w.Group))
 	case membercheck.NotRestarted:
-		e.Msg(commit + "was denied although its group is exempt, because it could skip records. " + w.Cause.Advice(w.Group))
+		e.Msg(commit + "was denied although its group is exempt, because it could skip records. " + w.Refusals.Advice(w.Group))
 	default:
 		e.Msg(commit + "was accepted with this warning (transaction.offset.commit.legacy): it may come from an instance that has lost its partitions")
 	}

@@ -22,13 +22,14 @@ type refusedApp struct {
 	*harness
 	member    string
 	epoch     int16
+	producer  int64
 	positions [2]int64
 }
 
 func (a *refusedApp) send(partition int32, member string, generation int32) {
 	a.positions[partition]++
 	done := ask[group.TxnCommitted](a.t, a.node, group.TxnCommit{HasMember: true, By: history.Actor{ClientID: "pay"}, TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
-		Version: 3, TransactionalID: "pay-1", ProducerID: 7, ProducerEpoch: a.epoch, Group: "g", MemberID: member, Generation: generation,
+		Version: 3, TransactionalID: "pay-1", ProducerID: a.producer, ProducerEpoch: a.epoch, Group: "g", MemberID: member, Generation: generation,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, Offset: a.positions[partition]}},
 		}},
@@ -55,6 +56,10 @@ func (a *refusedApp) run(steps string) {
 		"stale":    func() { a.send(0, a.member, 0) },
 		"named":    func() { a.send(0, a.member, 1) },
 		"plain":    func() { a.commit("g", 0, a.positions[0]) },
+		"leave":    func() { a.leave("g", a.member) },
+		"repeat":   func() { a.positions[0]-- },
+		"half":     func() { a.commit("g", 0, 10) },
+		"broker":   func() { a.producer = -1 },
 		"20s":      func() { a.wait(20 * time.Second) },
 		"20m":      func() { a.wait(20 * time.Minute) },
 		"3h":       func() { <-time.After(3 * time.Hour) },
@@ -68,6 +73,7 @@ func (a *refusedApp) run(steps string) {
 			a.node.Configure(group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy})
 		},
 	}
+	a.producer = 7
 	actions["rewind"]()
 	a.wait(20 * time.Second)
 	for step := range strings.FieldsSeq(steps) {
@@ -94,8 +100,17 @@ func TestFindingsAboutRefusals(t *testing.T) {
 		"offsets" + refused + "exempt producer nameless":       {"commits-refused", "is now exempt"},
 		"offsets" + refused + "exempt rewind nameless":         {""},
 		"offsets" + refused + "exempt producer fetch nameless": {"went-past-refused", "up to 4 records", "kcoord offsets undo g"},
-		"offsets" + refused + "plain":                          {"went-past-refused", "up to 3 records", "kcoord offsets undo g"},
+		"offsets" + refused + "plain":                          {"went-past-refused", "outside a transaction", "up to 3 records", "kcoord offsets undo g"},
 		refused + "exempt producer fetch nameless":             {"went-past-refused", "auto.offset.reset", "kcoord offsets history g"},
+
+		"nameless 20s":                       {"commits-refused"},
+		"join nameless named":                {""},
+		"nameless join producer fetch named": {"went-past-refused", "no offset in 1 partition"},
+		"join nameless leave exempt producer fetch repeat nameless":         {"went-past-refused", "no offset in 1 partition"},
+		"half nameless other exempt producer fetch nameless other":          {"went-past-refused", "up to 2 records", "no offset in 1 partition"},
+		"offsets other" + refused + "exempt producer fetch rewind nameless": {""},
+		"half other nameless exempt producer fetch rewind nameless 20m":     {"commits-refused", "commits again", "orders-1"},
+		"offsets broker" + refused + "exempt producer fetch nameless":       {"commits-refused", "give-back --force"},
 	} {
 		withFakeTime(t, func(w *harness, s *lagService) {
 			(&refusedApp{harness: w}).run(steps)

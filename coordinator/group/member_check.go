@@ -66,7 +66,7 @@ func (m *Machine) checkedOffsets(e *entry, r TxnCommit) (all []membercheck.Offse
 
 func (m *Machine) checkedCommit(e *entry, r TxnCommit, legacy LegacyCommit) *membercheck.Commit {
 	c := &membercheck.Commit{
-		Offsets: m.checkedOffsets(e, r), Members: e.memberFingerprints(), IsTransactional: true, HasMember: legacy == LegacyNot, Epoch: r.ProducerEpoch,
+		At: m.now, Offsets: m.checkedOffsets(e, r), Members: e.memberFingerprints(), IsTransactional: true, HasMember: legacy == LegacyNot, Epoch: r.ProducerEpoch,
 		Producer: membercheck.Producer{Name: membercheck.FingerprintOf(r.TransactionalID), ID: r.ProducerID, NextEpoch: r.ProducerEpoch},
 	}
 	if isVersion2 := r.Version >= 5; isVersion2 {
@@ -85,7 +85,9 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 	switch {
 	case legacy != LegacyNot:
 		m.checked.NoteWithoutMember(e.id, r.client(), m.now, false)
-		m.warnOfLegacy(r, legacy, out)
+		if legacy == LegacyWarned {
+			m.warnOfLegacy(r, membercheck.Refusals{}, out)
+		}
 	case code == none:
 		m.checked.NoteMember(e.id, r.TransactionalID)
 	default:
@@ -98,9 +100,13 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 	refused, c := e.readRefused(), m.checkedCommit(e, r, legacy)
 	switch {
 	case code != none:
-		refused.Refuse(c, r.client(), m.now)
+		refused.Refuse(c, r.client())
+		refusals := refused.Refusals()
+		refusals.Cause = m.causeOf(e.id, legacy)
+		m.warnOfLegacy(r, refusals, out)
 	case r.ProducerID < 0 && refused.HasRestarted(c): // the broker's transaction needs a give-back, which the other partitions would prevent
 		refused = &membercheck.Record{}
+	case r.ProducerID < 0 && !c.HasMember: // nothing is stored, and the operator must force the give-back
 	default:
 		refused.Accept(c)
 	}
@@ -117,12 +123,9 @@ func (m *Machine) noteStale(e *entry, r TxnCommit, code int16) {
 	}
 }
 
-func (m *Machine) warnOfLegacy(r TxnCommit, legacy LegacyCommit, out *output) {
-	if legacy == LegacyAllowed {
-		return
-	}
+func (m *Machine) warnOfLegacy(r TxnCommit, refusals membercheck.Refusals, out *output) {
 	if unlogged, isDue := m.checked.MayWarn(r.Group, m.now); isDue {
-		out.Effect(membercheck.Warning{Group: r.Group, By: r.client(), Version: r.Version, Cause: m.causeOf(r.Group, legacy), Unlogged: unlogged})
+		out.Effect(membercheck.Warning{Group: r.Group, By: r.client(), Version: r.Version, Refusals: refusals, Unlogged: unlogged})
 	}
 }
 

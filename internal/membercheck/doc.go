@@ -9,8 +9,9 @@
 //
 //	the commit                                                          verdict
 //	has only the next record                                            accepted
-//	has gone back to the first refused offset, or further               accepted
+//	has gone back to the first refused offset, or before it             accepted
 //	seems restarted, and all members of the refusal have left           accepted
+//	names a member                                                      accepted
 //	is outside a transaction                                            accepted in doubt
 //	comes from a refused producer that has not started again            refused
 //	goes on after refused offsets, and follows no OffsetFetch           refused
@@ -23,9 +24,12 @@
 //
 // A commit that names a current member is never refused here, or one zombie could stop a healthy group.
 //
+// Without a committed offset, even a restarted application may begin at the end of the log. So its first commit is in doubt if it
+// reaches the highest refused offset.
+//
 // # Stored form
 //
-// A Record is a private record of its group, in JSON. It keeps the name with kcoord, even if the group does not exist yet.
+// A Record is a private record of its group, in JSON (see codec.go). It keeps the name with kcoord, even if the group does not exist yet.
 // Earlier releases ignore it. It ends when all its partitions are committed, or when the group is deleted or given back. Without a
 // group, it expires after offsets.retention.minutes.
 package membercheck

@@ -1,11 +1,9 @@
 package membercheck
 
 import (
-	"encoding/json"
 	"hash/fnv"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
 )
@@ -22,9 +20,12 @@ type Record struct {
 	Count  int64            `json:"count"` // of all refusals
 
 	// These fields describe the latest refusal.
-	At      int64         `json:"at"` // in Unix milliseconds
-	By      Client        `json:"by"`
-	Members []Fingerprint `json:"members,omitempty"` // of the group
+	At            int64         `json:"at"` // in Unix milliseconds
+	By            Client        `json:"by"`
+	Members       []Fingerprint `json:"members,omitempty"` // of the group
+	IsTxnAtBroker bool          `json:"txnAtBroker,omitempty"`
+	// Resumed is the time of the first transactional commit that was accepted since, from a new producer. 0 means none.
+	Resumed int64 `json:"resumed,omitempty"`
 
 	// Producers have been refused, and have not started again since.
 	Producers []Producer `json:"producers,omitempty"`
@@ -32,24 +33,24 @@ type Record struct {
 
 // Topic has the refused offsets of a topic.
 type Topic struct {
-	ID         [16]byte             `json:"id"`
-	Partitions map[int32]*Partition `json:"partitions"`
+	ID         [16]byte   `json:"id"`
+	Partitions partitions `json:"partitions"`
 }
 
 // Partition has the refused offsets of a partition.
 type Partition struct {
 	// Accepted is the committed offset at the latest refusal, or -1.
-	Accepted int64 `json:"accepted"`
-	Lowest   int64 `json:"lowest"`
-	Highest  int64 `json:"highest"`
-	Latest   int64 `json:"latest"`
+	Accepted int64
+	Lowest   int64
+	Highest  int64
+	Latest   int64
 	// First and Since are Record.Count and Record.At of the partition's first refusal.
-	First int64 `json:"first"`
-	Since int64 `json:"since"`
+	First int64
+	Since int64
 	// WasFetched means that a client has read the committed offset since the partition's latest refusal.
-	WasFetched bool `json:"fetched,omitempty"`
+	WasFetched bool
 	// IsInDoubt means that a pending offset was accepted in doubt. Its marker has not committed it yet.
-	IsInDoubt bool `json:"doubt,omitempty"`
+	IsInDoubt bool
 }
 
 // Producer is a transactional producer.
@@ -68,24 +69,6 @@ func FingerprintOf(id string) Fingerprint {
 	h := fnv.New64a()
 	h.Write([]byte(id))
 	return Fingerprint(h.Sum64())
-}
-
-// Decode is the reverse of Encode. A missing or unreadable value has no offsets.
-func Decode(value []byte) *Record {
-	r := new(Record)
-	if json.Unmarshal(value, r) != nil || r.Topics == nil {
-		return &Record{Topics: map[string]Topic{}}
-	}
-	return r
-}
-
-// Encode returns the stored form, or nil if no offset is left.
-func (r *Record) Encode() []byte {
-	if len(r.Topics) == 0 {
-		return nil
-	}
-	value, _ := json.Marshal(r) // cannot fail for these types
-	return value
 }
 
 // All visits the partitions in order. The visitor may change or forget its partition.
@@ -118,16 +101,17 @@ func (r *Record) Forget(tp entity.TopicPartition) {
 func (p *Partition) HasRecords() bool { return p.Highest > max(p.Accepted, 0) }
 
 // Refuse adds the offsets of a refused commit.
-func (r *Record) Refuse(c *Commit, by Client, now time.Time) {
+func (r *Record) Refuse(c *Commit, by Client) {
 	r.Count++
-	r.At, r.By, r.Members = now.UnixMilli(), by.clone(), c.Members
+	r.At, r.By, r.Members = c.At.UnixMilli(), by.clone(), c.Members
+	r.IsTxnAtBroker, r.Resumed = c.Producer.ID < 0, 0
 	r.setProducer(c.Producer)
 	for _, o := range c.Offsets {
 		p := r.current(o)
 		if p == nil {
 			p = &Partition{First: r.Count, Since: r.At, Accepted: o.Accepted}
 			if t, has := r.Topics[o.Topic]; !has || isOtherTopic(t.ID, o.TopicID) {
-				r.Topics[o.Topic] = Topic{ID: o.TopicID, Partitions: map[int32]*Partition{}}
+				r.Topics[o.Topic] = Topic{ID: o.TopicID, Partitions: partitions{}}
 			}
 			r.Topics[o.Topic].Partitions[o.Number] = p
 		}
@@ -159,7 +143,7 @@ func (r *Record) setProducer(p Producer) {
 	r.Producers = append(r.Producers[max(len(r.Producers)+1-maxProducers, 0):], p)
 }
 
-// Reset notes that an operator has chosen an offset. That replaces the signs of a restart, so that an application can go on
+// Reset notes that an operator has chosen an offset. The application then counts as restarted, so that it can go on
 // even if it never fetches offsets. Its next commit may still be in doubt.
 func (r *Record) Reset(tp entity.TopicPartition, offset int64) {
 	p := r.Find(tp)

@@ -29,62 +29,89 @@ const (
 	NoMember Cause = iota + 1
 	// NotRestarted means that the group is exempt now, but nobody has read its refused records again.
 	NotRestarted
+	// NotReread means that the group commits again, except in refused partitions without an offset.
+	NotReread
 	// StaleMember is a refusal that Kafka has too.
 	StaleMember
 )
 
 // Refusals describes the refused commits of a group since the last accepted one. It is zero if there are none.
 type Refusals struct {
-	Cause       Cause
-	Since, Last time.Time
-	Count       int64
-	By          Client // of the last one
-	Code        int16  // only for StaleMember
+	Cause         Cause
+	Since, Last   time.Time
+	Count         int64
+	By            Client // of the last one
+	Code          int16  // only for StaleMember
+	IsTxnAtBroker bool
 
 	// HasNoOffset means that a refused partition has no committed offset. Partition is then one of those.
 	HasNoOffset bool
 	Partition   entity.TopicPartition
 }
 
-func (r *Record) refusals() (all Refusals) {
+// Refusals returns the refusals that need attention. It leaves out the partitions that a restarted application is about to read.
+func (r *Record) Refusals() (all Refusals) {
+	cause := NotReread
 	for tp, p := range r.All {
-		if p.IsInDoubt && p.WasFetched { // its commits are accepted
+		hasNoOffset := p.Accepted < 0 && p.HasRecords()
+		if r.Resumed == 0 || !p.WasFetched {
+			cause = NoMember
+		} else if !hasNoOffset || p.IsInDoubt {
 			continue
 		}
 		if count := r.Count - p.First + 1; count > all.Count {
-			all.Cause, all.By, all.Count = NoMember, r.By, count
-			all.Since, all.Last = time.UnixMilli(p.Since), time.UnixMilli(r.At)
+			all.Count, all.Since = count, time.UnixMilli(p.Since)
 		}
-		if p.Accepted < 0 && p.HasRecords() && !all.HasNoOffset {
+		if hasNoOffset && !all.HasNoOffset {
 			all.HasNoOffset, all.Partition = true, tp
 		}
+	}
+	if all.Count == 0 {
+		return all
+	}
+	all.Cause, all.By, all.Last, all.IsTxnAtBroker = cause, r.By, time.UnixMilli(r.At), r.IsTxnAtBroker
+	if cause == NotReread {
+		all.Since = time.UnixMilli(r.Resumed)
 	}
 	return all
 }
 
-const namingCall = "pass the consumer's group metadata to sendOffsetsToTransaction (sarama: AddOffsetsToTxnWithGroupMetadata)"
+// remedies returns the two ways in which a group's commits can pass the check.
+func remedies(group string) string {
+	return "To name the member, pass the consumer's group metadata to sendOffsetsToTransaction (sarama: AddOffsetsToTxnWithGroupMetadata). " +
+		"That does not work with assign(), or in some libraries. To exempt the group, " + Exemption(group) + "."
+}
 
-// Advice returns the sentences that say how to end a group's refusals.
-func (c Cause) Advice(group string) string {
-	switch c {
-	case NoMember:
-		return fmt.Sprintf("Stop the application first, because it may have gone past the refused records. Then either let it use subscribe() and not assign(), and %s. Or exempt the group: %s",
-			namingCall, Exemption(group))
+// Advice returns the sentences that say how to end the refusals.
+func (r *Refusals) Advice(group string) (text string) {
+	switch r.Cause {
+	case StaleMember:
+		return "Kafka refuses such commits too, so no exemption helps. Stop that instance. " +
+			"If it is the only one, let it get the consumer's group metadata again for each sendOffsetsToTransaction."
+	case NotReread:
+		return "With auto.offset.reset=latest it has skipped them: stop the application, and set that offset with kcoord offsets reset."
 	case NotRestarted:
-		return "Stop all instances of the application, and start them again, so that they read the refused records. " +
-			"If it never fetches the group's offsets, set them with kcoord offsets reset while it is stopped"
+		text = "Stop all instances of the application, and start them again, so that they read the refused records. " +
+			"If it never fetches the group's offsets, set them with kcoord offsets reset while it is stopped."
+	default:
+		text = "Stop the application first, because it may have gone past the refused records. Then choose a remedy. " + remedies(group)
 	}
-	return "Kafka refuses such commits too, so no exemption helps. Stop that instance. " +
-		"If it is the only one, let it get the consumer's group metadata again for each sendOffsetsToTransaction"
+	if r.HasNoOffset {
+		text += fmt.Sprintf(" The group has no offset for %s. If it uses auto.offset.reset=latest, set its offsets before the next start, with kcoord offsets reset.", r.Partition)
+	}
+	if r.IsTxnAtBroker {
+		text += " The broker owns the transactional id, so also move the group there before the next start, with kcoord groups give-back --force."
+	}
+	return text
 }
 
 // Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".
 type Warning struct {
 	Group    string
 	By       Client
-	Version  int16 // of the request
-	Cause    Cause // zero if it was accepted
-	Unlogged int   // the commits since the group's previous warning
+	Version  int16    // of the request
+	Refusals Refusals // zero if it was accepted
+	Unlogged int      // the commits since the group's previous warning
 }
 
 // Doubt is an effect of the machine: a commit may have skipped refused records.

@@ -2,7 +2,6 @@ package membercheck
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -30,24 +29,21 @@ type Group struct {
 	IsAtBroker bool
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
-	// Denied counts the refusals of commits without a member. It is 0 if the latest such commit was accepted.
+	// Denied counts the refusals of commits without a member. It is 0 once the application has gone on after a restart.
 	Denied int64
 }
 
 // NextStep says what to do about the group's commits without a member. It returns "" if they need nothing.
 func (g Group) NextStep() string {
-	remedies := fmt.Sprintf("let the application use subscribe() and not assign(), and %s. Or exempt the group: %s.", namingCall, Exemption(g.ID))
 	switch {
-	case g.Denied > 0 && g.IsExempt:
-		return NotRestarted.Advice(g.ID) + "."
 	case g.Denied > 0:
-		return NoMember.Advice(g.ID) + "."
+		return g.Refusals.Advice(g.ID)
 	case g.IsExempt:
 		return ""
 	case g.IsAtBroker:
-		return "Before you take the group, " + remedies
+		return "Before you take the group, choose a remedy. " + remedies(g.ID)
 	}
-	return "If that client still runs, stop it first. Then " + remedies
+	return "If that client still runs, stop it first. Then choose a remedy. " + remedies(g.ID)
 }
 
 // Report has the groups of some tables.
@@ -122,7 +118,7 @@ func (t *Table) NoteRecord(id string, value []byte) {
 		return
 	}
 	r := t.row(id)
-	r.Refusals = Decode(value).refusals()
+	r.Refusals = Decode(value).Refusals()
 	if r.Seen.IsZero() {
 		r.By, r.Seen = r.Refusals.By, r.Refusals.Last
 	}
@@ -182,10 +178,10 @@ func (t *Table) AddTo(report *Report, isExempt func(id string) bool) {
 	for _, r := range t.rows {
 		g := r.Group
 		g.IsExempt = isExempt(g.ID)
-		if !g.IsAtBroker && g.Seen.UnixMilli() <= g.Refusals.Last.UnixMilli() {
+		if !g.IsAtBroker && g.Refusals.Cause == NoMember {
 			g.Denied = g.Refusals.Count
 		}
-		if r.stale.Last.After(g.Refusals.Last) {
+		if g.Denied == 0 && r.stale.Cause != 0 {
 			g.Refusals = r.stale
 		} else if g.IsExempt && g.Refusals.Cause == NoMember {
 			g.Refusals.Cause = NotRestarted

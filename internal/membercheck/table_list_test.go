@@ -17,13 +17,13 @@ func TestListAfterARefusal(t *testing.T) {
 	}{
 		"nothing":            {then: func(*Table) {}, denied: 1},
 		"a stale member":     {then: func(t *Table) { t.NoteStale("g", by, later, 22, partition) }, denied: 1},
-		"an accepted commit": {then: func(t *Table) { t.NoteWithoutMember("g", by, later, false) }},
+		"an accepted commit": {then: func(t *Table) { t.NoteWithoutMember("g", by, later, false); t.NoteRecord("g", nil) }},
 		"a give-back":        {then: func(t *Table) { t.NoteMove("g", true) }, isAtBroker: true},
 		"a cure":             {then: func(t *Table) { t.NoteMember("g", "copier"); t.NoteRecord("g", nil) }, isGone: true},
 	} {
 		var table Table
 		record := Decode(nil)
-		record.Refuse(&Commit{Offsets: []Offset{{TopicPartition: partition, Offset: 5}}}, by, at)
+		record.Refuse(&Commit{At: at, Offsets: []Offset{{TopicPartition: partition, Offset: 5}}}, by)
 		table.NoteWithoutMember("g", by, at, false)
 		table.NoteRecord("g", record.Encode())
 		c.then(&table)

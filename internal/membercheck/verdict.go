@@ -2,12 +2,14 @@ package membercheck
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
 // Commit is a commit to a group that has or gets a Record.
 type Commit struct {
+	At      time.Time
 	Offsets []Offset
 	Members []Fingerprint // of the group now
 
@@ -37,19 +39,22 @@ const (
 // judge returns the verdict for each offset. The package comment has the rules.
 func (r *Record) judge(c *Commit) []verdict {
 	isNext, haveMembersLeft, isSameProducer := c.isOfNextRecord(), r.haveMembersLeft(c.Members), r.isSameProducer(c)
+	isSameMember := len(r.Members) > 0 && !haveMembersLeft
 	verdicts := make([]verdict, len(c.Offsets))
 	for i, o := range c.Offsets {
 		p := r.current(o)
-		if p == nil || !p.HasRecords() || min(p.Highest, o.Offset) <= o.Accepted || c.HasMember {
+		if p == nil || !p.HasRecords() || min(p.Highest, o.Offset) <= o.Accepted {
 			continue
 		}
 		isAtStart, hasGoneBack := o.Offset <= max(p.Lowest, o.Accepted+1), o.Offset < p.Latest
-		mayBeAtEnd := o.Accepted < 0 && o.Offset > p.Highest // because of auto.offset.reset
+		mayBeAtEnd := o.Accepted < 0 && o.Offset >= p.Highest // because of auto.offset.reset
 		seemsRestarted := p.WasFetched && !isSameProducer
 		switch {
 		case isNext, isAtStart && hasGoneBack, seemsRestarted && haveMembersLeft && !mayBeAtEnd:
 			verdicts[i] = skipsNothing
-		case !c.IsTransactional:
+		case c.HasMember && (isSameMember || !mayBeAtEnd):
+			verdicts[i] = skipsNothing
+		case c.HasMember, !c.IsTransactional:
 			verdicts[i] = maySkip
 		case isSameProducer, !p.WasFetched && !hasGoneBack && !isAtStart:
 			verdicts[i] = skips
@@ -93,6 +98,8 @@ func (r *Record) Accept(c *Commit) {
 	}
 	if r.isSameProducer(c) {
 		r.setProducer(c.Producer)
+	} else if c.IsTransactional && r.Resumed == 0 {
+		r.Resumed = c.At.UnixMilli()
 	}
 	for tp, p := range r.All {
 		if !p.HasRecords() {

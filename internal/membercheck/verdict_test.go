@@ -2,7 +2,6 @@ package membercheck
 
 import (
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -68,7 +67,7 @@ func (a *application) process(t *rapid.T) (isAccepted, isInDoubt bool) {
 	c, r := a.nextCommit(partition, rapid.Int64Range(1, 4).Draw(t, "records")), Decode(a.stored)
 	defer func() { a.stored = r.Encode() }()
 	if !a.isExempt || r.Skips(c) {
-		r.Refuse(c, Client{}, time.Time{})
+		r.Refuse(c, Client{})
 		a.hasSkipped[partition] = a.hasSkipped[partition] || a.polled[partition] > a.committed[partition]
 		return false, false
 	}
@@ -111,10 +110,21 @@ func TestNoRecordIsSkippedSilently(t *testing.T) {
 }
 
 func TestStoredRecordOpens(t *testing.T) {
-	const stored = `{"topics":{"t":{"id":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1],"partitions":{"3":{"accepted":10,"lowest":11,"highest":30,"latest":12,` +
-		`"first":1,"since":5,"fetched":true,"doubt":true}}}},"count":2,"at":6,"by":{"id":"c","host":"h","txn":"x"},"members":[12638187200555641996],` +
-		`"producers":[{"name":2,"id":7,"epoch":1}]}`
-	if r := Decode([]byte(stored)); string(r.Encode()) != stored || r.Members[0] != FingerprintOf("a") {
+	const stored = `{"topics":{"t":{"id":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1],"partitions":"BgYUAiYjAgo="}},"count":2,"at":6,` +
+		`"by":{"id":"c","host":"h","txn":"x"},"members":[12638187200555641996],"txnAtBroker":true,"resumed":9,"producers":[{"name":2,"id":7,"epoch":1}]}`
+	want := Partition{Accepted: 10, Lowest: 11, Highest: 30, Latest: 12, First: 1, Since: 5, WasFetched: true, IsInDoubt: true}
+	if r := Decode([]byte(stored)); string(r.Encode()) != stored || r.Members[0] != FingerprintOf("a") || *r.Find(entity.PartitionOf("t", 3)) != want {
 		t.Errorf("got %s", r.Encode())
+	}
+}
+
+func BenchmarkRecordOf10000Partitions(b *testing.B) {
+	r, c := Decode(nil), &Commit{}
+	for p := range int32(10_000) {
+		c.Offsets = append(c.Offsets, Offset{TopicPartition: entity.PartitionOf("t", p), Offset: 1_000_100, Accepted: 1_000_000})
+	}
+	r.Refuse(c, Client{})
+	for stored := r.Encode(); b.Loop(); {
+		Decode(stored).Encode()
 	}
 }

@@ -141,7 +141,7 @@ type MemberCheck struct {
 	ClientHost      string `protobuf:"bytes,5,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
 	TransactionalId string `protobuf:"bytes,6,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	LastSeenMs      int64  `protobuf:"varint,7,opt,name=last_seen_ms,json=lastSeenMs,proto3" json:"last_seen_ms,omitempty"`
-	// The number of refused commits. 0: the latest one was accepted, or its partitions have been committed since.
+	// The number of refused commits. 0: there were none, or the application has gone on after a restart.
 	Refusals int64 `protobuf:"varint,8,opt,name=refusals,proto3" json:"refusals,omitempty"`
 	// What to do, in whole sentences. Empty: nothing.
 	NextStep      string `protobuf:"bytes,9,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`

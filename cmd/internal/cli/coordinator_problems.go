@@ -21,6 +21,11 @@ type CoordinatorProblem struct {
 	Kind, Text, Command string
 }
 
+// IsSevere reports whether kcoord or one of its voters cannot serve some clients.
+func (p CoordinatorProblem) IsSevere() bool {
+	return p.Kind == "no-leader" || p.Kind == "silent-voter" || p.Kind == "quarantine"
+}
+
 // CoordinatorProblems returns the problems that some responses show. Each response may be nil.
 func CoordinatorProblems(quorum *adminpb.DescribeQuorumResponse, groups *adminpb.ListQuarantinedResponse,
 	txns *adminpb.ListQuarantinedTransactionsResponse, versions *adminpb.DescribeVersionsResponse,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
 // maxUnfolded is the number of findings about groups and transactions that stay visible in a long list.
@@ -37,31 +38,15 @@ func plainFinding(tone, command, format string, args ...any) finding {
 
 // nodeFindings returns the problems of kcoord itself.
 func (n *nowView) nodeFindings() (all []finding) {
-	add := func(tone, command, format string, args ...any) {
-		all = append(all, plainFinding(tone, command, format, args...))
-	}
-	if n.Quorum != nil && n.Quorum.GetLeaderId() < 0 {
-		add("bad", n.Command("kcoord quorum describe"), "The quorum has no leader. Check that a majority of the voters is running")
-	}
-	for _, node := range n.Nodes() {
-		if node.IsSilent && node.Role == "voter" {
-			add("bad", "", "Node %d does not respond to the leader", node.GetNodeId())
+	for _, p := range cli.CoordinatorProblems(n.Quorum, n.Quarantined, n.QuarantinedTxns, n.Versions) {
+		tone, command := "warn", text(p.Command)
+		if p.IsSevere() {
+			tone = "bad"
 		}
-		for _, warning := range node.GetWarnings() {
-			add("warn", "", "Node %d: %s", node.GetNodeId(), warning)
+		if strings.HasPrefix(command, "kcoord ") {
+			command += n.adminFlags()
 		}
-	}
-	if groups := len(n.Quarantined.GetGroups()); groups > 0 {
-		add("bad", n.Command("kcoord groups quarantined"), "kcoord cannot read the records of %s", count(groups, "group"))
-	}
-	if ids := len(n.QuarantinedTxns.GetTransactions()); ids > 0 {
-		add("bad", n.Command("kcoord txns quarantined"), "kcoord cannot read the records of %s", count(ids, "transactional id"))
-	}
-	for _, low := range n.Versions.GetClusterFeatures().GetTooLow() {
-		add("warn", text(low.GetCommand()), "%s", low.GetText())
-	}
-	if r := n.Versions.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
-		add("warn", n.Command("kcoord downgrade status"), "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem())
+		all = append(all, plainFinding(tone, command, "%s", p.Text))
 	}
 	return all
 }
@@ -134,7 +119,7 @@ func isOnlyUnjudged(g *adminpb.ListedGroup) bool {
 
 func (n *nowView) transactionFindings() (all []finding) {
 	for _, t := range oldestFirst(n.Open) {
-		if id, since := t.GetTransactionalId(), openSince(t); since > 0 && n.Now.Sub(time.UnixMilli(since)) >= longOpen && len(all) < maxExamples {
+		if id, since := t.GetTransactionalId(), openSince(t); since > 0 && n.Now.Sub(time.UnixMilli(since)) >= cli.LongOpen && len(all) < maxExamples {
 			all = append(all, finding{Tone: "warn", Noun: "Transaction", Name: id, Link: txnLink(id), Text: fmt.Sprintf(
 				"has been open for %s. Consumers with read_committed wait for it.", n.Ago(since))})
 		}

@@ -13,14 +13,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
-const (
-	// maxExamples limits the long transactions, and the reasons why groups were not judged.
-	maxExamples = 5
-	// longOpen is the age from which a transaction needs attention.
-	longOpen = time.Minute
-	// longSilent is the time without a response from which a node of the quorum needs attention.
-	longSilent = 5 * time.Second
-)
+// maxExamples limits the long transactions, and the reasons why groups were not judged.
+const maxExamples = 5
 
 // nowView shows what needs attention, the groups and the quorum.
 type nowView struct {
@@ -132,11 +126,11 @@ type quorumNode struct {
 func (n *nowView) Nodes() (nodes []quorumNode) {
 	leader := n.Quorum.GetLeaderId()
 	for i, m := range slices.Concat(n.Quorum.GetVoters(), n.Quorum.GetObservers()) {
-		node := quorumNode{m, "voter", leader >= 0 && (m.GetSilentMs() < 0 || m.GetSilentMs() >= longSilent.Milliseconds())}
+		node := quorumNode{m, "voter", cli.IsSilent(n.Quorum, m)}
 		if i >= len(n.Quorum.GetVoters()) {
 			node.Role = "observer"
 		} else if m.GetNodeId() == leader {
-			node.Role, node.IsSilent = "leader", false
+			node.Role = "leader"
 		}
 		nodes = append(nodes, node)
 	}

@@ -224,7 +224,7 @@ func (c *change) includes(e *change) bool {
 	}
 	switch pause := c.first().Sub(e.At).Abs(); {
 	case c.Origin() == history.PastRefused || e.Origin() == history.PastRefused:
-		return c.Origin() == e.Origin() && pause <= maxQuietTime
+		return c.Origin() == e.Origin() && c.IsTransactional() == e.IsTransactional() && pause <= maxQuietTime
 	case bothAre(history.Jump):
 		return pause <= maxStagger && (c.Doubt == e.Doubt || (c.Verdict != history.MuchFurther && e.Verdict != history.MuchFurther))
 	case pause > maxPause, c.Verdict == history.PastDeleted, e.Verdict == history.PastDeleted:

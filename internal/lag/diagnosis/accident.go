@@ -30,7 +30,7 @@ type Reset struct {
 	// IsRewind means that a consumer has gone back by itself.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	IsPastRefused         bool // see history.PastRefused
+	PastRefused           *PastRefused // nil for other accidents
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
 	Event   string // the value of that command's flag --event; empty: it needs none
@@ -44,7 +44,7 @@ func (r *Reset) Kind() Kind {
 		return Expired
 	case r.IsGone:
 		return Deleted
-	case r.IsPastRefused:
+	case r.PastRefused != nil:
 		return WentPastRefused
 	case r.Lost > 0:
 		return WentPastLost
@@ -88,7 +88,7 @@ func (r *Reset) explainChange() string {
 		return fmt.Sprintf("was %s with its offsets", deleted)
 	case r.IsGroupDeletion:
 		return fmt.Sprintf("was %s with its offsets of %s, and exists again", deleted, partitions(r.Deleted))
-	case r.IsPastRefused:
+	case r.PastRefused != nil:
 		return r.explainPastRefused()
 	case r.Lost > 0:
 		return fmt.Sprintf("went past %s that the broker had deleted", records(r.Lost))

@@ -25,11 +25,13 @@ func (f *Facts) isRefused(now time.Time) bool {
 		return false
 	case r.Cause == membercheck.StaleMember:
 		return r.Count >= minRefusals && r.Last.Sub(r.Since) >= staleGrace && now.Sub(r.Last) < membercheck.MaxStalePause
+	case r.Cause == membercheck.NotReread:
+		return now.Sub(r.Since) >= f.late() && now.Sub(r.Since) < maxAbsence
 	case now.Sub(r.Last) >= maxAbsence:
 		return IsStalled(f, now) && !f.Committed.After(r.Last)
 	case IsStalled(f, now): // one refusal can end an application
 		return true
-	case r.Count >= minRefusals:
+	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // a zombie would have a successor
 		return now.Sub(r.Since) >= refusalGrace
 	}
 	return r.HasNoOffset && now.Sub(r.Since) >= f.late() // without an offset, the group cannot count as stalled
@@ -37,6 +39,10 @@ func (f *Facts) isRefused(now time.Time) bool {
 
 func (f *Facts) explainRefusals() (text, command string) {
 	r := &f.Refusals
+	command = shell.Command("kcoord groups history %s", f.Group)
+	if r.Cause == membercheck.NotReread {
+		return fmt.Sprintf("commits again, but has not committed the refused records of %s, where it has no offset. %s", r.Partition, r.Advice(f.Group)), command
+	}
 	text = fmt.Sprintf("cannot commit: kcoord has refused %s, the last one from %s (transactional id %q). ",
 		count(r.Count, "transactional commit"), Client{r.By.ID, r.By.Host}, r.By.TransactionalID)
 	switch r.Cause {
@@ -47,19 +53,33 @@ func (f *Facts) explainRefusals() (text, command string) {
 	default:
 		text += fmt.Sprintf("It named a member or generation that is not current (%s). ", kerr.TypedErrorForCode(r.Code).Message)
 	}
-	text += r.Cause.Advice(f.Group) + "."
-	if r.HasNoOffset {
-		text += fmt.Sprintf(" The group has no offset for %s. If it uses auto.offset.reset=latest, set its offsets before the next start, with kcoord offsets reset.", r.Partition)
-	}
-	return text, shell.Command("kcoord groups history %s", f.Group)
+	return text + r.Advice(f.Group), command
 }
 
-// explainPastRefused explains an accident of the kind WentPastRefused.
+// PastRefused describes a commit that may have skipped the records of refused ones.
+type PastRefused struct {
+	IsTransactional bool
+	WithoutOffset   int // the partitions that had no offset before
+}
+
 func (r *Reset) explainPastRefused() string {
-	if r.Forward == 0 {
-		return "has committed its first offsets after refused ones, and kcoord cannot tell whether it has read the refused records again. " +
-			"Nothing is missing if the application was restarted with auto.offset.reset=earliest. Otherwise stop it, and go back with kcoord offsets reset"
+	text := "has committed past refused offsets, and kcoord cannot tell whether it has processed their records"
+	switch {
+	case r.Forward == 0:
+	case r.PastRefused.IsTransactional:
+		text += fmt.Sprintf(". Unless the application was restarted between the last refusal and this commit, it has skipped up to %s. "+
+			"In that case stop it, and go back to the last accepted offsets", records(r.Forward))
+	default:
+		text += fmt.Sprintf(". The commit was outside a transaction, as when a consumer stops, and may have skipped up to %s. "+
+			"Stop the application, and go back to the last accepted offsets", records(r.Forward))
 	}
-	return fmt.Sprintf("has committed past refused offsets, and may have skipped up to %s. kcoord cannot tell whether the application has read them again. "+
-		"Nothing is missing if it was restarted between the last refusal and this commit. Otherwise stop it, and go back to the last accepted offsets", records(r.Forward))
+	n := r.PastRefused.WithoutOffset
+	switch {
+	case n == 0:
+	case r.PastRefused.IsTransactional:
+		text += fmt.Sprintf(". It had no offset in %s. Unless it was restarted with auto.offset.reset=earliest, stop it, and go back there with kcoord offsets reset", partitions(n))
+	default:
+		text += fmt.Sprintf(". It had no offset in %s: while it is stopped, go back there with kcoord offsets reset", partitions(n))
+	}
+	return text
 }

@@ -143,7 +143,6 @@ func (p *past) describe(i int) diagnosis.Reset {
 		At: cause.At, By: authorOf(cause.By), Earlier: len(p.mistakes) - i - 1,
 		IsGone: isGone, IsGroupDeletion: cause.Kind == history.GroupDeleted, IsRewind: cause.Kind == history.Rewind,
 		IsExpiry: cause.Origin() == history.Expiry, MayBeExpiry: cause.Origin() == history.MayHaveExpired,
-		IsPastRefused: cause.Origin() == history.PastRefused,
 	}
 	if !cause.IsCommit && cause.By == (history.Actor{}) && cause.Source != history.Coordinated && !r.MayBeExpiry {
 		r.Cause = cause.Detail
@@ -152,6 +151,9 @@ func (p *past) describe(i int) diagnosis.Reset {
 		r.Event = inspect.FormatEventTime(m.Reverses.At)
 	}
 	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
+	if cause.Origin() == history.PastRefused {
+		r.PastRefused = &diagnosis.PastRefused{IsTransactional: cause.IsTransactional(), WithoutOffset: len(cause.Changes) - len(changes)}
+	}
 	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool { return !p.isChangedByUndo(m, c) })
 	r.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
 	if r.CanUndo {

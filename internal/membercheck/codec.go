@@ -1,0 +1,81 @@
+package membercheck
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/varint"
+)
+
+// Decode is the reverse of Encode. A missing or unreadable value has no offsets.
+func Decode(value []byte) *Record {
+	r := new(Record)
+	if json.Unmarshal(value, r) != nil || r.Topics == nil {
+		return &Record{Topics: map[string]Topic{}}
+	}
+	return r
+}
+
+// Encode returns the stored form, or nil if no offset is left.
+func (r *Record) Encode() []byte {
+	if len(r.Topics) == 0 {
+		return nil
+	}
+	value, _ := json.Marshal(r) // cannot fail for these types
+	return value
+}
+
+// partitions is stored as varints, because a group may have thousands, and each of its requests reads them.
+type partitions map[int32]*Partition
+
+// The stored flags of a partition.
+const (
+	wasFetched = 1 << iota
+	isInDoubt
+)
+
+// MarshalJSON writes each number as the difference from a similar one.
+func (all partitions) MarshalJSON() ([]byte, error) {
+	var b []byte
+	var since int64
+	for _, number := range slices.Sorted(maps.Keys(all)) {
+		p, flags := all[number], int64(0)
+		if p.WasFetched {
+			flags |= wasFetched
+		}
+		if p.IsInDoubt {
+			flags |= isInDoubt
+		}
+		for _, n := range [...]int64{int64(number), flags, p.Accepted, p.Lowest - p.Accepted, p.Highest - p.Lowest, p.Latest - p.Highest, p.First, p.Since - since} {
+			b = binary.AppendVarint(b, n)
+		}
+		since = p.Since
+	}
+	return json.Marshal(b)
+}
+
+// UnmarshalJSON is the reverse of MarshalJSON.
+func (all *partitions) UnmarshalJSON(value []byte) error {
+	var r varint.Reader
+	if err := json.Unmarshal(value, &r.Rest); err != nil {
+		return err
+	}
+	*all = partitions{}
+	for since := int64(0); len(r.Rest) > 0; {
+		number, flags := int32(r.Int()), r.Int()
+		p := &Partition{WasFetched: flags&wasFetched != 0, IsInDoubt: flags&isInDoubt != 0, Accepted: r.Int()}
+		p.Lowest = p.Accepted + r.Int()
+		p.Highest = p.Lowest + r.Int()
+		p.Latest = p.Highest + r.Int()
+		p.First = r.Int()
+		p.Since = since + r.Int()
+		(*all)[number], since = p, p.Since
+	}
+	if r.IsDamaged {
+		return errors.New("membercheck: the partitions are damaged")
+	}
+	return nil
+}
