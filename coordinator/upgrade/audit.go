@@ -22,7 +22,7 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	case followsCluster:
 		undo = cause.Undo()
 	case r != nil && r.Checkpoint != "" && !r.isLossless:
-		undo = "stop kcoord, then run: " + shell.Command("kcoord downgrade restore %s --yes", r.Checkpoint)
+		undo = "stop kcoord, then run: " + shell.Command("kcoord downgrade restore %s", r.Checkpoint)
 	case from.Version == to.Version:
 		undo = undoFeatures(from, to)
 	case from.Version > to.Version:

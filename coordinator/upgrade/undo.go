@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/metadataversion"
@@ -13,7 +14,7 @@ import (
 )
 
 // ErrOtherLog means that a log lacks records of a checkpoint, or has other records in their place.
-var ErrOtherLog = errors.New("it does not continue the checkpoint")
+var ErrOtherLog = errors.New("the checkpoint was not taken from it")
 
 // stoppedLog is a backend that no coordinator uses.
 type stoppedLog interface {
@@ -130,16 +131,13 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 	if !now.continues(before) {
 		return nil, ErrOtherLog
 	}
-	unfinished := map[string]bool{} // consumer groups that an interrupted rewrite may have deleted in part
-	for at, r := range now.byOffset {
-		if group, is := u.consumerGroupOf(id, log, r.Key); is && at < before.end && u.isDeletingConsumerGroups() {
-			unfinished[group] = true
-		}
+	if err := u.checkWholeGroups(id, log, now); err != nil {
+		return nil, err
 	}
 	for key, oldAt := range before.committed {
 		old := before.byOffset[oldAt]
 		at, exists := now.committed[key]
-		group, isOfConsumerGroup := u.consumerGroupOf(id, log, old.Key)
+		_, isOfConsumerGroup := u.consumerGroupOf(id, log, old.Key)
 		isLost := false
 		switch {
 		case now.hasPending[key]: // a later record would hide the transaction's offset
@@ -147,7 +145,6 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 		case exists:
 			isLost = u.isRewritten(log, old, now.byOffset[at].Value)
 		case isOfConsumerGroup: // removed members must not return, because others may have had their partitions since
-			isLost = unfinished[group]
 		case u.latest != nil && u.latest.Rewrite(nil, log, old.Key, old.Value).Action == metadataversion.Delete:
 			isLost = true
 			u.hasOldTxns = u.hasOldTxns || log == metadataversion.TransactionsLog
@@ -162,8 +159,24 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 	return lost, nil
 }
 
-func (u *undo) isDeletingConsumerGroups() bool {
-	return u.now.Rewrite != nil && u.now.Features[metadataversion.GroupVersion.String()] == 0
+// checkWholeGroups fails if an interrupted rewrite has deleted a part of a consumer group. The group's own record goes first.
+func (u *undo) checkWholeGroups(id storage.ShardID, log metadataversion.Log, now shardRecords) error {
+	if u.now.Rewrite == nil || u.now.Features[metadataversion.GroupVersion.String()] != 0 {
+		return nil
+	}
+	const ownKey = "\x00\x03" // begins the key of a ConsumerGroupMetadata
+	hasOwnRecord := map[string]bool{}
+	for key := range now.committed {
+		if group, is := u.consumerGroupOf(id, log, []byte(key)); is {
+			hasOwnRecord[group] = hasOwnRecord[group] || strings.HasPrefix(key, ownKey)
+		}
+	}
+	for group, isWhole := range hasOwnRecord {
+		if !isWhole {
+			return fmt.Errorf("the downgrade has removed only some members of group %q, so kcoord must first run until it has removed all", group)
+		}
+	}
+	return nil
 }
 
 // consumerGroupOf returns the group of a key that a downgrade to group.version 0 deletes.

@@ -106,7 +106,7 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 	}
 }
 
-// A large group takes several steps to delete. It gets one event, and an undo after any step leaves all members or none.
+// A large group takes several steps to delete. It gets one event, and an undo brings no member back. It refuses half a group.
 func TestRemovalOfMembers(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	b := openPebble(t, fs)
@@ -144,8 +144,9 @@ func TestRemovalOfMembers(t *testing.T) {
 	all := valuesOfGroup(t, checkpoint, "g")
 	for i, crashed := range crashes {
 		b := openPebble(t, crashed)
+		left := len(valuesOfGroup(t, b, "g"))
 		err := undoAll(b, checkpoint)
-		if got := valuesOfGroup(t, b, "g"); err != nil || len(got) > 0 && !maps.Equal(got, all) {
+		if got := valuesOfGroup(t, b, "g"); len(got) != left || (err != nil) != (0 < left && left < len(all)) {
 			t.Errorf("crash %d: %d of %d records: %v", i, len(got), len(all), err)
 		}
 		b.Close()

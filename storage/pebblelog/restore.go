@@ -29,7 +29,8 @@ type Restoration struct {
 	release func() error
 	// keepsStaged means that the staged folder must outlast Close, because it keeps Open from creating an empty log.
 	keepsStaged bool
-	isComplete  bool // see Continue
+	isComplete  bool   // see Continue
+	keepAs      string // see KeepReplaced
 }
 
 // BeginRestore locks a data folder and creates an empty staged one. It fails with ErrLocked if the folder is open.
@@ -125,6 +126,9 @@ func (r *Restoration) Continue() (isComplete bool) {
 	return r.isComplete
 }
 
+// KeepReplaced makes Commit move the old folder to a path beside it, instead of deleting it.
+func (r *Restoration) KeepReplaced(as string) { r.keepAs = as }
+
 // Commit replaces the data folder with the staged one, which must be closed. It leaves the note for Backend.Restored.
 func (r *Restoration) Commit() error {
 	fs, dir, parent := r.fs, r.dir, r.fs.PathDir(r.dir)
@@ -142,7 +146,12 @@ func (r *Restoration) Commit() error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	if err := fs.RemoveAll(dir + replacedSuffix); err != nil {
+	if r.keepAs != "" {
+		err = errors.Join(fs.Rename(dir+replacedSuffix, r.keepAs), syncFolder(fs, parent))
+	} else {
+		err = fs.RemoveAll(dir + replacedSuffix)
+	}
+	if err != nil {
 		return fmt.Errorf("restored, but the old folder could not be removed from %s: %w", dir+replacedSuffix, err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -24,7 +25,7 @@ import (
 const checkpointCopy = "checkpoint.copy"
 
 var (
-	errNoLog        = errors.New("it is missing")
+	errNoLog        = errors.New("it is missing or incomplete")
 	errNoRecords    = errors.New("has no records of its quorum")
 	errNoCheckpoint = errors.New("the source is the log of a node, and not the checkpoint of a downgrade")
 )
@@ -34,6 +35,10 @@ type Undo struct {
 	*Staged
 	// Unusable says why the folder's own log cannot be kept. If it is not nil, only the checkpoint is staged.
 	Unusable error
+	// KeptAs is the path to which Commit moves an unusable log, or "".
+	KeptAs string
+	// HasOldTxns means that deleted transactional ids return, so that all producers are fenced.
+	HasOldTxns bool
 	// IsComplete means that the staged log has all acknowledged changes, so that the next start is an ordinary one.
 	IsComplete bool
 	// LastEntry is zero unless the log of a quorum's node is kept.
@@ -44,7 +49,9 @@ type Undo struct {
 // transactions and private records keep their latest state, and agree with each other.
 func StageUndo(folder, checkpoint string) (*Undo, error) {
 	log := filepath.Join(folder, LogFolder)
-	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); err != nil {
+	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); errors.Is(err, storage.ErrLocked) {
+		return nil, usererror.Errorf("%s or the checkpoint is in use: stop kcoord first", folder)
+	} else if err != nil {
 		return nil, OpenLogError(err)
 	}
 	u := &Undo{}
@@ -62,6 +69,10 @@ func StageUndo(folder, checkpoint string) (*Undo, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s was not restored: %w", checkpoint, err)
+	}
+	if names, _ := os.ReadDir(log); u.Unusable != nil && len(names) > 1 { // more than the lock
+		u.KeptAs = log + ".unusable-" + time.Now().UTC().Format("20060102T150405.000Z")
+		u.log.KeepReplaced(u.KeptAs)
 	}
 	// An unreadable log must not prevent its restore. The brokers' markers then raise the epoch.
 	if st, err := raftlog.ReadState(vfs.Default, log); err == nil {
@@ -87,13 +98,12 @@ func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 	log := filepath.Join(folder, LogFolder)
 	u.Staged, err = stage(folder, func(s *Staged) error {
 		st, err := s.copyLog(log)
-		hasOldTxns := false
 		if err == nil {
-			hasOldTxns, err = s.undoDowngrade(old)
+			u.HasOldTxns, err = s.undoDowngrade(old)
 		}
 		switch {
 		case err == nil:
-			u.IsComplete = !hasOldTxns && s.log.Continue()
+			u.IsComplete = !u.HasOldTxns && s.log.Continue()
 			u.LastEntry, s.isLatest = st.Last, st.Last.Index > 0
 		case errors.Is(err, upgrade.ErrOtherLog):
 			u.Unusable = err
@@ -102,7 +112,7 @@ func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 		case isUnreadable(err):
 			u.Unusable = fmt.Errorf("it is unreadable (%w)", err)
 		default: // for example a full disk, which must not cost the later commits
-			return usererror.Errorf("the later commits in %s cannot be read or copied (%w): fix that, or move this folder away to restore without them", log, err)
+			return usererror.Errorf("the later commits in %s cannot be kept (%w): fix that, or move this folder away to restore without them", log, err)
 		}
 		return err
 	})

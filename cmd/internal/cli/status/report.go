@@ -49,9 +49,10 @@ type quorum struct {
 }
 
 type versions struct {
-	Kcoord  string  `yaml:"kcoord"`
-	Records *string `yaml:"metadata_version"`
-	Cluster *string `yaml:"cluster_metadata_version"`
+	IsDowngrading bool    `yaml:"downgrading,omitempty"`
+	Kcoord        string  `yaml:"kcoord"`
+	Records       *string `yaml:"metadata_version"`
+	Cluster       *string `yaml:"cluster_metadata_version"`
 }
 
 // owners counts names by their owner.
@@ -148,6 +149,7 @@ func (r *report) addQuorum(a *answers) {
 
 func (r *report) addVersions(a *answers) {
 	r.noteUnknown("versions", a.versions.failure())
+	r.Versions.IsDowngrading = a.versions.resp.GetRewrite().GetUnderWay()
 	r.Versions.Kcoord = a.node.GetVersion()
 	if v := a.versions.resp.GetMetadataVersion(); v != "" {
 		r.Versions.Records = &v

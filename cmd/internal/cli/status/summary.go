@@ -70,6 +70,8 @@ func (r *report) versionsRow() row {
 	switch {
 	case r.isWatch():
 		return row{"Versions", cluster, ""}
+	case r.Versions.IsDowngrading:
+		return row{"Versions", "downgrade to " + formatVersion(r.Versions.Records) + " in progress", "kcoord downgrade status"}
 	case r.isDev():
 		return row{"Versions", records, "kcoord downgrade status"}
 	}

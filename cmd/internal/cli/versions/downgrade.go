@@ -204,14 +204,15 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.Down
 		return d.PrintData(r)
 	}
 	fmt.Printf("Downgraded to %s: %s rewritten, %d deleted.\n", r.GetTo(), table.Count(r.GetRewritten(), "record"), r.GetDeleted())
-	return errors.Join(printLost(r), d.PrintNote(wayBack(r, plan)))
+	return errors.Join(printLost(r), d.PrintNote(wayBack(r, plan, d.ConnectionFlags())))
 }
 
 // wayBack says how to undo a finished downgrade. The plan counts too, because the rewrite misses the losses of records
 // that clients replace first.
-func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan) string {
+func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
-		return "To undo the downgrade, leave kcoord running and run\n  " + shell.Command("kcoord upgrade --to %s", r.GetFrom())
+		return "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	}
-	return "To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
+	return "Before an undo in a quorum, read docs/downgrades.md: it must run on the most recent node.\n" +
+		"To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
 }

@@ -53,6 +53,12 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 		fmt.Println("Transactional producers that are still running will be fenced.")
 		afterStart = cli.AfterStart
 	}
+	if hasOnlyOldTxns(undo) {
+		afterStart = "Restart the transactional producers, and the clients that the downgrade has stopped.\n"
+	}
+	if undo.KeptAs != "" {
+		fmt.Printf("The current data moves to %s. Delete it when you no longer need it.\n", table.Plain(undo.KeptAs))
+	}
 	if datafolder.IsFormatted(data) {
 		fmt.Println(cli.NewQuorumWarning)
 	}
@@ -73,6 +79,11 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 	return nil
 }
 
+// hasOnlyOldTxns reports whether a single node keeps its log, and needs the checks of a restore for its transactional ids.
+func hasOnlyOldTxns(undo *datafolder.Undo) bool {
+	return undo.HasOldTxns && undo.Unusable == nil && undo.LastEntry.Index == 0
+}
+
 // laterCommits says what happens to the changes after the checkpoint.
 func laterCommits(undo *datafolder.Undo) string {
 	const repeatResets = "Repeat lost resets and deletions before their consumers start, or they can skip records."
@@ -83,6 +94,8 @@ func laterCommits(undo *datafolder.Undo) string {
 			repeatResets
 	case undo.IsComplete:
 		return "All later commits, resets, deletions and transactions are kept."
+	case hasOnlyOldTxns(undo):
+		return "The later commits, resets and deletions in this folder are kept. Deleted transactional ids return."
 	case undo.LastEntry.Index > 0:
 		return fmt.Sprintf("Later commits are kept up to this node's last entry: term %d, index %d.\n", undo.LastEntry.Term, undo.LastEntry.Index) +
 			"To keep all, compare the nodes with --dry-run. Restore the one with the highest term, and then the highest index."

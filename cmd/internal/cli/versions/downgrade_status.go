@@ -44,7 +44,11 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 		if r.GetCheckpoint() != "" {
 			fmt.Printf("Checkpoint, initially %s:\n  %s\n", cli.FormatBytes(r.GetCheckpointBytes()), table.Plain(r.GetCheckpoint()))
 		}
-		return printLost(r)
+		err = printLost(r)
+		if !r.GetUnderWay() && r.GetFrom() != r.GetTo() && r.GetTo() == resp.GetMetadataVersion() {
+			fmt.Println(wayBack(r, nil, d.ConnectionFlags()))
+		}
+		return err
 	})
 }
 
