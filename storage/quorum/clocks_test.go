@@ -103,6 +103,7 @@ func TestTwoClocksKeepTheirLeader(t *testing.T) {
 	withClocks(t, func(c *cluster, set func(*node, time.Duration)) {
 		l, other, dead := c.roles()
 		c.kill(dead)
+		time.Sleep(time.Second) // its last response would outvote the leader's new clock
 		set(l, time.Hour)
 		c.expectSteadyLeader(l)
 		must(l.Transfer(l.alive, other.node))
