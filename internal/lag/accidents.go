@@ -40,20 +40,21 @@ func (s *Snapshot) WasCleared(id string) bool {
 	return a != nil && !a.Cleared.IsZero()
 }
 
-// Absent returns the facts of the groups that do not exist, in any order. They were recently deleted, have expired, or kcoord
-// has refused their first commit. Absent leaves out ignored groups.
-func (s *Snapshot) Absent() iter.Seq[diagnosis.Facts] {
-	return func(yield func(diagnosis.Facts) bool) {
+// Gone returns the most serious finding of each group that does not exist, in any order. Such a group was recently deleted or has
+// expired, or kcoord has refused its first commit.
+func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
+	return func(yield func(string, diagnosis.Kind) bool) {
 		for id := range s.evidence.Absent {
-			if f, isAbsent := s.FactsOfAbsent(id); isAbsent && !yield(f) {
+			f, _ := s.FactsOfGone(id)
+			if findings := diagnosis.Diagnose(&f, time.Now()); len(findings) > 0 && !yield(id, findings[0].Kind) {
 				return
 			}
 		}
 	}
 }
 
-// FactsOfAbsent returns the facts of a group if it is a result of Absent.
-func (s *Snapshot) FactsOfAbsent(id string) (f diagnosis.Facts, isAbsent bool) {
+// FactsOfGone returns the facts of a group that does not exist, unless it is ignored or has none.
+func (s *Snapshot) FactsOfGone(id string) (f diagnosis.Facts, isAbsent bool) {
 	if !s.evidence.Absent[id] || s.rules.Of(id).IsIgnored {
 		return f, false
 	}

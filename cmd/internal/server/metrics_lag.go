@@ -84,7 +84,7 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 	})
 }
 
-// writeFindings writes the findings of all groups, also of those that do not exist.
+// writeFindings writes the findings of all groups, also of those that are gone.
 func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
 	header := gaugeFindings.header()
 	write := func(id string, kind diagnosis.Kind) {
@@ -100,10 +100,8 @@ func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
 			write(g.ID, f.Kind)
 		}
 	}
-	for facts := range s.Absent() {
-		for _, f := range diagnosis.Diagnose(&facts, time.Now()) {
-			write(facts.Group, f.Kind)
-		}
+	for id, kind := range s.Gone() {
+		write(id, kind)
 	}
 }
 

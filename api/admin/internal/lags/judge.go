@@ -56,7 +56,7 @@ func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
 	}
 	if j.Snapshot != nil && !v.isShared && l.Members == 0 {
-		if facts, isAbsent := j.Snapshot.FactsOfAbsent(l.ID); isAbsent {
+		if facts, isAbsent := j.Snapshot.FactsOfGone(l.ID); isAbsent {
 			return Verdict{facts: facts, at: time.Now()}
 		}
 	}
@@ -90,7 +90,7 @@ func (j Judge) VerdictOf(l *inspect.Listed, d *Details) Verdict {
 func (j Judge) RefusalsOf(id string) Verdict {
 	v := Verdict{facts: diagnosis.Facts{Group: id}, at: time.Now()}
 	if j.Snapshot != nil {
-		facts, _ := j.Snapshot.FactsOfAbsent(id)
+		facts, _ := j.Snapshot.FactsOfGone(id)
 		v.facts.Refusals = facts.Refusals
 	}
 	return v

@@ -199,8 +199,7 @@ func (v *Survey) addAbsent(counted []string) {
 	if v.Snapshot == nil {
 		return
 	}
-	for facts := range v.Snapshot.Absent() {
-		id := facts.Group
+	for id := range v.Snapshot.Gone() {
 		if _, isCounted := slices.BinarySearch(counted, id); isCounted || v.Node.HasGroup(id) {
 			continue
 		}
