@@ -60,6 +60,10 @@ func (a *refusedApp) run(steps string) {
 		"repeat":   func() { a.positions[0]-- },
 		"half":     func() { a.commit("g", 0, 10) },
 		"broker":   func() { a.producer = -1 },
+		"reset-other": func() {
+			change := group.OffsetChange{Topic: "orders", Partition: 1, Expected: a.positions[1], New: 5}
+			ask[any](a.t, a.node, group.SetOffsets{Group: "g", By: history.Actor{User: "op"}, Changes: []group.OffsetChange{change}})
+		},
 		"20s":      func() { a.wait(20 * time.Second) },
 		"20m":      func() { a.wait(20 * time.Minute) },
 		"3h":       func() { <-time.After(3 * time.Hour) },
@@ -101,16 +105,18 @@ func TestFindingsAboutRefusals(t *testing.T) {
 		"offsets" + refused + "exempt rewind nameless":         {""},
 		"offsets" + refused + "exempt producer fetch nameless": {"went-past-refused", "up to 4 records", "kcoord offsets undo g"},
 		"offsets" + refused + "plain":                          {"went-past-refused", "outside a transaction", "up to 3 records", "kcoord offsets undo g"},
-		refused + "exempt producer fetch nameless":             {"went-past-refused", "auto.offset.reset", "kcoord offsets history g"},
+		refused + "exempt producer fetch nameless":             {"went-past-refused", "auto.offset.reset", "start of the log", "kcoord offsets undo g"},
 
 		"nameless 20s":                       {"commits-refused"},
 		"join nameless named":                {""},
 		"nameless join producer fetch named": {"went-past-refused", "no offset in 1 partition"},
-		"join nameless leave exempt producer fetch repeat nameless":         {"went-past-refused", "no offset in 1 partition"},
-		"half nameless other exempt producer fetch nameless other":          {"went-past-refused", "up to 2 records", "no offset in 1 partition"},
-		"offsets other" + refused + "exempt producer fetch rewind nameless": {""},
-		"half other nameless exempt producer fetch rewind nameless 20m":     {"commits-refused", "commits again", "orders-1"},
-		"offsets broker" + refused + "exempt producer fetch nameless":       {"commits-refused", "give-back --force"},
+		"join nameless leave exempt producer fetch repeat nameless":                {"went-past-refused", "no offset in 1 partition"},
+		"half nameless other exempt producer fetch nameless other":                 {"went-past-refused", "up to 2 records", "no offset in 1 partition"},
+		"offsets other" + refused + "exempt producer fetch rewind nameless":        {""},
+		"half other nameless exempt producer fetch rewind nameless 20m":            {"commits-refused", "commits again", "orders-1"},
+		"offsets broker" + refused + "exempt producer fetch nameless":              {"commits-refused", "give-back --force"},
+		"offsets broker nameless exempt producer fetch nameless nameless 20s":      {"commits-refused"},
+		"half nameless other exempt producer fetch nameless other 20s reset-other": {"went-past-refused", "up to 2 records", "kcoord offsets undo g --event"},
 	} {
 		withFakeTime(t, func(w *harness, s *lagService) {
 			(&refusedApp{harness: w}).run(steps)
@@ -136,8 +142,13 @@ func TestFindingsAboutRefusals(t *testing.T) {
 }
 
 func TestUndoLeadsBackToTheLastAcceptedOffsets(t *testing.T) {
+	expectUndo(t, "offsets", "10 10 false")
+	expectUndo(t, "half", "10 0 true")
+}
+
+func expectUndo(t *testing.T, start, want string) {
 	withFakeTime(t, func(w *harness, _ *lagService) {
-		(&refusedApp{harness: w}).run("offsets nameless other nameless other exempt producer fetch nameless nameless 20m other other nameless")
+		(&refusedApp{harness: w}).run(start + " nameless other nameless other exempt producer fetch nameless nameless 20m other other nameless")
 		events, err := w.node.GroupHistory(w.t.Context(), "g", history.Query{Kinds: restore.Evidence, WithCurrent: true})
 		if err != nil {
 			w.t.Fatal(err)
@@ -145,7 +156,7 @@ func TestUndoLeadsBackToTheLastAcceptedOffsets(t *testing.T) {
 		judged := restore.Judge(events[:len(events)-1], events[len(events)-1], func([]string) map[restore.Partition]history.Position { return nil })
 		first, second := entity.PartitionOf("orders", 0), entity.PartitionOf("orders", 1)
 		r := restore.Undo(judged, map[restore.Partition]int64{first: 15, second: 14})
-		if got := fmt.Sprint(r.Targets[first].Offset, r.Targets[second].Offset); got != "10 10" {
+		if got := fmt.Sprint(r.Targets[first].Offset, r.Targets[second].Offset, r.Targets[second].IsStart); got != want {
 			t.Errorf("got %s from %+v", got, judged)
 		}
 	})

@@ -67,6 +67,7 @@ func (m *Machine) checkedOffsets(e *entry, r TxnCommit) (all []membercheck.Offse
 func (m *Machine) checkedCommit(e *entry, r TxnCommit, legacy LegacyCommit) *membercheck.Commit {
 	c := &membercheck.Commit{
 		At: m.now, Offsets: m.checkedOffsets(e, r), Members: e.memberFingerprints(), IsTransactional: true, HasMember: legacy == LegacyNot, Epoch: r.ProducerEpoch,
+		Member:   membercheck.FingerprintOf(r.MemberID),
 		Producer: membercheck.Producer{Name: membercheck.FingerprintOf(r.TransactionalID), ID: r.ProducerID, NextEpoch: r.ProducerEpoch},
 	}
 	if isVersion2 := r.Version >= 5; isVersion2 {
@@ -106,7 +107,8 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		m.warnOfLegacy(r, refusals, out)
 	case r.ProducerID < 0 && refused.HasRestarted(c): // the broker's transaction needs a give-back, which the other partitions would prevent
 		refused = &membercheck.Record{}
-	case r.ProducerID < 0 && !c.HasMember: // nothing is stored, and the operator must force the give-back
+	case r.ProducerID < 0 && !c.HasMember: // the commit fails until the group is given back
+		refused.Count++
 	default:
 		refused.Accept(c)
 	}

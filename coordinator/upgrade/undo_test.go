@@ -49,7 +49,7 @@ func undoAll(current, checkpoint *pebblelog.Backend) error {
 // valuesOfGroup returns Kafka's live records of a group, by key.
 func valuesOfGroup(t *testing.T, b *pebblelog.Backend, id string) map[string]string {
 	t.Helper()
-	shard, values := storage.ShardID(coordinator.ShardOf(id, testShards)), map[string]string{}
+	shard, values := coordinator.ShardOf(id, testShards), map[string]string{}
 	err := b.Latest(shard, func(_ storage.Offset, r storage.Record) error {
 		if name, _ := coordinator.Index(shard, r.Key); string(name) == id && r.Value != nil {
 			values[string(r.Key)] = string(r.Value)

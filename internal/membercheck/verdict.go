@@ -15,6 +15,7 @@ type Commit struct {
 
 	// The other fields are zero outside a transaction.
 	IsTransactional, HasMember bool
+	Member                     Fingerprint
 	Producer                   Producer
 	Epoch                      int16
 }
@@ -39,7 +40,7 @@ const (
 // judge returns the verdict for each offset. The package comment has the rules.
 func (r *Record) judge(c *Commit) []verdict {
 	isNext, haveMembersLeft, isSameProducer := c.isOfNextRecord(), r.haveMembersLeft(c.Members), r.isSameProducer(c)
-	isSameMember := len(r.Members) > 0 && !haveMembersLeft
+	isSameMember := slices.Contains(r.Members, c.Member)
 	verdicts := make([]verdict, len(c.Offsets))
 	for i, o := range c.Offsets {
 		p := r.current(o)

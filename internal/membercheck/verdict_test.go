@@ -109,6 +109,18 @@ func TestNoRecordIsSkippedSilently(t *testing.T) {
 	})
 }
 
+// Member 3 has replaced member 1 in a group without offsets, so it may have begun at the end of the log.
+func TestRollingCure(t *testing.T) {
+	for member, want := range map[Fingerprint]verdict{2: skipsNothing, 3: maySkip} {
+		r := Decode(nil)
+		r.Refuse(&Commit{Members: []Fingerprint{1, 2}, Offsets: []Offset{{Offset: 6, Accepted: -1}}}, Client{})
+		cured := &Commit{IsTransactional: true, HasMember: true, Member: member, Members: []Fingerprint{2, 3}, Offsets: []Offset{{Offset: 7, Accepted: -1}}}
+		if got := r.judge(cured)[0]; got != want {
+			t.Errorf("member %d: got %d, want %d", member, got, want)
+		}
+	}
+}
+
 func TestStoredRecordOpens(t *testing.T) {
 	const stored = `{"topics":{"t":{"id":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1],"partitions":"BgYUAiYjAgo="}},"count":2,"at":6,` +
 		`"by":{"id":"c","host":"h","txn":"x"},"members":[12638187200555641996],"txnAtBroker":true,"resumed":9,"producers":[{"name":2,"id":7,"epoch":1}]}`

@@ -251,6 +251,9 @@ func (c *change) reverse(current map[Partition]int64) Result {
 			now = history.None
 		}
 		switch {
+		case before < 0 && c.Origin() == history.PastRefused: // without an offset, auto.offset.reset could skip the records again
+			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
+			continue
 		case now == after:
 		case has && before < 0:
 			r.Created = append(r.Created, p)

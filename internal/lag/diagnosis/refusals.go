@@ -64,22 +64,16 @@ type PastRefused struct {
 
 func (r *Reset) explainPastRefused() string {
 	text := "has committed past refused offsets, and kcoord cannot tell whether it has processed their records"
-	switch {
-	case r.Forward == 0:
-	case r.PastRefused.IsTransactional:
-		text += fmt.Sprintf(". Unless the application was restarted between the last refusal and this commit, it has skipped up to %s. "+
-			"In that case stop it, and go back to the last accepted offsets", records(r.Forward))
-	default:
-		text += fmt.Sprintf(". The commit was outside a transaction, as when a consumer stops, and may have skipped up to %s. "+
-			"Stop the application, and go back to the last accepted offsets", records(r.Forward))
+	if r.Forward > 0 {
+		text += ". It may have skipped up to " + records(r.Forward)
 	}
-	n := r.PastRefused.WithoutOffset
-	switch {
-	case n == 0:
-	case r.PastRefused.IsTransactional:
-		text += fmt.Sprintf(". It had no offset in %s. Unless it was restarted with auto.offset.reset=earliest, stop it, and go back there with kcoord offsets reset", partitions(n))
-	default:
-		text += fmt.Sprintf(". It had no offset in %s: while it is stopped, go back there with kcoord offsets reset", partitions(n))
+	restarted := "restarted"
+	if n := r.PastRefused.WithoutOffset; n > 0 {
+		text += fmt.Sprintf(". It had no offset in %s, where an undo goes back to the start of the log", partitions(n))
+		restarted += " with auto.offset.reset=earliest"
 	}
-	return text
+	if !r.PastRefused.IsTransactional {
+		return text + ". The commit was outside a transaction, as when a consumer stops. Stop the application, and undo the commit"
+	}
+	return text + fmt.Sprintf(". Nothing is missing if the application was %s between the last refusal and this commit. Otherwise stop it, and undo the commit", restarted)
 }

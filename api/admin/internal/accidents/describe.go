@@ -155,7 +155,8 @@ func (p *past) describe(i int) diagnosis.Reset {
 		r.PastRefused = &diagnosis.PastRefused{IsTransactional: cause.IsTransactional(), WithoutOffset: len(cause.Changes) - len(changes)}
 	}
 	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool { return !p.isChangedByUndo(m, c) })
-	r.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
+	goesToStart := r.PastRefused != nil && r.PastRefused.WithoutOffset > 0
+	r.CanUndo = (len(undone) > 0 || goesToStart) && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
 	if r.CanUndo {
 		changes = undone
 	}

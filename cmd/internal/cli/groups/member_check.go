@@ -53,7 +53,7 @@ func formatCheck(c *adminpb.MemberCheck) string {
 	case isAtBroker:
 		return "broker, refused if taken"
 	case isRefused && c.GetExempt():
-		return "refused until restart"
+		return "exempt, still refused"
 	case isRefused && c.GetRefusals() == 0:
 		return "would be refused"
 	}

@@ -213,6 +213,6 @@ func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) stri
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
 		return "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	}
-	return "Before an undo in a quorum, read docs/downgrades.md: it must run on the most recent node.\n" +
+	return "In a quorum, restore on the node with the newest log (see docs/downgrades.md).\n" +
 		"To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
 }

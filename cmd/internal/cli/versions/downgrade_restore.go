@@ -89,7 +89,7 @@ func laterCommits(undo *datafolder.Undo) string {
 	const repeatResets = "Repeat lost resets and deletions before their consumers start, or they can skip records."
 	switch {
 	case undo.Unusable != nil:
-		return "The current data cannot be kept: " + table.Plain(undo.Unusable.Error()) + ".\n" +
+		return "The current data cannot be used: " + table.Plain(undo.Unusable.Error()) + ".\n" +
 			"All later commits will be lost, unless the mirror has them. Consumers then repeat records.\n" +
 			repeatResets
 	case undo.IsComplete:
