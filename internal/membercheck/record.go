@@ -14,7 +14,7 @@ const Label = "membercheck.refused"
 // maxProducers limits Record.Producers. The oldest one makes room, and then counts as restarted.
 const maxProducers = 256
 
-// Record has the offsets of a group that were refused because they named no member, and that nobody has committed since.
+// Record has the offsets of a group that were refused because they named no member. An accepted commit removes its partitions.
 type Record struct {
 	Topics map[string]Topic `json:"topics"`
 	Count  int64            `json:"count"` // of all refusals

@@ -27,7 +27,7 @@ type Cause uint8
 const (
 	// NoMember is a refusal by transaction.offset.commit.legacy.
 	NoMember Cause = iota + 1
-	// NotRestarted means that the group is exempt now, but nobody has read its refused records again.
+	// NotRestarted means that the group is exempt now, but its refused records were not read again.
 	NotRestarted
 	// NotReread means that the group commits again, except in refused partitions without an offset.
 	NotReread

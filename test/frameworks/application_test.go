@@ -34,7 +34,7 @@ type framework struct {
 var (
 	spring = framework{name: "Spring", attempts: 10, failure: "Transaction rolled back",
 		classPath: compileOnce("SpringCopy.java", logger, "org.springframework.kafka:spring-kafka:4.2.0")}
-	// Micronaut Kafka names the core's version 4.9.4, of which Maven does not find all parts.
+	// Micronaut Kafka asks for version 4.9.4 of the core, but Maven lacks parts of that version.
 	micronaut = framework{name: "Micronaut", attempts: 1, failure: "Error processing record",
 		classPath: compileOnce("MicronautCopy.java", logger,
 			"io.micronaut:micronaut-inject-java:4.9.9", "io.micronaut:micronaut-inject:4.9.9", "io.micronaut:micronaut-messaging:4.9.9",

@@ -94,7 +94,7 @@ func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = old.Close() }() // the next restore removes what is left
+	defer func() { _ = old.Close() }() // the next restore removes a leftover copy
 	log := filepath.Join(folder, LogFolder)
 	u.Staged, err = stage(folder, func(s *Staged) error {
 		st, err := s.copyLog(log)

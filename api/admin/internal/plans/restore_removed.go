@@ -65,7 +65,7 @@ func (p *restorePlanner) adviceOnRemoval(topics []string) string {
 	return ""
 }
 
-// removals says what has become of the topics whose offsets a group has lost.
+// removals describes the topics whose offsets a group has lost.
 type removals struct {
 	events []history.Event         // the result of withoutReturned
 	topics map[string]restoreTopic // those that have these names now
