@@ -50,7 +50,7 @@ type Undo struct {
 func StageUndo(folder, checkpoint string) (*Undo, error) {
 	log := filepath.Join(folder, LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); errors.Is(err, storage.ErrLocked) {
-		return nil, usererror.Errorf("%s or the checkpoint is in use: stop the kcoord that runs on it", folder)
+		return nil, usererror.Errorf("%s or the checkpoint is in use by another process: stop the kcoord that runs on it", folder)
 	} else if err != nil {
 		return nil, OpenLogError(err)
 	}
