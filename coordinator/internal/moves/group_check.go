@@ -22,6 +22,9 @@ type notYet struct{ error }
 
 var errNotAtBroker = errors.New("the broker does not have this group")
 
+// errNoOffsetsTopic is the error of a new cluster, and of the broker of kcoord dev.
+var errNoOffsetsTopic = errors.New("the broker lists no topic __consumer_offsets, so kcoord cannot read any group from it")
+
 // check returns the obstacle to a take, before any request waits. Transactions that began before the offset older count as
 // obstacles. Newer ones probably end in a moment. The report's Detail is a note for the plan's text.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {

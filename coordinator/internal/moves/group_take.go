@@ -58,7 +58,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 		case topicErr != nil:
 			r.refuse(Report{Name: id}, topicErr)
 		case topic.Partitions == 0:
-			r.refuse(Report{Name: id}, errNotAtBroker)
+			r.refuse(Report{Name: id}, errNoOffsetsTopic)
 		default:
 			p := entity.Partition(id, topic.Partitions)
 			byPartition[p] = append(byPartition[p], id)
