@@ -30,6 +30,9 @@ type Move struct {
 	Data []byte `json:"data,omitempty"`
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
+	// Accepted names a risk that the plan of the move has accepted. It belongs to the Mover, and all phases keep the value of the
+	// first. Releases before 0.6.0 drop it, so the empty value must accept nothing.
+	Accepted string `json:"accepted,omitempty"`
 
 	// The driver sets the following fields. A Mover may set Began to restart its time limits.
 	Began time.Time `json:"began"`

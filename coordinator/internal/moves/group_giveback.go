@@ -162,7 +162,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
-	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
+	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was), Accepted: acceptedRefusals(status, force)}
 	return rep, first, err
 }
 

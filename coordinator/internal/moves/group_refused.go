@@ -2,6 +2,7 @@ package moves
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/membercheck"
@@ -26,14 +27,32 @@ func checkRefused(status ownership.Status, d group.Drained, force bool) (note st
 	return "", errors.New(refusedRisk + ": stop the application first, and then give the group back with --force")
 }
 
-// checkRefusedSince fails if the first refusal came after the plan of a give-back.
-func checkRefusedSince(status ownership.Status, move ownership.Move) error {
-	refused := membercheck.Decode(status.Records[membercheck.Label])
-	for _, p := range refused.All {
-		if p.Since <= move.Began.UnixMilli() {
-			return nil
-		}
+// allRefusals is the Move.Accepted of a forced give-back.
+const allRefusals = "all refusals"
+
+// acceptedRefusals returns the Move.Accepted of a give-back that has passed checkRefused.
+func acceptedRefusals(status ownership.Status, force bool) string {
+	if force {
+		return allRefusals
 	}
+	return latestRefusal(status)
+}
+
+// latestRefusal identifies the latest refusal of a group, if there is one. The count alone could repeat, because it ends with its record.
+func latestRefusal(status ownership.Status) string {
+	refused := membercheck.Decode(status.Records[membercheck.Label])
+	if refused.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("refusal %d at %d", refused.Count, refused.At)
+}
+
+// checkRefusedSince fails if a commit was refused after the plan of a give-back that is not forced.
+func checkRefusedSince(status ownership.Status, move ownership.Move) error {
+	if move.Accepted == allRefusals || move.Accepted == latestRefusal(status) {
+		return nil
+	}
+	refused := membercheck.Decode(status.Records[membercheck.Label])
 	refused.Members = nil // the give-back has removed them
 	if refused.MayRun(nil) {
 		return errors.New(refusedRisk + ": stop the application first")

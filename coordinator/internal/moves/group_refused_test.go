@@ -40,12 +40,26 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 		leave(w, m)
 		w.expect(giveBack, "moved")
 	})
-	inWorld(t, "the first refusal comes during the move", func(w *world) {
+	refuseDuringMove := func(w *world) {
 		m := join(w.kcoord, "g", false)
 		time.AfterFunc(10*time.Second, func() {
 			refuse(w)
 			leave(w, m)
 		})
+	}
+	inWorld(t, "the first refusal comes during the move", func(w *world) {
+		refuseDuringMove(w)
 		w.expect(giveBack, advice)
+	})
+	inWorld(t, "a restarted application is refused during the move", func(w *world) {
+		m := join(w.kcoord, "g", false)
+		refuse(w)
+		leave(w, m)
+		refuseDuringMove(w)
+		w.expect(giveBack, advice)
+	})
+	inWorld(t, "a refusal comes during a forced move", func(w *world) {
+		refuseDuringMove(w)
+		w.expect((*coordinator.Node).ForceGiveBackGroups, "moved")
 	})
 }
