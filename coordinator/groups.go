@@ -76,8 +76,10 @@ func (n *Node) groupEffect(e group.Effect) {
 		n.history.Written(e)
 	case group.Refusal:
 		n.members.refused(e)
-	case membercheck.Warning, membercheck.Doubt:
-		n.memberChecks.add(e)
+	case membercheck.Warning:
+		n.memberChecks.addWarning(e)
+	case membercheck.Doubt:
+		n.memberChecks.addDoubt(e)
 	default:
 		n.checks.add(e)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,18 +16,45 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // memberChecks is the node's part of package membercheck.
 type memberChecks struct {
-	effects  chan group.Effect // for the process's log; see rebalances
-	isLoaded []atomic.Bool     // by shard: its machine has seen the stored refusals
+	warnings chan membercheck.Warning // for the process's log; see rebalances
+	isLoaded []atomic.Bool            // by shard: its machine has seen the stored refusals
+
+	// A doubt's line is the only trace of skipped records, so none is dropped. Each ends a stored refusal, which limits their number.
+	mu        sync.Mutex
+	doubts    []membercheck.Doubt
+	hasDoubts chan struct{}
 }
 
-func (c *memberChecks) add(e group.Effect) {
+func newMemberChecks(shardCount int) *memberChecks {
+	return &memberChecks{warnings: make(chan membercheck.Warning, 1000), isLoaded: make([]atomic.Bool, shardCount), hasDoubts: make(chan struct{}, 1)}
+}
+
+func (c *memberChecks) addWarning(w membercheck.Warning) {
 	select {
-	case c.effects <- e:
+	case c.warnings <- w:
 	default:
+	}
+}
+
+func (c *memberChecks) addDoubt(d membercheck.Doubt) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.doubts = append(c.doubts, d)
+	wait.Signal(c.hasDoubts)
+}
+
+func (c *memberChecks) logDoubts(log zerolog.Logger) {
+	c.mu.Lock()
+	doubts := c.doubts
+	c.doubts = nil
+	c.mu.Unlock()
+	for _, d := range doubts {
+		logDoubt(log, d)
 	}
 }
 
@@ -60,19 +88,17 @@ func askRefused(s *shards.Group, request func(id string) group.Request) error {
 	return err
 }
 
-// runMemberChecks logs the effects, and lets refusals expire.
+// runMemberChecks logs warnings and doubts, and lets refusals expire.
 func (n *Node) runMemberChecks() {
 	limited := n.o.Log.Sample(&zerolog.BurstSampler{Burst: 100, Period: 10 * time.Second}) // for all groups together
 	expiry := time.NewTicker(time.Hour)
 	defer expiry.Stop()
 	for {
 		select {
-		case e := <-n.memberChecks.effects:
-			if d, is := e.(membercheck.Doubt); is {
-				logDoubt(n.o.Log, d)
-			} else {
-				logWithoutMember(limited, e.(membercheck.Warning))
-			}
+		case w := <-n.memberChecks.warnings:
+			logWithoutMember(limited, w)
+		case <-n.memberChecks.hasDoubts:
+			n.memberChecks.logDoubts(n.o.Log)
 		case <-expiry.C:
 			for _, s := range n.groups {
 				_ = askRefused(s, func(id string) group.Request { return membercheck.Expire{Group: id} }) // the next tick tries again

@@ -159,7 +159,7 @@ type Node struct {
 	members      memberMemory
 	checks       checks
 	rebalances   rebalances
-	memberChecks memberChecks
+	memberChecks *memberChecks
 	assignments  assignments
 	mirror       *mirror.Mirror
 	history      *historystore.Keeper
@@ -194,7 +194,7 @@ func Open(o Options) (*Node, error) {
 		o: o, openedAt: time.Now(), clock: newClock(o.Shards + o.TxnShards), groups: make(shards.Groups, o.Shards), memory: shard.NewMemory(o.IdleMemory),
 		opened: make(chan struct{}, 1), checks: checks{added: make(chan struct{}, 1)},
 		rebalances: rebalances{queue: make(chan group.Rebalance, 1000)}, members: memberMemory{refusals: make(chan group.Refusal, 1)},
-		memberChecks: memberChecks{effects: make(chan group.Effect, 1000), isLoaded: make([]atomic.Bool, o.Shards)},
+		memberChecks: newMemberChecks(o.Shards),
 		assignments:  assignments{byGroup: map[string]group.Assign{}, added: make(chan struct{}, 1)},
 	}
 	n.ctx, n.stop = context.WithCancel(context.Background())
@@ -321,6 +321,7 @@ func (n *Node) Close() {
 	n.owners.Wait()
 	n.workers.close()
 	n.done.Wait()
+	n.memberChecks.logDoubts(n.o.Log)
 	n.releaseMachines()
 }
 
