@@ -65,7 +65,8 @@ var rules = []rule{
 	{of: []string{"storage/recordbatch"}, only: []string{"storage"}, why: "record batches are bytes in, bytes out"},
 	{of: []string{"api/...", "cmd/...", "coordinator/...", "internal/...", "storage/pebblelog"}, never: []string{"hash/crc32"}, why: "only storage/recordbatch reads and writes record batches"},
 	{of: []string{"groupmeta", "txnlog"}, only: []string{"internal/recordbin"}, std: true, why: "codecs are leaves"},
-	{of: []string{"api/...", guards}, never: []string{"cmd/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the API uses the node, not the packages below it"},
+	{of: []string{"api/..."}, never: []string{"cmd/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the API uses the node, not the packages below it"},
+	{of: []string{"cmd/internal/guard/..."}, never: []string{"cmd/internal/server", "cmd/internal/cli/...", "storage/pebblelog", "storage/memlog", "coordinator/shard", "coordinator/group/state"}, why: "the server and the commands share the guards, which use only the node"},
 	{
 		of:    []string{"api/kafka/internal/..."},
 		never: []string{"net", "api/kafka/proxy", "api/kafka/internal/groups", "api/kafka/internal/offsets", "api/kafka/internal/txns"},
@@ -81,7 +82,7 @@ var rules = []rule{
 	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn", "internal/features", "internal/ownership", "internal/panics", "internal/relay", "internal/wait"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only cmd/internal/server connects them to a quorum"},
 	{of: []string{"api/...", "coordinator/...", "storage/...", "cmd/internal/config", "cmd/internal/datafolder"}, never: []string{"cmd/internal/server"}, why: "the server puts the parts together"},
-	{of: []string{"api/admin/internal/...", guards}, never: []string{"api/admin/adminpb"}, why: "decisions read plain types, and api/admin converts the messages"},
+	{of: []string{"api/admin/internal/...", "cmd/internal/guard/..."}, never: []string{"api/admin/adminpb"}, why: "decisions read plain types, and api/admin converts the messages"},
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},

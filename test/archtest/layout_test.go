@@ -9,14 +9,8 @@ import (
 // layers lists the top-level folders from top to bottom.
 var layers = []string{"test", "packaging", "cmd", "client", "api", "coordinator", "metadataversion", "storage", "groupmeta", "txnlog", "internal"}
 
-// guards belongs to the layer api. It is not in api/internal, because cmd could not import it there.
-const guards = "internal/guard/..."
-
 func TestImportsPointDown(t *testing.T) {
 	layer := func(path string) int {
-		if matches([]string{guards}, path) {
-			return slices.Index(layers, "api")
-		}
 		return slices.IndexFunc(layers, func(folder string) bool { return strings.HasPrefix(path+"/", module+folder+"/") })
 	}
 	for _, p := range list(t) {

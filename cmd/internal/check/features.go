@@ -6,8 +6,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/guard/featureguard"
 	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/guard/featureguard"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 

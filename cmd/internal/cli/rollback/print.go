@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/internal/guard/rollback"
+	"github.com/kcoord/kcoord/cmd/internal/guard/rollback"
 	"github.com/kcoord/kcoord/internal/table"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/guard/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/guard/rollback"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
