@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/access"
@@ -195,76 +193,6 @@ type badRequest struct {
 }
 
 func (e *badRequest) Unwrap() error { return e.error }
-
-// request handles one request of n bytes.
-func (c *conn) request(n int) error {
-	c.reading.Lock()
-	defer c.reading.Unlock()
-	var h wire.Header
-	if err := c.header(&h, n); err != nil {
-		return err
-	}
-	key := kmsg.Key(h.Key)
-	c.noteUse(key)
-	a := c.srv.table[key]
-	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
-		a = saslAPIs[key]
-	}
-	switch {
-	case a == nil:
-		return &unsupported{errUnknownAPI, h.Key, h.Version}
-	case key == kmsg.ApiVersions && (h.Version > a.Max || h.Version < a.Min): // the handler answers in version 0
-	case h.Version < a.Min || h.Version > a.Max:
-		return &unsupported{errVersion, h.Key, h.Version}
-	}
-	if c.origin != nil { // the follower has identified and admitted the client
-		c.followOrigin()
-	} else if a.IsOld(h.Version) || !c.isIdentified() {
-		if err := c.identify(a, &h); err != nil {
-			return err
-		}
-	}
-	if a.IsLocal() {
-		return c.own(a, &h, n)
-	}
-	if is, err := c.isBrokersOnly(a, &h, n); err != nil {
-		return err
-	} else if is {
-		return c.own(brokersOnly, &h, n)
-	}
-	err := c.dispatch(a, &h, n)
-	if key == kmsg.Produce && errors.Is(err, proxy.ErrBroker) {
-		c.pauseProducer()
-	}
-	return err
-}
-
-// unsupported is the error of a request with an unknown API or version.
-type unsupported struct {
-	error
-	key, version int16
-}
-
-func (e *unsupported) Unwrap() error { return e.error }
-
-// header reads the header of a request of n bytes, without its tagged fields. It returns an error if the client must
-// authenticate first.
-func (c *conn) header(h *wire.Header, n int) error {
-	if n < wire.MinHeaderSize {
-		return wire.ErrMalformed
-	}
-	if err := c.admitSize(n); err != nil {
-		return err
-	}
-	b, err := c.in.Peek(wire.MinHeaderSize)
-	if err != nil {
-		return err
-	}
-	if h.Parse(b) > n {
-		return wire.ErrMalformed
-	}
-	return c.admit(h.Key, n)
-}
 
 // gather reads a whole request and the tagged fields of its header.
 func (c *conn) gather(a *call.API, h *wire.Header, n int) ([]byte, error) {
