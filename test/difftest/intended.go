@@ -56,6 +56,10 @@ func (s *sequence) mayDiffer(ops []op) (bool, error) {
 			isMoving := describe(s.targets[0], &member.Assignment, "") != describe(s.targets[0], &member.TargetAssignment, "")
 			m.hasDiverged = m.hasDiverged || isClassicNow && isMoving
 		}
+		isStableClassic := func(c kmsg.DescribeGroupsResponseGroup) bool { return c.Group == g.Group && c.State == "Stable" }
+		if len(g.Members) > 0 && slices.ContainsFunc(classic.Groups, isStableClassic) { // only Kafka downgrades without a rebalance
+			m.hasDiverged = true
+		}
 		differs = differs || hasOnlyClassics && has("heartbeat")
 		// Kafka drops an empty consumer group from its memory even if it refuses the join and writes nothing.
 		m.hasDiverged = m.hasDiverged || g.State == "Empty" && has("join") && !isClassicNow
@@ -83,6 +87,26 @@ func (s *sequence) repeatedStaticJoin(n int) bool {
 		return false
 	}
 	return strings.HasSuffix(*kafka.ErrorMessage, " owned by "+s.got[0][n].req.(*kmsg.ConsumerGroupHeartbeatRequest).MemberID+" member.")
+}
+
+// syncedAcrossMigration reports whether op n is a SyncGroup of a migrating group whose assignor only Kafka has refused.
+func (s *sequence) syncedAcrossMigration(n int) bool {
+	hasCode := func(target int, want *kerr.Error) bool {
+		resp, is := s.got[target][n].resp.(*kmsg.SyncGroupResponse)
+		return is && resp.ErrorCode == want.Code
+	}
+	return s.consumers.migrates && hasCode(0, kerr.InconsistentGroupProtocol) && hasCode(1, kerr.RebalanceInProgress)
+}
+
+// isStaticMember reports whether a value describes a static classic member. Kafka shows the client id from before its restarts.
+func isStaticMember(v any) bool {
+	switch m := v.(type) {
+	case kmsg.DescribeGroupsResponseGroupMember: // versions before 4 lack the instance id
+		return m.InstanceID != nil || !strings.HasPrefix(m.MemberID, m.ClientID+"-")
+	case kmsg.ConsumerGroupDescribeResponseGroupMember:
+		return m.InstanceID != nil && m.MemberType != 1
+	}
+	return false
 }
 
 // restartedWithOtherTopics reports whether op n has replaced a static member that had other topics.

@@ -84,6 +84,9 @@ func (t *target) value(b *strings.Builder, v reflect.Value) {
 				}
 				continue
 			}
+			if f.Name == "ClientID" && isStaticMember(v.Interface()) {
+				continue
+			}
 			if ignoredFields[f.Name] || v.Field(i).IsZero() && v.Field(i).Kind() != reflect.Pointer ||
 				v.Field(i).Kind() == reflect.Slice && v.Field(i).Len() == 0 {
 				continue

@@ -258,7 +258,7 @@ func (s *sequence) compare(i int, ops []op) string {
 		if shown[0] != shown[1] && s.hiddenGroup && ops[n].dependsOnEmptyGroups() {
 			return inconclusive
 		}
-		if shown[0] != shown[1] && s.repeatedStaticJoin(n) {
+		if shown[0] != shown[1] && (s.repeatedStaticJoin(n) || s.syncedAcrossMigration(n)) {
 			s.endedAsIntended = true
 			return inconclusive
 		}

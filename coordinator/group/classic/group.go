@@ -27,6 +27,8 @@ type Group struct {
 	joining  int                // members with a parked JoinGroup
 	unsynced int                // members that have not synced in this generation
 	support  map[string]int     // protocol → number of members that support it
+	// isFromRecord means that the generation was loaded. Its record has only one protocol of each member.
+	isFromRecord bool
 
 	bytes         int // memory of the members, including pending ones
 	writtenBytes  int // memory of the members of the written generation
@@ -68,7 +70,7 @@ func Load(s *Step, id string, written *state.Classic) *Group {
 		g.leader = g.members[*written.Leader]
 	}
 	if len(g.sorted) > 0 {
-		g.state = stable
+		g.state, g.isFromRecord = stable, g.protocol != nil
 	}
 	g.learnTopics()
 	g.noteWritten()

@@ -156,7 +156,7 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 	wasLeader, oldLeader := g.leader == old, g.leaderID()
 	g.replyToJoin(s, old, JoinError(fencedInstanceID, old.id))
 	g.replyToSync(s, old, SyncError(fencedInstanceID))
-	mb := g.replace(old, id)
+	mb := g.replace(old, id, r.Client)
 	s.Timers.cancel(&old.session)
 	g.renewSession(s, mb) // the new session has the old timeout; the new timeout applies from the next heartbeat on
 	g.update(tok, mb, ps, r)
@@ -165,7 +165,7 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 		g.rebalance(s, StaticMemberReturned, mb, r.Reason)
 	case g.state == stable && g.topicsDiffer(old, mb): // Kafka keeps the old assignment (KAFKA-12759)
 		g.rebalance(s, MetadataChanged, mb, r.Reason)
-	case g.state == stable && g.protocol != nil && g.vote() == *g.protocol:
+	case g.state == stable && g.protocol != nil && mb.offers(*g.protocol) && g.vote() == *g.protocol:
 		g.learnTopics()
 		s.CheckExpiry = true
 		s.Out.Record(g.record())

@@ -86,13 +86,14 @@ func (g *Group) remove(s *Step, mb *member) {
 	}
 }
 
-// replace replaces a static member by one with a new id.
-func (g *Group) replace(old *member, id string) *member {
+// replace replaces a static member by one with a new id. Kafka keeps the old client (KAFKA-15704).
+func (g *Group) replace(old *member, id string, c Client) *member {
 	mb := &member{
-		id: id, instance: old.instance, clientID: old.clientID, clientHost: old.clientHost,
+		id: id, instance: old.instance, clientID: c.ID, clientHost: c.Host,
 		rebalanceTimeout: old.rebalanceTimeout, sessionTimeout: old.sessionTimeout,
 		protocols: old.protocols, assignment: old.assignment, unsynced: old.unsynced,
 	}
+	g.bytes += mb.size() - old.size()
 	wasLeader := g.leader == old
 	delete(g.members, old.id)
 	g.turnover = g.turnover.Leave(old.id).Join(id)

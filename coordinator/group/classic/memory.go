@@ -13,6 +13,8 @@ const (
 	// restoredGrowth is the factor by which a loaded member may grow regardless of the limit. Its record has only one of
 	// its protocols.
 	restoredGrowth = 8
+	// usualClientID is the longest client id with which a static member may restart regardless of the limit.
+	usualClientID = 256
 )
 
 // Refusal reports a JoinGroup or SyncGroup that would have exceeded Config.MaxMemberBytes.
@@ -22,7 +24,7 @@ type Refusal = kind.Refusal
 // generation in memory, so its size counts until the next one is written.
 func (g *Group) MemberBytes() int { return max(g.bytes, g.writtenBytes) }
 
-// size returns the memory of a member without its assignment. It does not change when a static member gets a new id.
+// size returns the memory of a member without its assignment.
 func (mb *member) size() int {
 	size := memberBytes + 2*len(mb.clientID) + len(mb.clientHost)
 	if mb.instance != nil {
@@ -53,8 +55,14 @@ func (g *Group) mayJoin(s *Step, ps []protocol, r Join) bool {
 		mb := member{instance: r.InstanceID, clientID: r.Client.ID, clientHost: r.Client.Host, protocols: ps}
 		return g.mayGrow(s, mb.size(), 1, r.Client)
 	}
-	before, after := sizeOf(old.protocols), sizeOf(ps)
-	return after <= before || old.isRestored && after <= restoredGrowth*before || g.mayGrow(s, after-before, 1, r.Client)
+	growth := sizeOf(ps) - sizeOf(old.protocols)
+	if old.isRestored && sizeOf(ps) <= restoredGrowth*sizeOf(old.protocols) {
+		growth = 0
+	}
+	if r.MemberID == "" && len(r.Client.ID) > usualClientID {
+		growth += 2 * (len(r.Client.ID) - len(old.clientID))
+	}
+	return growth <= 0 || g.mayGrow(s, growth, 1, r.Client)
 }
 
 // mayAssign reports whether the node has memory for the leader's assignments. Those of the written generation's size

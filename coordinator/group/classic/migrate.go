@@ -19,6 +19,7 @@ func (g *Group) Roster() kind.Roster {
 func (g *Group) HandOver(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 
 // Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
+// The group rebalances, because only a member that knows that it leads reacts to new partitions (KAFKA-21860).
 func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g := New(id, s.Now)
 	g.state, g.protocolType, g.generation, g.turnover = stable, kind.ConsumerProtocol, r.Generation, r.Turnover
@@ -35,11 +36,16 @@ func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g.protocol = &chosen
 	g.learnTopics()
 	rec := g.record()
-	if !r.Settled {
-		rec.Classic.Leader = nil // so Load starts the rebalance again after a crash
-		g.rebalance(s, kind.ProtocolChanged, nil, nil)
-	}
+	rec.Classic.Leader = nil // so Load starts the rebalance again after a crash
+	g.rebalance(s, kind.ProtocolChanged, nil, nil)
 	s.Out.Record(rec)
 	s.CheckExpiry = true
 	return g
+}
+
+// mayHaveNamed reports whether an adopted member's latest JoinGroup may have named a protocol. A consumer group names each
+// member's own first protocol (KAFKA-21858).
+func (g *Group) mayHaveNamed(mb *member, protocol string) bool {
+	isAdopted := g.state == preparingRebalance && g.latest.Cause == kind.ProtocolChanged
+	return isAdopted && (mb.isRestored || mb.offers(protocol))
 }

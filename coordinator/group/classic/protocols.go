@@ -50,12 +50,48 @@ func (g *Group) countSupport(mb *member, by int) {
 	}
 }
 
-// supports reports whether all members support one of these protocols.
+// supports reports whether all members may support one of these protocols. If the members were loaded, only the end of the next
+// join phase shows that: see removeIncompatible.
 func (g *Group) supports(protocolType string, ps []protocol) bool {
 	if g.state == empty {
 		return protocolType != "" && len(ps) > 0
 	}
+	if g.isFromRecord {
+		return protocolType == g.protocolType && len(ps) > 0
+	}
 	return protocolType == g.protocolType && slices.ContainsFunc(ps, func(p protocol) bool { return g.support[p.name] == len(g.sorted) })
+}
+
+// removeIncompatible refuses the members that share no protocol with the others. Members with the protocol of the loaded
+// generation always stay.
+func (g *Group) removeIncompatible(s *Step) {
+	support, kept := map[string]int{}, 0
+	keep := func(mb *member) {
+		kept++
+		for _, p := range mb.protocols {
+			support[p.name]++
+		}
+	}
+	var others []*member
+	for _, mb := range g.sorted {
+		if mb.offers(*g.protocol) {
+			keep(mb)
+		} else {
+			others = append(others, mb)
+		}
+	}
+	for _, mb := range others {
+		if slices.ContainsFunc(mb.protocols, func(p protocol) bool { return support[p.name] == kept }) {
+			keep(mb)
+			continue
+		}
+		g.replyToJoin(s, mb, JoinError(inconsistentGroupProtocol, ""))
+		g.remove(s, mb)
+	}
+}
+
+func (mb *member) offers(name string) bool {
+	return slices.ContainsFunc(mb.protocols, func(p protocol) bool { return p.name == name })
 }
 
 // vote returns the protocol of the next generation. Each member votes for its first protocol that all members support.

@@ -76,6 +76,9 @@ func (g *Group) completeJoin(s *Step) {
 			g.remove(s, mb)
 		}
 	}
+	if g.isFromRecord {
+		g.removeIncompatible(s)
+	}
 	switch {
 	case len(g.sorted) == 0:
 		g.becomeEmpty(s)
@@ -104,7 +107,7 @@ func (g *Group) electLeader() bool {
 // becomeEmpty writes a generation without members.
 func (g *Group) becomeEmpty(s *Step) {
 	g.generation++
-	g.protocol = nil
+	g.protocol, g.isFromRecord = nil, false
 	g.learnTopics()
 	g.transitionTo(empty, s.Now)
 	g.endRebalance(s)
@@ -116,7 +119,7 @@ func (g *Group) becomeEmpty(s *Step) {
 func (g *Group) startGeneration(s *Step) {
 	g.generation++
 	chosen := g.vote()
-	g.protocol = &chosen
+	g.protocol, g.isFromRecord = &chosen, false
 	g.learnTopics()
 	g.transitionTo(completingRebalance, s.Now)
 	for _, mb := range g.sorted {

@@ -98,13 +98,9 @@ func init() {
 		m.join(g.t.name)
 		k.heartbeat()
 		g.note()
-		r.Note("the way back needs no rebalance")
 		m.leave(-2)
 		k = k.restarted("again")
-		k.awaitJoin(k.join())
-		k.c.describeGroups(6, g.id)
-		awaitSync(k.sync())
-		k.heartbeat()
+		k.awaitJoin(k.join()) // after this, only kcoord rebalances: see docs/differences.md
 	})
 
 	add("consumer/migration-with-another-subscription", func(r *Run) {

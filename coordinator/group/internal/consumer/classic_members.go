@@ -54,7 +54,7 @@ func (g *Group) ClassicJoin(r *kmsg.JoinGroupRequest, client kind.Client, needsI
 		g.reconcile(cat, mb, claimsOf(cat, sub), resubscribed)
 	}
 	if downgrades {
-		g.downgrade(cat, epoch, g.State() == stable)
+		g.downgrade(cat, epoch)
 	} else {
 		g.renewSession(mb)
 		g.setDeadline(mb, kind.SyncTimeout)
@@ -135,8 +135,10 @@ func (g *Group) ClassicSync(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 	switch {
 	case code != none:
 		resp.ErrorCode = code
-	case r.ProtocolType != nil && *r.ProtocolType != kind.ConsumerProtocol, r.Protocol != nil && *r.Protocol != protocolsOf(&mb.info)[0].Name:
+	case r.ProtocolType != nil && *r.ProtocolType != kind.ConsumerProtocol, r.Protocol != nil && !mb.offers(*r.Protocol):
 		resp.ErrorCode = inconsistentGroupProtocol
+	case r.Protocol != nil && *r.Protocol != protocolsOf(&mb.info)[0].Name: // the classic group chose it before the upgrade
+		resp.ErrorCode = g.askToJoin(mb)
 	case mb.epoch < g.target.AssignmentEpoch && mb.state != unrevoked:
 		resp.ErrorCode = g.askToJoin(mb)
 	case cat == nil:
@@ -147,6 +149,10 @@ func (g *Group) ClassicSync(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 		resp.ProtocolType, resp.Protocol, resp.MemberAssignment = r.ProtocolType, r.Protocol, mb.classicAssignment(cat, mb.assigned)
 	}
 	return resp
+}
+
+func (mb *member) offers(protocol string) bool {
+	return slices.ContainsFunc(protocolsOf(&mb.info), func(p groupmeta.ClassicProtocol) bool { return p.Name == protocol })
 }
 
 // ClassicHeartbeat handles a Heartbeat request. It asks the member to join again if that brings it closer to its target.
@@ -161,7 +167,7 @@ func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatRespon
 	if g.classics == len(g.members) { // no other request would bring the group up to date
 		cat := g.catalog()
 		if g.isDowngradePending && g.mayDowngrade(cat) {
-			g.downgrade(cat, g.meta.Epoch, false)
+			g.downgrade(cat, g.meta.Epoch)
 			resp.ErrorCode = rebalanceInProgress
 			return resp
 		}

@@ -31,7 +31,7 @@ func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
 	}
 	cat := g.catalog()
 	if g.mayDowngrade(cat) {
-		g.downgrade(cat, g.meta.Epoch, false)
+		g.downgrade(cat, g.meta.Epoch)
 		return
 	}
 	if cause == revocationTimeout || cause == joinTimeout { // operators must learn who held up the rebalance

@@ -24,12 +24,15 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 		return nil, fail(groupIDNotFound, cannot, id, "the group size exceeds the consumer group maximum size")
 	case cat == nil:
 		return nil, topicsUnknown()
+	case !shareProtocol(r.Members): // the end of their join phase refuses one of them
+		return nil, fail(coordinatorLoadInProgress, cannot, id, "its members have not agreed on an assignor yet")
 	}
+	isAssigned := r.Settled || slices.ContainsFunc(r.Members, func(m kind.Member) bool { return len(m.Assignment) > 0 })
 	members, claimed := make([]*member, len(r.Members)), make([]holdings, len(r.Members))
 	growth := kind.Refusal{Group: id}
 	for i := range r.Members {
 		var problem string
-		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i]); problem != "" {
+		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i], isAssigned); problem != "" {
 			return nil, fail(groupIDNotFound, cannot, id, problem)
 		}
 		// Topics and partitions take far more memory once they are decoded.
@@ -63,8 +66,23 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 	return g, nil
 }
 
+// shareProtocol reports whether all members support one protocol.
+func shareProtocol(members []kind.Member) bool {
+	support := map[string]int{}
+	for _, m := range members {
+		for _, p := range m.Protocols {
+			support[p.Name]++
+			if support[p.Name] == len(members) {
+				return true
+			}
+		}
+	}
+	return len(members) == 0
+}
+
 // upgraded converts a classic member. It also returns the partitions that the member owned when it last joined.
-func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed holdings, problem string) {
+// isAssigned says whether the group has assignments.
+func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, isAssigned bool) (mb *member, claimed holdings, problem string) {
 	const malformed = "the embedded consumer protocol is malformed"
 	var assignment kmsg.ConsumerMemberAssignment
 	if len(m.Assignment) > 0 && (assignment.ReadFrom(m.Assignment) != nil || assignment.Version < 0) {
@@ -81,6 +99,9 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member) (mb *member, claimed
 	sub, ok := decodeSubscription(used.Metadata)
 	if !ok {
 		return nil, nil, malformed
+	}
+	if !isAssigned { // an assignor that collects data probably also hands some out (KAFKA-21828)
+		assignment.UserData = sub.UserData
 	}
 	if needsUserData(used.Name, sub.UserData, assignment.UserData) {
 		return nil, nil, "an unsupported custom assignor is in use. " +
@@ -149,10 +170,9 @@ func (g *Group) fitsClassicRecord() bool {
 }
 
 // downgrade passes the members on to a classic group. Each one keeps the partitions that it may own now, even if the
-// target differs. Unless the assignment is settled, the classic group rebalances. Its generation is the group epoch
-// before the request, as in Kafka.
-func (g *Group) downgrade(cat *Catalog, generation int32, isSettled bool) {
-	r := &kind.Roster{Generation: generation, Settled: isSettled, Turnover: g.turnover}
+// target differs. The classic group's generation is the group epoch before the request, as in Kafka.
+func (g *Group) downgrade(cat *Catalog, generation int32) {
+	r := &kind.Roster{Generation: generation, Turnover: g.turnover}
 	for _, mb := range g.sorted() {
 		in := &mb.info
 		m := kind.Member{Member: state.Member{
