@@ -57,15 +57,7 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 		return nil
 	}
 	c.setSoftware(req)
-	if !c.hasVersions {
-		c.needsReset.Store(mayBeFranz(req.ClientSoftwareName))
-	}
-	c.noteVersions(k)
-	c.isLibrdkafka = isLibrdkafka(req.ClientSoftwareName)
-	if c.isLibrdkafka {
-		c.unusedSince.Store(new(time.Now()))
-	}
-	c.needsStandbys.Store(needsStandbys(req.ClientSoftwareName))
+	c.workarounds.NoteGreeting(time.Now(), req, c.clientID)
 	if err := c.tellSoftware(req); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -53,16 +54,12 @@ type conn struct {
 	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
-	lookups        lookupSeries      // used by the reader
-	isLibrdkafka   bool              // used by the reader
-	kafkaJSSigns   int               // how many requests looked like those of kafkajs; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
 	witness        *liveness.Witness // of the connection to the broker; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
-	unusedSince atomic.Pointer[time.Time] // set from librdkafka's ApiVersions request until noteUse
-	needsReset  atomic.Bool               // set from the first ApiVersions request until noteResponse
+	workarounds workarounds.Conn
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
@@ -72,17 +69,11 @@ type conn struct {
 	nodeKey     nodekey.Fingerprint // empty unless another kcoord has opened the connection; used by the reader
 	saslErr     error               // ends the connection after the response that reports it; used by the reader
 
-	role          *Role       // the role for the current request; nil outside a quorum; used by the reader
-	predatesTerm  bool        // the connection was accepted in an earlier role; used by the reader
-	isRelayed     bool        // the client is connected to a follower
-	origin        *origin     // nil if the follower has authorized a single request itself, or if there is no follower
-	relaying      relaying    // on a follower
-	needsStandbys atomic.Bool // see the function needsStandbys
-	hasVersions   bool        // the client has sent ApiVersions; used by the reader
-	hasRedirect   atomic.Bool // a response has NOT_COORDINATOR, and countRedirect has not counted it yet
-	redirects     int         // see maxRedirects; used by the reader
-	hasRefusal    atomic.Bool // a response has an error that a node without a leader sends, and isStranded has not seen it yet
-	refusedSince  time.Time   // see maxLeaderlessTime; used by the reader
+	role         *Role    // the role for the current request; nil outside a quorum; used by the reader
+	predatesTerm bool     // the connection was accepted in an earlier role; used by the reader
+	isRelayed    bool     // the client is connected to a follower
+	origin       *origin  // nil if the follower has authorized a single request itself, or if there is no follower
+	relaying     relaying // on a follower
 
 	// reading is held by the reader while it handles a request or ends the connection. Another goroutine that holds it may
 	// ask the broker in the reader's place.
@@ -104,12 +95,12 @@ type conn struct {
 	broker    *proxy.BrokerConn // nil until a request is forwarded
 	greeting  upstream.Greeting // of that connection; zero if the broker runs inside kcoord
 	client    clients.Connected // only the reader changes it
-	wakeTimer *time.Timer       // set from librdkafka's AddOffsetsToTxn to the end of its transaction
 }
 
 func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
 	c.host = clienthost.Of(nc.RemoteAddr())
+	c.workarounds = s.workarounds.NewConn()
 	c.socket, _ = nc.(*net.TCPConn)
 	c.changed.L, c.writer = &c.mu, c.runWriter
 	if s.o.Quorum != nil {
@@ -157,12 +148,8 @@ func (c *conn) serve() error {
 		if err := c.request(n); err != nil {
 			return c.readError(err, n)
 		}
-		c.countRedirect()
-		if c.redirects >= maxRedirects {
-			return errMisdirected
-		}
-		if c.isStranded() {
-			return errLeaderless
+		if err := c.checkRefusals(); err != nil {
+			return err
 		}
 	}
 }
@@ -229,7 +216,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	elements := 0
 	if n > freeElements && h.Version <= a.Max { // a shorter request cannot have more elements than this
 		var ok bool
-		if elements, ok = wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, b[h.Size:]); !ok || elements > freeElements && c.isStranger() {
+		if elements, ok = wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, b[h.Size:]); !ok || (elements > freeElements && c.isStranger()) {
 			return wire.ErrMalformed
 		}
 	}
@@ -241,9 +228,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	if err != nil {
 		return err
 	}
-	if c.isLibrdkafka {
-		return c.handleAndWatch(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
-	}
+	c.noteBody(k, b[h.Size:])
 	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
 }
 
@@ -287,7 +272,7 @@ func (c *conn) drain() {
 			k.abandon()
 		}
 	}
-	if c.isTranslating() && c.handling.API.Polls || c.passing && c.handling.API.Parks {
+	if (c.isTranslating() && c.handling.API.Polls) || (c.passing && c.handling.API.Parks) {
 		c.broker.Close()
 	}
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
@@ -356,8 +341,17 @@ func (c *conn) close(err error) {
 	if c.broker != nil {
 		defer c.broker.Close()
 	}
-	c.resetIfNeeded(err)
+	if closeReasonOf(err).isRetriable && c.workarounds.ShouldReset() {
+		c.reset()
+	}
 	c.nc.Close()
+}
+
+// reset ends the client's connection with a TCP reset.
+func (c *conn) reset() {
+	if c.socket != nil && c.socket.SetLinger(0) == nil {
+		_ = c.socket.Close() // fails only if the connection is closed
+	}
 }
 
 // isWaiting reports whether the client waits for a response of kcoord. Waiting for the broker does not count, because

@@ -23,5 +23,6 @@ var (
 	errOtherKcoord = errors.New("the sender is a kcoord, but no voter of this node's quorum: the sidecars of a cluster must be one quorum; run kcoord check")
 	errMisdirected = errors.New("the client keeps sending requests for the leader to this follower")
 	errLeaderless  = errors.New("this node reaches no leader, so the client must try another one")
+	errWake        = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
 	errDrained     = errors.New("kcoord is shutting down")
 )

@@ -35,7 +35,6 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	c.noteLookup(k)
 	if req.Version == 0 {
 		req.CoordinatorType = groupCoordinator
 	}
@@ -258,12 +257,19 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if !ok || !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
+	if c.origin == nil && isRead(a.Key) { // the leader's own broker lists all names, and tools then ask it about them
+		return false
+	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	broker := cluster.NodeID
 	if c.origin != nil {
 		broker = c.origin.latest.Load().Broker
 	}
 	return broker >= 0 && leaders.NamesOtherSidecar(name, broker)
+}
+
+func isRead(key kmsg.Key) bool {
+	return key == kmsg.DescribeGroups || key == kmsg.ConsumerGroupDescribe || key == kmsg.OffsetFetch || key == kmsg.DescribeTransactions
 }
 
 // ownAddress returns the address of kcoord's own port, under the id of a broker.
@@ -296,7 +302,7 @@ func (c *conn) coordinatorNodes() (ids []int32, areUp bool) {
 }
 
 // coordinatorNode returns the coordinator of a key among some brokers. The result must not depend on the port that was
-// asked, because kafkajs asks again before each request, and a producer that alternates between connections is fenced.
+// asked, because a producer that alternates between connections can be fenced.
 // With rendezvous hashing, a broker that leaves or returns moves only its own keys. All ports serve all keys, so
 // connected clients need not follow such a move.
 func coordinatorNode(ids []int32, key string) int32 {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -41,13 +42,10 @@ func (r *logLimit) allow(now time.Time) (dropped int, ok bool) {
 	return dropped, true
 }
 
-// warn logs why a connection was closed. It is normal that idle connections are closed, so they do not cause a warning.
-// Denied clients have their own warning; see conn.warnOld.
-func (s *Server) warn(c *conn, err error) {
-	if errors.Is(err, errIdle) || errors.Is(err, errBrokerIdle) || errors.Is(err, errDenied) || errors.Is(err, errPredatesTerm) ||
-		errors.Is(err, errMisdirected) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) ||
-		errors.Is(err, errWake) || errors.Is(err, errLeaderless) {
-		s.o.Log.Debug().Err(err).Str("client", c.remote).Msg("connection closed")
+// logClose logs why a connection was closed.
+func (s *Server) logClose(c *conn, err error) {
+	if level := closeReasonOf(err).level; level != zerolog.WarnLevel {
+		s.o.Log.WithLevel(level).Err(err).Str("client", c.remote).Msg("connection closed")
 		return
 	}
 	dropped, ok := s.closedLog.allow(time.Now())

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"errors"
 	"strconv"
 	"time"
 
@@ -9,11 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
-	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/internal/panics"
+	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 )
 
 // metrics contains the metrics of the listener. Metrics that Kafka also has are named like those of the JMX exporter
@@ -27,7 +23,8 @@ import (
 //	kafka_server_socketserver_connections                          open connections
 //	kafka_server_socketserver_connections_total                    accepted connections
 //	kafka_server_socketserver_connections_refused_total            connections over max.connections or max.connections.per.ip
-//	kcoord_listener_connections_closed_total{reason}               closed by kcoord: malformed, too_large, unsupported, idle, upstream, stale, denied, authentication, expired, panic, misdirected
+//	kcoord_listener_connections_closed_total{reason}               closed by kcoord; see closeReasons
+//	kcoord_listener_workarounds_total{name}                        uses of the rows of workarounds.Table
 //	kcoord_listener_legacy_requests_total{request,version,outcome} requests in versions that Kafka 4 removed: allowed, warned, denied
 //	kcoord_listener_passed_requests_total{request}                 requests passed through for the broker's groups and transactional ids
 //	kcoord_transactions_legacy_commits_total{outcome}              transactional commits that name no member: allowed, warned, denied
@@ -38,6 +35,7 @@ type metrics struct {
 	open           prometheus.Gauge
 	accepted, over prometheus.Counter
 	closed         *prometheus.CounterVec
+	workarounds    *prometheus.CounterVec
 	staleRequests  prometheus.Counter
 	legacy         *prometheus.CounterVec
 	oldRequests    *prometheus.CounterVec
@@ -81,6 +79,10 @@ func newMetrics(r prometheus.Registerer, served []call.API) *metrics {
 	m.oldRequests = counter("kcoord_listener_legacy_requests_total",
 		"Requests in versions that Kafka 4 removed: allowed, warned or denied. `kcoord clients list --old` names their clients.", "request", "version", "outcome")
 	m.passed = counter("kcoord_listener_passed_requests_total", "Requests passed through for groups and transactional ids that the broker owns.", "request")
+	m.workarounds = counter("kcoord_listener_workarounds_total", "Uses of workarounds for faults of client libraries.", "name")
+	for _, row := range workarounds.Table {
+		m.workarounds.WithLabelValues(string(row.Name))
+	}
 	m.staleRequests = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "kcoord_transactions_stale_requests_total", Help: "Late requests refused because their producer has a newer connection.",
 	})
@@ -127,31 +129,17 @@ func (m *metrics) connected() { m.accepted.Inc(); m.open.Inc() }
 func (m *metrics) refused()   { m.over.Inc() }
 
 func (m *metrics) disconnected(err error) {
-	for _, r := range []struct {
-		err    error
-		reason string
-	}{
-		{wire.ErrMalformed, "malformed"}, {wire.ErrNegativeSize, "malformed"}, {wire.ErrTooLarge, "too_large"}, {wire.ErrMemory, "too_large"}, {errUnknownAPI, "unsupported"},
-		{errVersion, "unsupported"}, {errIdle, "idle"}, {proxy.ErrBroker, "upstream"}, {wire.ErrMismatch, "upstream"},
-		{panics.ErrRecovered, "panic"}, {errStale, "stale"}, {errRefused, "malformed"}, {errDenied, "denied"}, {errMisdirected, "misdirected"},
-		{errOtherSession, "relay"}, {errNotRelayed, "relay"},
-		{access.ErrAuthentication, "authentication"}, {access.ErrExpired, "expired"}, {access.ErrUndecided, "upstream"},
-	} {
-		if errors.Is(err, r.err) {
-			m.closed.WithLabelValues(r.reason).Inc()
-			return
-		}
+	if label := closeReasonOf(err).label; label != "" {
+		m.closed.WithLabelValues(label).Inc()
 	}
+}
+
+func (m *metrics) workedAround(name workarounds.Name) {
+	m.workarounds.WithLabelValues(string(name)).Inc()
 }
 
 // CountError implements call.Reports.
 func (c *conn) CountError(key kmsg.Key, code int16) {
 	c.srv.m.failed(key, code)
-	if code == kerr.NotCoordinator.Code {
-		c.hasRedirect.Store(true)
-	}
-	switch code {
-	case kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotEnoughReplicas.Code:
-		c.hasRefusal.Store(true)
-	}
+	c.workarounds.NoteError(code)
 }

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator"
@@ -75,53 +74,13 @@ func (c *conn) leader() (Peer, bool) {
 // another leader. If a later term accepted the queued request, it would overwrite these offsets.
 func (c *conn) nextFrame() (int, error) {
 	q := c.srv.o.Quorum
-	keepsRole := q == nil || c.isRelayed || c.role != q.Role() && c.in.HasArrived()
+	keepsRole := q == nil || c.isRelayed || (c.role != q.Role() && c.in.HasArrived())
 	n, err := c.in.FrameSize(c.srv.limits.Load().MaxRequestBytes)
 	if !keepsRole && c.role != q.Role() {
-		c.role, c.predatesTerm, c.redirects = q.Role(), true, 0
-		c.hasRedirect.Store(false)
-		c.hasRefusal.Store(false)
-		c.refusedSince = time.Time{}
+		c.role, c.predatesTerm = q.Role(), true
+		c.workarounds.NoteNewRole()
 	}
 	return n, err
-}
-
-// maxRedirects is how many responses with NOT_COORDINATOR a connection gets in one role before a follower closes it.
-// Responses to pipelined requests may count as one.
-//
-// A stale DNS answer for the leader's name can lead a client to a follower. FindCoordinator then repeats that name, so
-// franz-go keeps the connection. It resolves the name again only after the connection has ended.
-const maxRedirects = 10
-
-// countRedirect counts a response with NOT_COORDINATOR while another node leads. It counts only on a gateway's own port,
-// because connections to the other ports also carry records.
-func (c *conn) countRedirect() {
-	if c.role == nil || c.role.Leader == nil || c.port.listener.Gateway == nil || c.port.node >= 0 {
-		return
-	}
-	hasRedirect := c.hasRedirect.Swap(false)
-	if hasRedirect {
-		c.redirects++
-	}
-}
-
-// maxLeaderlessTime is how long a node without a leader refuses a connection's requests before it closes the connection. It
-// may be cut off from a working quorum. A producer would keep trying here even after the broker has stopped, because
-// NOT_ENOUGH_REPLICAS does not make it ask for Metadata.
-const maxLeaderlessTime = 3 * time.Second
-
-// isStranded reports whether the connection has reached maxLeaderlessTime.
-func (c *conn) isStranded() bool {
-	if c.role == nil || c.role.Node != nil || c.role.Leader != nil {
-		return false
-	}
-	if !c.hasRefusal.Swap(false) {
-		return false
-	}
-	if c.refusedSince.IsZero() {
-		c.refusedSince = time.Now()
-	}
-	return time.Since(c.refusedSince) >= maxLeaderlessTime
 }
 
 // IsFollower reports whether the current request has reached a node of a quorum that does not lead.

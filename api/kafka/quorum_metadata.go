@@ -32,7 +32,7 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 	if hasLeader {
 		extra = append(extra, leader.asBroker())
 	}
-	if c.srv.agreesOnAddresses() || c.needsStandbys.Load() {
+	if c.srv.agreesOnAddresses() || c.workarounds.ShouldListStandbys() {
 		for _, p := range q.Standbys() {
 			if p, ok := p.on(c.port.listener); ok && (!hasLeader || p.Node != leader.Node) {
 				extra = append(extra, p.asBroker())
@@ -46,14 +46,4 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 func (s *Server) agreesOnAddresses() bool {
 	q, ok := s.o.Quorum.(interface{ AgreesOnAddresses() bool })
 	return ok && q.AgreesOnAddresses()
-}
-
-// needsStandbys reports whether a client must learn about other gateways from Metadata. It uses the software name in
-// the ApiVersions request. Java before 4.0 and aiokafka never return to their bootstrap servers; aiokafka and old Java
-// send no name.
-//
-// Other clients do return. They get no standbys while the gateways disagree on the addresses, because they close their
-// connection to a broker whenever its address changes.
-func needsStandbys(software string) bool {
-	return software == "" || software == "apache-kafka-java" || software == "kafka-python"
 }

@@ -66,12 +66,11 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 }
 
 // leavesListToLeader reports whether a follower answers the current ListGroups or ListTransactions without kcoord's names.
-// The follower omits them if the client's Metadata lists both this port and the leader, because clients ask every broker.
+// The follower omits them if the client's Metadata lists the leader as another broker, because clients ask every broker.
 func (c *conn) leavesListToLeader() bool {
 	leader, ok := c.srv.o.Quorum.Leader()
 	if c.port.listener.Gateway != nil {
-		knowsStandbys := c.needsStandbys.Load() || c.hasVersions && c.srv.agreesOnAddresses()
-		return ok && (c.port.node >= 0 || knowsStandbys || c.isListOfKafkaJS()) // kafkajs has learned of this standby on its first connection
+		return ok
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	return ok && leader.Broker >= 0 && leader.Broker != cluster.NodeID

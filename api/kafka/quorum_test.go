@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
@@ -105,6 +106,21 @@ func TestProduceEndsInItsTerm(t *testing.T) {
 	}
 }
 
+// TestFollowingGatewayListsNothing acts like a tool that adds up the lists of all brokers, with or without ApiVersions.
+func TestFollowingGatewayListsNothing(t *testing.T) {
+	q := &fakeQuorum{}
+	q.role.Store(&Role{Leader: relayingLeader{to: newTestServer(t, replyOK), wasAsked: new(atomic.Bool)}})
+	gateway := newClusterWith(t, q, nil, 1)
+	for _, c := range []*client{gateway.client(-1), greetedAs(gateway.client(-1), "sarama"), gateway.client(1)} {
+		if r := do[*kmsg.ListGroupsResponse](c, 0, &kmsg.ListGroupsRequest{}); r.ErrorCode != 0 || len(r.Groups) != 0 {
+			t.Errorf("ListGroups: %+v", r)
+		}
+		if r := do[*kmsg.ListTransactionsResponse](c, 0, &kmsg.ListTransactionsRequest{}); r.ErrorCode != 0 || len(r.TransactionStates) != 0 {
+			t.Errorf("ListTransactions: %+v", r)
+		}
+	}
+}
+
 func TestSidecarFollows(t *testing.T) {
 	s, q := newQuorumServer(t)
 	leader, c := q.follow(), s.client()
@@ -131,10 +147,12 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 	s := newNodeServer(t, func(o *Options, no *coordinator.Options) { o.Quorum, options = q, no })
 	q.role.Store(&Role{Node: s.srv.o.Coordinator.(Node)})
 	s.topic("t")
-	ender, committer, versionTwo := s.client(), s.client(), s.client()
+	ender, committer, versionTwo := greeted(s.client()), greeted(s.client()), greeted(s.client())
+	unknown := s.client()
+	endOfUnknown := openTransaction(unknown, "z")
 	p, other := begin(ender, "x"), begin(versionTwo, "y")
 	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", Group: "g", ProducerID: p.ProducerID}
-	for _, c := range []*client{committer, s.client()} {
+	for _, c := range []*client{committer, greeted(s.client())} {
 		do[*kmsg.AddOffsetsToTxnResponse](c, 3, add)
 	}
 
@@ -145,7 +163,7 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 	}
 	defer second.Close()
 	q.role.Store(&Role{Node: second})
-	for _, c := range []*client{ender, committer, versionTwo} {
+	for _, c := range []*client{ender, committer, versionTwo, unknown} {
 		for describe(c, "x").ErrorCode != 0 { // until the connection has joined the new term
 			continue
 		}
@@ -160,7 +178,10 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 	if state := describe(versionTwo, "x").State; state != "Ongoing" {
 		t.Errorf("after a late EndTxn, the transaction is %s", state)
 	}
-	if code := do[*kmsg.EndTxnResponse](s.client(), 3, end).ErrorCode; code != 0 {
+	if code := do[*kmsg.EndTxnResponse](unknown, 3, endOfUnknown).ErrorCode; code != 0 {
+		t.Errorf("an unknown library: error %d", code)
+	}
+	if code := do[*kmsg.EndTxnResponse](greeted(s.client()), 3, end).ErrorCode; code != 0 {
 		t.Errorf("over a new connection: error %d", code)
 	}
 	if code := do[*kmsg.EndTxnResponse](versionTwo, 5, &kmsg.EndTxnRequest{TransactionalID: "y", ProducerID: other.ProducerID}).ErrorCode; code != 0 {
@@ -183,13 +204,13 @@ func TestNodeWithoutLeaderSendsClientsAway(t *testing.T) {
 			"a follower":             {gateway, Role{Leader: &fakeLeader{}}, kerr.NotEnoughReplicas, false},
 			"a sidecar":              {&Listener{}, Role{}, kerr.NotEnoughReplicas, true},
 		} {
-			c := &conn{srv: srv, role: &tc.role, port: &port{listener: tc.listener}}
+			c := &conn{srv: srv, role: &tc.role, port: &port{listener: tc.listener}, workarounds: workarounds.NewServer(srv.m.workedAround).NewConn()}
 			for i, want := range []bool{false, false, tc.want} {
 				c.CountError(kmsg.Produce, tc.err.Code)
-				if got := c.isStranded(); got != want {
+				if got := c.checkRefusals() != nil; got != want {
 					t.Errorf("%s, request %d: the connection closes: %t", name, i, got)
 				}
-				time.Sleep(maxLeaderlessTime / 2)
+				time.Sleep(workarounds.MaxLeaderlessTime / 2)
 			}
 		}
 	})
@@ -209,12 +230,12 @@ func TestFollowerClosesMisdirectedConnection(t *testing.T) {
 	sidecar, q := newQuorumServer(t)
 	gateway := newClusterWith(t, q, nil, 1)
 	q.follow()
-	redirect(sidecar.client(), 2*maxRedirects)
-	redirect(gateway.client(1), 2*maxRedirects)
+	redirect(sidecar.client(), 2*workarounds.MaxRedirects)
+	redirect(gateway.client(1), 2*workarounds.MaxRedirects)
 
 	c := gateway.client(-1)
-	redirect(c, maxRedirects-1)
-	for range maxRedirects {
+	redirect(c, workarounds.MaxRedirects-1)
+	for range workarounds.MaxRedirects {
 		do[*kmsg.FindCoordinatorResponse](c, 3, kmsg.NewPtrFindCoordinatorRequest())
 	}
 	redirect(c, 1)

@@ -104,12 +104,13 @@ func (c *conn) handlerOf(a *call.API, frame []byte) call.Handler {
 	return func(k *call.Call, _ []byte) error { return c.relayRequest(k, frame) }
 }
 
-// joinSession fails if the connection is older than the session with the leader, unless kafkajs needs it.
-func (c *conn) joinSession(a *call.API) error {
+// joinSession gives a connection a new number if it is older than the session with the leader. It fails for a guarded client,
+// whose late requests would pass with that number.
+func (c *conn) joinSession() error {
 	if c.relaying.role == c.role && !c.relaying.isRenumbered {
 		return nil
 	}
-	if !c.outlivesSession(a) {
+	if c.isGuarded() {
 		return errOtherSession
 	}
 	if c.relaying.role != c.role {
@@ -125,14 +126,17 @@ func (c *conn) joinSession(a *call.API) error {
 
 // relayRequest completes a call with the leader's response.
 func (c *conn) relayRequest(k *call.Call, frame []byte) error {
-	if err := c.joinSession(k.API); err != nil {
+	if err := c.joinSession(); err != nil {
 		return err
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
 	r := relay.Request{
 		Conn: c.relaying.number, Client: c.remote, Principal: c.Sender().Principal, Authorizes: c.Authorizes(), Logins: c.relaying.logins,
-		Broker: cluster.NodeID, KafkaJSSigns: c.kafkaJSSigns,
-		Frame: append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...),
+		Broker: cluster.NodeID,
+		Frame:  append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...),
+	}
+	if !c.isGuarded() {
+		r.SetUnguarded()
 	}
 	if err := c.closeError(); err != nil { // the principal may be unknown
 		return err

@@ -99,7 +99,7 @@ func (o *origin) Close() { o.near.Close() }
 // followOrigin adopts the client's identity before a relayed request.
 func (c *conn) followOrigin() {
 	r := c.origin.latest.Load()
-	c.principal, c.kafkaJSSigns = r.Principal, r.KafkaJSSigns
+	c.principal = r.Principal
 	if r.Logins != c.origin.logins {
 		c.origin.logins = r.Logins
 		c.forgetRights()

@@ -88,9 +88,16 @@ func followerOf(t *testing.T, s *testServer) *testServer {
 	return f
 }
 
-// greeted returns the client after its first response. Real clients ask for the versions before anything else.
-func greeted(c *client) *client {
-	do[*kmsg.ApiVersionsResponse](c, 0, kmsg.NewPtrApiVersionsRequest())
+// greeted returns the client after its first response. It has the name of a library that gets the guard against late requests.
+func greeted(c *client) *client { return greetedAs(c, "apache-kafka-java") }
+
+// greetedAs sends ApiVersions with a software name, which may be empty.
+func greetedAs(c *client, software string) *client {
+	version := int16(3)
+	if software == "" {
+		version = 0
+	}
+	do[*kmsg.ApiVersionsResponse](c, version, &kmsg.ApiVersionsRequest{ClientSoftwareName: software, ClientSoftwareVersion: "1"})
 	return c
 }
 
@@ -167,6 +174,36 @@ func TestDrainedSidecarSendsClientsOn(t *testing.T) {
 					t.Errorf("the %v belongs elsewhere, and %s has error %d", kind, api, code)
 				}
 			}
+		}
+	}
+}
+
+// TestSidecarAnswersForTheNamesThatItLists acts like kafka_exporter, which does not look for coordinators.
+func TestSidecarAnswersForTheNamesThatItLists(t *testing.T) {
+	l := &drainedLayout{}
+	l.name.Store(&entity.Name{})
+	s := newNodeServer(t, func(o *Options, _ *coordinator.Options) { o.Quorum, o.Layout = l, l })
+	l.role.Store(&Role{Node: s.srv.o.Coordinator.(Node)})
+	s.topic("t")
+	c := s.client()
+	m := joinConsumer(c, "n", "t")
+	m.beatUntil("assigned", func() bool { return len(m.assigned) > 0 })
+	begin(c, "n")
+
+	l.name.Store(&entity.Name{Kind: entity.Group, ID: "n"})
+	if listed := do[*kmsg.ListGroupsResponse](c, 0, &kmsg.ListGroupsRequest{}).Groups; len(listed) != 1 {
+		t.Errorf("the leader lists %+v", listed)
+	}
+	codes := map[string]int16{
+		"DescribeGroups":        do[*kmsg.DescribeGroupsResponse](c, 0, &kmsg.DescribeGroupsRequest{Groups: []string{"n"}}).Groups[0].ErrorCode,
+		"ConsumerGroupDescribe": do[*kmsg.ConsumerGroupDescribeResponse](c, 0, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"n"}}).Groups[0].ErrorCode,
+		"OffsetFetch":           do[*kmsg.OffsetFetchResponse](c, 5, &kmsg.OffsetFetchRequest{Group: "n"}).ErrorCode,
+	}
+	l.name.Store(&entity.Name{Kind: entity.Txn, ID: "n"})
+	codes["DescribeTransactions"] = describe(c, "n").ErrorCode
+	for api, code := range codes {
+		if code != 0 {
+			t.Errorf("%s: error %d", api, code)
 		}
 	}
 }

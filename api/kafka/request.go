@@ -18,7 +18,7 @@ func (c *conn) request(n int) error {
 		return err
 	}
 	key := kmsg.Key(h.Key)
-	c.noteUse(key)
+	c.workarounds.NoteRequest(key, h.Version)
 	a := c.srv.table[key]
 	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
 		a = saslAPIs[key]

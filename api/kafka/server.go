@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/regexes"
+	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -75,7 +76,8 @@ type Server struct {
 	produce   *proxy.ProduceChecker
 	limits    atomic.Pointer[Limits]
 	sweeps    *time.Ticker // Limit sets its interval
-	wakeups   wakeups
+
+	workarounds *workarounds.Server
 
 	followerWitnesses func() (*cluster.Client, error) // calls openWitnesses once
 	closeWitnesses    func()                          // nil until then
@@ -121,6 +123,7 @@ func New(o Options) *Server {
 	for i := range apis {
 		s.table[apis[i].Key] = &apis[i]
 	}
+	s.workarounds = workarounds.NewServer(s.m.workedAround)
 	s.sockets.max = int64(o.MaxSockets)
 	s.followerWitnesses = sync.OnceValues(s.openWitnesses)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -200,7 +203,7 @@ func (s *Server) startNumbered(c *conn) {
 	if err := s.admit(c); err != nil {
 		c.nc.Close()
 		s.m.refused()
-		s.warn(c, err)
+		s.logClose(c, err)
 		return
 	}
 	c.askForNumber()
@@ -269,22 +272,20 @@ func (s *Server) removeConn(c *conn, err error) {
 	}
 	s.mu.Unlock()
 	s.m.disconnected(err)
-	if !errors.Is(err, errClientGone) && !errors.Is(err, errDrained) {
-		s.warn(c, err)
-	}
+	s.logClose(c, err)
 }
 
-// sweep closes idle connections, and notes changes of the cluster.
+// sweep closes idle connections, and wakes clients that hang.
 func (s *Server) sweep() {
 	defer s.running.Done()
 	defer s.sweeps.Stop()
-	looks := time.Tick(clusterInterval)
+	looks := time.Tick(wakeInterval)
 	for {
 		select {
 		case <-s.stop:
 			return
 		case now := <-looks:
-			s.noteCluster(now)
+			s.wakeClients(now)
 		case now := <-s.sweeps.C:
 			limits := s.limits.Load()
 			for _, c := range s.connections() {

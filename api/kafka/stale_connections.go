@@ -27,7 +27,20 @@ func (c *conn) RefuseStale(k *call.Call, s txn.Stale) {
 
 // TxnClient returns the sender of a transactional request. It does not wait, so the principal may be missing.
 func (c *conn) TxnClient() txn.Client {
-	return c.exemptKafkaJS(txn.Client{ID: c.clientID, Host: c.host, Principal: c.principal, Conn: c.number, PredatesTerm: c.predatesTerm})
+	client := txn.Client{ID: c.clientID, Host: c.host, Principal: c.principal}
+	if c.isGuarded() {
+		client.Conn, client.PredatesTerm = c.number, c.predatesTerm
+	}
+	return client
+}
+
+// isGuarded reports whether the guard against late requests applies to the client. The guard is stricter than Kafka: a producer
+// must use one connection at a time, and repeat a request if that connection is closed.
+func (c *conn) isGuarded() bool {
+	if c.origin != nil {
+		return c.origin.latest.Load().IsGuarded()
+	}
+	return c.workarounds.IsGuarded()
 }
 
 // TxnSender implements call.Client.

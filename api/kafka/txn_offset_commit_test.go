@@ -56,7 +56,7 @@ func TestTxnCommitTopicTwice(t *testing.T) {
 func TestLateTxnOffsetCommit(t *testing.T) {
 	s := newNodeServer(t, func(_ *Options, no *coordinator.Options) { no.Group.LegacyTxnCommit = group.AllowLegacy })
 	s.topic("t")
-	old, c := s.client(), s.client()
+	old, c := greeted(s.client()), greeted(s.client())
 	p := begin(old, "x")
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
 	add.TransactionalID, add.Group, add.ProducerID, add.ProducerEpoch = "x", "g", p.ProducerID, p.ProducerEpoch

@@ -8,7 +8,9 @@ package txn
 //
 // The latest connection is soft state. A restart loses it, but also closes all connections. An election does not close
 // them, so the leader refuses connections from before its term. The producer then repeats the request over a new one.
-// api/kafka/kafkajs.go has the exceptions for a library that cannot repeat it.
+//
+// Some libraries share a pool of connections, or repeat no request. So api/kafka names the connection only for libraries that
+// are known to survive this guard. The requests of other clients are never late, as in Kafka.
 
 // checkControl stores the connection of a control request (AddPartitionsToTxn, AddOffsetsToTxn, EndTxn), unless the
 // request is late. It ignores requests of fenced producers.
@@ -50,7 +52,7 @@ func (m *Machine) checkCommitter(e *entry, r VerifyOffsets) (Stale, bool) {
 }
 
 func (m *Machine) isLate(by, latest Client) bool {
-	return m.cfg.FenceStale && (by.PredatesTerm || by.Conn != 0 && by.Conn < latest.Conn)
+	return m.cfg.FenceStale && (by.PredatesTerm || (by.Conn != 0 && by.Conn < latest.Conn))
 }
 
 func (m *Machine) noteStale(e *entry, request string, by Client, p Producer, latest Client) Stale {

@@ -13,7 +13,7 @@
 //     response. So a producer's later connection has a higher number. Between two nodes, that needs a client that waits for
 //     a response on each new connection, as those that send ApiVersions do.
 //   - A connection is relayed only in the session that has numbered it. In any other session, the follower closes it.
-//     kafkajs would not survive that, so its connections get a new number instead.
+//     If the guards do not apply to its client, it gets a new number instead.
 //   - If the leader's response is lost, the follower closes the connection. An error code would tell the client that its
 //     request is over, although it may still take effect.
 //
@@ -45,8 +45,15 @@ type Request struct {
 	Broker     int32  // the broker behind the follower
 	Frame      []byte // with its length prefix
 
-	KafkaJSSigns int // see api/kafka/kafkajs.go
+	// KafkaJSSigns keeps its name for 0.5.0, which exempted only kafkajs from the guards. Use IsGuarded and SetUnguarded.
+	KafkaJSSigns int
 }
+
+// IsGuarded reports whether the guards against late requests apply to the client.
+func (r *Request) IsGuarded() bool { return r.KafkaJSSigns == 0 }
+
+// SetUnguarded exempts the client from the guards. A leader of 0.5.0 needs three signs, and then exempts requests of version 1.
+func (r *Request) SetUnguarded() { r.KafkaJSSigns = 3 }
 
 // Question is a request for the client's connection to the broker.
 type Question struct {

@@ -72,6 +72,7 @@ var rules = []rule{
 		never: []string{"net", "api/kafka/proxy", "api/kafka/internal/groups", "api/kafka/internal/offsets", "api/kafka/internal/txns"},
 		why:   "handlers see a connection only through package call, and do not know each other",
 	},
+	{of: []string{"api/kafka/internal/workarounds"}, only: []string{}, never: []string{"net/...", "os/...", "context"}, why: "workarounds only decide, and the connection acts"},
 	{of: []string{"api/kafka/wire"}, only: []string{"internal/recordbin", "internal/shortio", "internal/splice"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
 		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch", "internal/entity", "internal/heldsocket", "internal/ownership"},
@@ -177,7 +178,7 @@ func matches(patterns []string, path string) bool {
 // timeless lists the packages that get the time as an argument. clockFunctions lists the functions of package time that
 // they must not use.
 var (
-	timeless       = []string{"coordinator/group/...", "coordinator/machine", "coordinator/txn", "coordinator/txn/state", "groupmeta", "txnlog"}
+	timeless       = []string{"api/kafka/internal/workarounds", "coordinator/group/...", "coordinator/machine", "coordinator/txn", "coordinator/txn/state", "groupmeta", "txnlog"}
 	clockFunctions = []string{"Now", "Since", "Until", "After", "AfterFunc", "Sleep", "Tick", "NewTimer", "NewTicker"}
 )
 

@@ -85,7 +85,7 @@ func relaysRequests(t *testing.T, _, follower *testNode) error {
 	return errors.Join(err,
 		expect("the offset", ask[*kmsg.OffsetFetchResponse](t, follower, 0, fetch).Topics[0].Partitions[0].Offset, 7),
 		expect("the error of ListTransactions", ask[*kmsg.ListTransactionsResponse](t, follower, 0, kmsg.NewPtrListTransactionsRequest()).ErrorCode, 0),
-		expect("listed", slices.ContainsFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == "old" }), true))
+		expect("the number of listed groups", len(groups), 0))
 }
 
 func changesFeatures(t *testing.T, _, follower *testNode) error {
@@ -271,8 +271,8 @@ func TestAwaitLeader(t *testing.T) {
 	})
 }
 
-// kafkajs adds up the lists of all standbys, and sends them no ApiVersions.
-func TestStandbyListsNoGroupsForKafkajs(t *testing.T) {
+// kafkajs and kafka_exporter add up the lists of all standbys, and send them no ApiVersions.
+func TestStandbyListsNoGroups(t *testing.T) {
 	t.Parallel()
 	gateway := gatewayOf(startBroker(t, "cluster"))
 	all := startQuorum(t, gateway, gateway)
@@ -283,7 +283,7 @@ func TestStandbyListsNoGroupsForKafkajs(t *testing.T) {
 	eventually(t, func() error {
 		listed := 0
 		for _, n := range all {
-			resp := ask[*kmsg.ListGroupsResponse](t, n, 2, kmsg.NewPtrListGroupsRequest())
+			resp := ask[*kmsg.ListGroupsResponse](t, n, 0, kmsg.NewPtrListGroupsRequest())
 			listed += len(resp.Groups)
 			if resp.ErrorCode != 0 {
 				return kerr.ErrorForCode(resp.ErrorCode)

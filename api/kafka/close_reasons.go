@@ -1,0 +1,68 @@
+package kafka
+
+import (
+	"errors"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/legacy"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// closeReason says how kcoord ends and reports a connection after an error.
+type closeReason struct {
+	err         error
+	label       string // in kcoord_listener_connections_closed_total; empty if the client has closed the connection
+	level       zerolog.Level
+	isRetriable bool // a new connection can succeed, so the client gets a reset if it needs one to try again
+}
+
+// closeReasons has all reasons. An error can wrap several, and the first one counts.
+var closeReasons = []closeReason{
+	{err: errClientGone, level: zerolog.Disabled},
+	{err: errDrained, label: "shutdown", level: zerolog.Disabled, isRetriable: true},
+	{err: errIdle, label: "idle", level: zerolog.DebugLevel},
+	{err: errLimit, label: "limit", level: zerolog.WarnLevel},
+	{err: errSockets, label: "limit", level: zerolog.WarnLevel},
+
+	{err: errBrokerIdle, label: "upstream", level: zerolog.DebugLevel, isRetriable: true},
+	{err: proxy.ErrBroker, label: "upstream", level: zerolog.WarnLevel, isRetriable: true},
+	{err: wire.ErrMismatch, label: "upstream", level: zerolog.WarnLevel},
+
+	{err: wire.ErrMalformed, label: "malformed", level: zerolog.WarnLevel},
+	{err: wire.ErrNegativeSize, label: "malformed", level: zerolog.WarnLevel},
+	{err: errRefused, label: "malformed", level: zerolog.WarnLevel},
+	{err: legacy.ErrRefused, label: "malformed", level: zerolog.WarnLevel},
+	{err: wire.ErrTooLarge, label: "too_large", level: zerolog.WarnLevel},
+	{err: wire.ErrMemory, label: "too_large", level: zerolog.WarnLevel},
+	{err: errUnknownAPI, label: "unsupported", level: zerolog.WarnLevel},
+	{err: errVersion, label: "unsupported", level: zerolog.WarnLevel},
+	{err: errDenied, label: "denied", level: zerolog.DebugLevel}, // conn.warnOld has warned
+	{err: errSlowReader, label: "slow_reader", level: zerolog.WarnLevel},
+	{err: panics.ErrRecovered, label: "panic", level: zerolog.WarnLevel},
+
+	{err: errStale, label: "stale", level: zerolog.WarnLevel, isRetriable: true},
+	{err: errPredatesTerm, label: "election", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errOtherSession, label: "relay", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errNotRelayed, label: "relay", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errMisdirected, label: "misdirected", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errLeaderless, label: "leaderless", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errWake, label: "wake", level: zerolog.DebugLevel, isRetriable: true},
+
+	{err: access.ErrAuthentication, label: "authentication", level: zerolog.WarnLevel},
+	{err: access.ErrExpired, label: "expired", level: zerolog.WarnLevel},
+	{err: access.ErrUndecided, label: "upstream", level: zerolog.WarnLevel},
+	{err: errOtherKcoord, label: "other_kcoord", level: zerolog.WarnLevel},
+}
+
+func closeReasonOf(err error) closeReason {
+	for _, r := range closeReasons {
+		if errors.Is(err, r.err) {
+			return r
+		}
+	}
+	return closeReason{err: err, label: "other", level: zerolog.WarnLevel}
+}

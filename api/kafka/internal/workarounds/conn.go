@@ -1,0 +1,72 @@
+package workarounds
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Conn has the state of one connection. Only the goroutine that reads its requests may call the methods, unless they say otherwise.
+type Conn struct {
+	server *Server
+	traits atomic.Uint32
+
+	isNamed     bool
+	hasResponse atomic.Bool               // besides those to ApiVersions
+	unusedSince atomic.Pointer[time.Time] // nil once the connection is used
+	producer    atomic.Pointer[producer]  // set from AddOffsetsToTxn to the end of its transaction
+	lookups     lookupSeries
+	refusals    refusals
+}
+
+// NewConn returns the state of a new connection.
+func (s *Server) NewConn() Conn { return Conn{server: s} }
+
+func (c *Conn) hasAny(traits uint32) bool { return c.traits.Load()&traits != 0 }
+
+// NoteGreeting recognizes the client by a valid ApiVersions request. Its first software name counts.
+func (c *Conn) NoteGreeting(now time.Time, req *kmsg.ApiVersionsRequest, clientID string) {
+	if c.isNamed {
+		return
+	}
+	c.isNamed = req.ClientSoftwareName != ""
+	c.traits.Store(recognize(req.ClientSoftwareName, clientID))
+	c.NoteRequest(kmsg.ApiVersions, req.Version)
+	c.unusedSince.Store(&now)
+}
+
+// NoteRequest is called before each request.
+func (c *Conn) NoteRequest(key kmsg.Key, version int16) {
+	if !c.MayBeLibrdkafka() {
+		return
+	}
+	if isNewerThanLibrdkafka(key, version) {
+		c.traits.And(^resemblesLibrdkafka)
+	}
+	c.noteUse(key)
+}
+
+// NoteResponse is called before each response, from any goroutine.
+func (c *Conn) NoteResponse(key kmsg.Key) {
+	if key != kmsg.ApiVersions && !c.hasResponse.Load() {
+		c.hasResponse.Store(true)
+	}
+}
+
+// IsGuarded reports whether the client is known to survive the guard against late requests.
+func (c *Conn) IsGuarded() bool { return c.hasAny(guarded) }
+
+// MayBeLibrdkafka reports whether the client gets the workarounds for librdkafka. Any goroutine may call it.
+func (c *Conn) MayBeLibrdkafka() bool { return c.hasAny(isLibrdkafka | resemblesLibrdkafka) }
+
+// ShouldReset decides Reset for a client that should connect again. After the first response, a reset could discard responses
+// that the client has not read yet. Any goroutine may call it.
+func (c *Conn) ShouldReset() bool {
+	return c.hasAny(needsReset) && !c.hasResponse.Load() && c.server.use(Reset)
+}
+
+// ShouldListStandbys decides ListStandbys for a Metadata response. Any goroutine may call it.
+func (c *Conn) ShouldListStandbys() bool {
+	return c.hasAny(needsStandbys) && c.server.use(ListStandbys)
+}

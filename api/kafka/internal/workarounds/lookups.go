@@ -1,0 +1,44 @@
+package workarounds
+
+import "time"
+
+const (
+	// stuckDelay is how long a client must repeat its lookup. A healthy consumer also repeats it while it connects.
+	stuckDelay = 1500 * time.Millisecond
+	// maxLookupGap ends a series of lookups. A client spreads them over its connections, and a producer repeats its lookup only
+	// after a failed connect, which can take 30 s. A healthy consumer repeats it every ten minutes.
+	maxLookupGap = 5 * time.Minute
+)
+
+// Lookup is a key of FindCoordinator with its answer.
+type Lookup struct {
+	Key  string
+	Node int32
+	Host string
+	Port int32
+}
+
+// lookupSeries is a connection's latest lookups with the same key and the same answer.
+type lookupSeries struct {
+	lookup        Lookup
+	since, latest time.Time
+	delay         time.Duration // doubles with each refusal, so that a slow client can still connect
+}
+
+// ShouldRefuseLookup decides RefuseLookup for a coordinator whose address may have changed. It keeps the lookup's strings.
+func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
+	if !c.MayBeLibrdkafka() {
+		return false
+	}
+	s := &c.lookups
+	if l != s.lookup || now.Sub(s.latest) > maxLookupGap {
+		*s = lookupSeries{lookup: l, since: now, delay: stuckDelay}
+	}
+	s.latest = now
+	if now.Sub(s.since) < s.delay {
+		return false
+	}
+	s.since = now
+	s.delay *= 2
+	return c.server.use(RefuseLookup)
+}

@@ -1,0 +1,64 @@
+package workarounds
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const (
+	// MaxRedirects is how many responses with NOT_COORDINATOR a connection gets before a follower closes it. Responses to
+	// pipelined requests may count as one.
+	MaxRedirects = 10
+	// MaxLeaderlessTime is how long a node without a leader refuses a connection's requests before it closes the connection.
+	MaxLeaderlessTime = 3 * time.Second
+)
+
+// refusals tracks the errors that a connection has got in the node's current role.
+type refusals struct {
+	hasRedirect, hasRefusal atomic.Bool // since the latest decision
+
+	redirects int
+	since     time.Time
+}
+
+// NoteError is called for each error code in kcoord's responses, from any goroutine.
+func (c *Conn) NoteError(code int16) {
+	switch code {
+	case kerr.NotCoordinator.Code:
+		c.refusals.hasRedirect.Store(true)
+		c.refusals.hasRefusal.Store(true)
+	case kerr.CoordinatorNotAvailable.Code, kerr.NotEnoughReplicas.Code:
+		c.refusals.hasRefusal.Store(true)
+	}
+}
+
+// NoteNewRole forgets the errors of the node's previous role.
+func (c *Conn) NoteNewRole() {
+	r := &c.refusals
+	r.hasRedirect.Store(false)
+	r.hasRefusal.Store(false)
+	r.redirects, r.since = 0, time.Time{}
+}
+
+// ShouldCloseMisdirected decides CloseMisdirected after a request to a follower.
+func (c *Conn) ShouldCloseMisdirected() bool {
+	r := &c.refusals
+	if r.hasRedirect.Swap(false) {
+		r.redirects++
+	}
+	return r.redirects >= MaxRedirects && c.server.use(CloseMisdirected)
+}
+
+// ShouldCloseLeaderless decides CloseLeaderless after a request to a node without a leader.
+func (c *Conn) ShouldCloseLeaderless(now time.Time) bool {
+	r := &c.refusals
+	if !r.hasRefusal.Swap(false) {
+		return false
+	}
+	if r.since.IsZero() {
+		r.since = now
+	}
+	return now.Sub(r.since) >= MaxLeaderlessTime && c.server.use(CloseLeaderless)
+}

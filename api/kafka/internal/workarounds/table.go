@@ -1,0 +1,109 @@
+// Package workarounds recognizes client libraries, and decides when kcoord works around their faults.
+//
+// It gets a connection's requests, the changes of the cluster and the time as arguments, and returns decisions. It has no socket,
+// clock or goroutine. No workaround weakens a guard: each one does what a broker may do too, such as closing an idle connection.
+//
+// To see whether a library still needs a workaround, build kcoord without it, and run the row's test with KCOORD_BIN:
+//
+//	go build -ldflags '-X github.com/kcoord/kcoord/api/kafka/internal/workarounds.Off=NAME' ./cmd/kcoord
+//
+// Some faults are rare, so one passing run proves nothing. TestWorkarounds in api/kafka runs each row with and without its workaround.
+package workarounds
+
+// Name is a workaround's label in the metric.
+type Name string
+
+// The names of the workarounds.
+const (
+	WakeProducer     Name = "wake_producer"
+	WakeUnused       Name = "wake_unused"
+	RefuseLookup     Name = "refuse_lookup"
+	Reset            Name = "reset"
+	ListStandbys     Name = "list_standbys"
+	CloseMisdirected Name = "close_misdirected"
+	CloseLeaderless  Name = "close_leaderless"
+)
+
+// Row describes a workaround.
+type Row struct {
+	Name    Name
+	Library string // with its tested version
+	Fault   string
+	Action  string
+	Test    string // the folder and name of a test that fails without the workaround
+}
+
+// Table has all workarounds.
+var Table = []Row{
+	{
+		Name:    WakeProducer,
+		Library: "librdkafka 2.16",
+		Fault:   "A producer hangs after AddOffsetsToTxn if its group's coordinator has left Metadata (librdkafka's issue 5511).",
+		Action:  "Close the silent producer's connection, once for each change of the cluster.",
+		Test:    "test/survival TestLibrdkafka",
+	},
+	{
+		Name:    WakeUnused,
+		Library: "librdkafka 2.16",
+		Fault:   "If that connection ends too early, the producer opens another one, and hangs without using it.",
+		Action:  "Close new unused connections after a broker has left, and on a node without a leader.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    RefuseLookup,
+		Library: "librdkafka 2.16",
+		Fault:   "It ignores a coordinator's new address if the id stays the same, as it does when a gateway stops.",
+		Action:  "Answer a repeated FindCoordinator with COORDINATOR_NOT_AVAILABLE, so that it forgets the address.",
+		Test:    "test/survival TestNamesOfTheBroker",
+	},
+	{
+		Name:    Reset,
+		Library: "franz-go 1.22",
+		Fault:   "It takes an orderly close before the first response for missing SASL, and does not retry.",
+		Action:  "End such a connection with a TCP reset.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    ListStandbys,
+		Library: "Java before 4.0, aiokafka 0.14, kafka-python",
+		Fault:   "They never return to their bootstrap servers, so they lose the cluster with the only gateway that they know.",
+		Action:  "List all gateways in Metadata, even while these disagree on the brokers' addresses.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    CloseMisdirected,
+		Library: "franz-go 1.22",
+		Fault:   "After a stale DNS answer, it takes a follower for the leader until that connection ends.",
+		Action:  "Close any client's connection after repeated NOT_COORDINATOR.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    CloseLeaderless,
+		Library: "any",
+		Fault:   "NOT_ENOUGH_REPLICAS does not make a producer ask for Metadata, so it stays at a node that is cut off.",
+		Action:  "Close a connection that a node without a leader keeps refusing.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+}
+
+// Off names a workaround that new servers do not use. Only tests and their builds set it.
+var Off string
+
+// Server has the state that the connections of a server share.
+type Server struct {
+	off     Name
+	count   func(Name)
+	changes changes
+}
+
+// NewServer returns a Server that calls count whenever it uses a workaround.
+func NewServer(count func(Name)) *Server { return &Server{off: Name(Off), count: count} }
+
+// use counts a workaround, or returns false if it is turned off. It must be the last condition of a decision.
+func (s *Server) use(name Name) bool {
+	if name == s.off {
+		return false
+	}
+	s.count(name)
+	return true
+}

@@ -1,0 +1,129 @@
+package workarounds
+
+import (
+	"hash/maphash"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A hanging producer of librdkafka looks for its group's coordinator again whenever one of its connections ends.
+//
+// Its TxnOffsetCommit may have gone to another node, so a silent producer may merely be slow. Reconnecting does not harm its
+// transaction, but librdkafka logs it. So a producer is woken at most once after each change of the cluster.
+
+const (
+	// WakeDelay must exceed one second, because librdkafka does not look for the coordinator sooner.
+	WakeDelay = 2 * time.Second
+	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
+	wakePeriod = 15 * time.Minute
+	// maxUnusedAge tells the connections that a change has caused from those of idle clients.
+	maxUnusedAge = 15 * time.Second
+	// maxWoken limits the memory for transactional ids.
+	maxWoken = 100_000
+)
+
+// Cluster is a node's view of its cluster.
+type Cluster struct {
+	Role        any     // a comparable value that changes with each term
+	Brokers     []int32 // the sorted ids in Metadata
+	LacksLeader bool
+}
+
+// changes tracks the cluster's latest change. The server's start counts as one.
+type changes struct {
+	mu        sync.Mutex
+	cluster   Cluster
+	changedAt time.Time
+	leftAt    time.Time       // when an id has left Metadata; zero after the round for it
+	woken     map[uint64]bool // the producers since changedAt
+}
+
+// producer is a producer that has added offsets to its transaction.
+type producer struct {
+	id          uint64    // the hash of its transactional id
+	silentSince time.Time // zero until the response
+}
+
+var idSeed = maphash.MakeSeed()
+
+// Round says which connections may be woken at one time.
+type Round struct {
+	now                         time.Time
+	wakesProducers, wakesUnused bool
+}
+
+// MayWake reports whether the server must ask its connections.
+func (r Round) MayWake() bool { return r.wakesProducers || r.wakesUnused }
+
+// NoteCluster is called regularly, and begins a round.
+func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
+	ch := &s.changes
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	if slices.ContainsFunc(ch.cluster.Brokers, func(id int32) bool { return !slices.Contains(cluster.Brokers, id) }) {
+		ch.leftAt = now
+	}
+	if ch.woken == nil || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
+		ch.cluster, ch.changedAt, ch.woken = cluster, now, map[uint64]bool{}
+	}
+	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
+	isDepartureDue := !ch.leftAt.IsZero() && now.Sub(ch.leftAt) >= 2*WakeDelay
+	if isDepartureDue {
+		ch.leftAt = time.Time{}
+	}
+	return Round{now: now, wakesProducers: now.Sub(ch.changedAt) <= wakePeriod, wakesUnused: isDepartureDue || cluster.LacksLeader}
+}
+
+// markWoken returns false if the producer must not be woken before the next change.
+func (ch *changes) markWoken(id uint64) bool {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	if ch.woken[id] || len(ch.woken) >= maxWoken {
+		return false
+	}
+	ch.woken[id] = true
+	return true
+}
+
+// NoteAddOffsets is called before an AddOffsetsToTxn is handled.
+func (c *Conn) NoteAddOffsets(transactionalID string) {
+	c.producer.Store(&producer{id: maphash.String(idSeed, transactionalID)})
+}
+
+// NoteOffsetsAdded is called before the response to an AddOffsetsToTxn, from any goroutine.
+func (c *Conn) NoteOffsetsAdded(now time.Time) {
+	if p := c.producer.Load(); p != nil {
+		c.producer.CompareAndSwap(p, &producer{p.id, now})
+	}
+}
+
+func (c *Conn) noteUse(key kmsg.Key) {
+	switch key {
+	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
+		return // librdkafka sends these over any connection
+	case kmsg.EndTxn, kmsg.InitProducerID:
+		c.producer.Store(nil)
+	}
+	if c.unusedSince.Load() != nil {
+		c.unusedSince.Store(nil)
+	}
+}
+
+// ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight. Any goroutine may call it.
+func (c *Conn) ShouldWake(r Round) bool {
+	if !c.MayBeLibrdkafka() {
+		return false
+	}
+	if p := c.producer.Load(); p != nil && r.wakesProducers {
+		isSilent := !p.silentSince.IsZero() && r.now.Sub(p.silentSince) >= WakeDelay
+		return isSilent && c.server.changes.markWoken(p.id) && c.server.use(WakeProducer)
+	}
+	if since := c.unusedSince.Load(); since != nil && r.wakesUnused {
+		age := r.now.Sub(*since)
+		return age >= WakeDelay && age < maxUnusedAge && c.server.use(WakeUnused)
+	}
+	return false
+}

@@ -1,0 +1,122 @@
+package workarounds
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var start = time.Unix(1000, 0)
+
+func newServer() *Server { return NewServer(func(Name) {}) }
+
+func librdkafka(s *Server, now time.Time) *Conn {
+	c := s.NewConn()
+	c.NoteGreeting(now, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka"}, "")
+	return &c
+}
+
+func TestRecognition(t *testing.T) {
+	for name, tc := range map[string]struct {
+		software, clientID             string
+		greeting, lookup, addOffsets   int16
+		isGuarded, isWoken, getsAReset bool
+	}{
+		"librdkafka":             {software: "confluent-kafka-go", greeting: 3, lookup: 2, isGuarded: true, isWoken: true},
+		"a later librdkafka":     {software: "librdkafka", greeting: 4, lookup: 4, addOffsets: 3, isGuarded: true, isWoken: true},
+		"renamed librdkafka":     {software: "ClickHouse", greeting: 3, lookup: 2, isWoken: true, getsAReset: true},
+		"franz-go":               {software: "kgo", greeting: 5, isGuarded: true, getsAReset: true},
+		"renamed franz-go":       {software: "shop", greeting: 5, getsAReset: true},
+		"sarama":                 {software: "sarama", greeting: 3, lookup: 2, isGuarded: true},
+		"aiokafka":               {clientID: "aiokafka-producer-1", isGuarded: true},
+		"kafka-go":               {lookup: 2},
+		"kafkajs":                {clientID: "kafkajs", greeting: 2, lookup: 2, addOffsets: 1},
+		"a newer lookup":         {software: "platformatic-kafka", greeting: 3, lookup: 6, getsAReset: true},
+		"a newer transaction":    {software: "platformatic-kafka", greeting: 3, addOffsets: 4, getsAReset: true},
+		"a misleading client id": {software: "kafka-python", clientID: "aiokafka-1", greeting: 4},
+	} {
+		c := newServer().NewConn()
+		c.NoteGreeting(start, &kmsg.ApiVersionsRequest{Version: tc.greeting, ClientSoftwareName: tc.software}, tc.clientID)
+		c.NoteResponse(kmsg.ApiVersions)
+		c.NoteRequest(kmsg.FindCoordinator, tc.lookup)
+		c.NoteRequest(kmsg.AddOffsetsToTxn, tc.addOffsets)
+		if c.IsGuarded() != tc.isGuarded || c.MayBeLibrdkafka() != tc.isWoken || c.ShouldReset() != tc.getsAReset {
+			t.Errorf("%s: guarded: %t, woken: %t, reset: %t", name, c.IsGuarded(), c.MayBeLibrdkafka(), c.ShouldReset())
+		}
+		if c.NoteResponse(kmsg.FindCoordinator); c.ShouldReset() {
+			t.Errorf("%s gets a reset after a response", name)
+		}
+	}
+}
+
+func TestOnlyRepeatedLookupsAreRefused(t *testing.T) {
+	for name, tc := range map[string]struct{ seconds, refused []int64 }{
+		"connecting": {[]int64{0, 0, 1}, nil},
+		"periodic":   {[]int64{0, 600, 1200}, nil},
+		"timeouts":   {[]int64{0, 90}, []int64{90}},
+		"stuck":      {[]int64{0, 1, 2, 3, 4, 5, 6, 10, 11}, []int64{2, 5, 11}},
+	} {
+		c := librdkafka(newServer(), start)
+		var refused []int64
+		for _, second := range tc.seconds {
+			if c.ShouldRefuseLookup(time.Unix(second, 0), Lookup{"g", 1, "gateway", 9092}) {
+				refused = append(refused, second)
+			}
+		}
+		if !slices.Equal(refused, tc.refused) {
+			t.Errorf("%s: refused at %v, want %v", name, refused, tc.refused)
+		}
+	}
+}
+
+func TestProducerIsWokenOnceForEachChange(t *testing.T) {
+	s, now := newServer(), start
+	for _, step := range []struct {
+		name    string
+		silence time.Duration
+		term    int
+		brokers []int32
+		id      string
+		want    bool
+	}{
+		{"too early", WakeDelay - 1, 1, []int32{1, 2}, "a", false},
+		{"after the start", WakeDelay, 1, []int32{1, 2}, "a", true},
+		{"without a change", time.Minute, 1, []int32{1, 2}, "a", false},
+		{"another producer", time.Minute, 1, []int32{1, 2}, "b", true},
+		{"after its transaction", time.Minute, 1, []int32{1, 2}, "ended", false},
+		{"long after the change", wakePeriod, 1, []int32{1, 2}, "c", false},
+		{"after an election", WakeDelay, 2, []int32{1, 2}, "a", true},
+		{"after a broker has left", WakeDelay, 2, []int32{1}, "a", true},
+	} {
+		c := librdkafka(s, now)
+		c.NoteAddOffsets(step.id)
+		c.NoteOffsetsAdded(now)
+		if step.id == "ended" {
+			c.NoteRequest(kmsg.EndTxn, 1)
+		}
+		now = now.Add(step.silence)
+		if got := c.ShouldWake(s.NoteCluster(now, Cluster{Role: step.term, Brokers: step.brokers})); got != step.want {
+			t.Errorf("%s: woken: %t", step.name, got)
+		}
+	}
+}
+
+func TestNewUnusedConnectionsAreWokenOnceAfterADeparture(t *testing.T) {
+	s, now := newServer(), start
+	for i, step := range []struct {
+		brokers []int32
+		want    bool
+	}{{[]int32{1}, false}, {[]int32{1, 2}, false}, {[]int32{1, 2}, false}, {[]int32{2}, false}, {[]int32{2}, true}, {[]int32{2}, false}} {
+		now = now.Add(2 * WakeDelay)
+		round := s.NoteCluster(now, Cluster{Brokers: step.brokers})
+		for age, want := range map[time.Duration]bool{WakeDelay - 1: false, WakeDelay: step.want, maxUnusedAge: false} {
+			c := librdkafka(s, now.Add(-age))
+			c.NoteRequest(kmsg.Metadata, 12)
+			if got := c.ShouldWake(round); got != want {
+				t.Errorf("step %d, age %s: woken: %t", i, age, got)
+			}
+		}
+	}
+}

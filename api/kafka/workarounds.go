@@ -1,0 +1,96 @@
+package kafka
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// This file tells package workarounds what happens, and carries out its decisions.
+
+// wakeInterval is how often the server looks for changes of the cluster, and for clients that hang after them.
+const wakeInterval = 500 * time.Millisecond
+
+func (s *Server) wakeClients(now time.Time) {
+	round := s.workarounds.NoteCluster(now, s.clusterView())
+	if !round.MayWake() {
+		return
+	}
+	for _, c := range s.connections() {
+		if c.workarounds.MayBeLibrdkafka() && c.awaitsRequest() && c.workarounds.ShouldWake(round) {
+			c.close(errWake)
+		}
+	}
+}
+
+func (s *Server) clusterView() (view workarounds.Cluster) {
+	ids := slices.Clone(s.o.Upstream.Live())
+	if q := s.o.Quorum; q != nil {
+		role := q.Role()
+		view.Role, view.LacksLeader = role, role.Node == nil && role.Leader == nil
+		if leader, ok := q.Leader(); ok {
+			ids = append(ids, leader.asBroker().ID)
+		}
+		for _, p := range q.Standbys() {
+			ids = append(ids, p.asBroker().ID)
+		}
+	}
+	slices.Sort(ids)
+	view.Brokers = slices.Compact(ids)
+	return view
+}
+
+// awaitsRequest reports whether the connection is open, and has no request in flight.
+func (c *conn) awaitsRequest() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closeErr == nil && len(c.calls) == 0
+}
+
+// noteBody decodes an AddOffsetsToTxn itself, because a follower relays it without a handler.
+func (c *conn) noteBody(k *slot, body []byte) {
+	if k.API.Key != kmsg.AddOffsetsToTxn || !c.workarounds.MayBeLibrdkafka() {
+		return
+	}
+	if req := (&kmsg.AddOffsetsToTxnRequest{Version: k.Version}); wire.DecodeRequest(req, body) == nil {
+		c.workarounds.NoteAddOffsets(req.TransactionalID)
+	}
+}
+
+func (c *conn) noteResponse(k *slot) {
+	c.workarounds.NoteResponse(k.API.Key)
+	if k.API.Key == kmsg.AddOffsetsToTxn {
+		c.workarounds.NoteOffsetsAdded(time.Now())
+	}
+}
+
+// mayUseOldAddress reports whether the client seems unable to reach the broker that coordinates its key. Only a quorum of
+// gateways changes the addresses of brokers.
+func (c *conn) mayUseOldAddress(f foundCoordinator) bool {
+	if c.srv.o.Quorum == nil || c.port.listener.Gateway == nil || f.ErrorCode != 0 {
+		return false
+	}
+	return c.workarounds.ShouldRefuseLookup(time.Now(), workarounds.Lookup{Key: strings.Clone(f.Key), Node: f.NodeID, Host: f.Host, Port: f.Port})
+}
+
+// checkRefusals fails if the client should try another node. A follower closes only connections to a gateway's own port,
+// because the other ports also carry records.
+func (c *conn) checkRefusals() error {
+	if !c.IsFollower() {
+		return nil
+	}
+	hasLeader := c.role.Leader != nil
+	isOwnPort := c.port.listener.Gateway != nil && c.port.node < 0
+	switch {
+	case hasLeader && isOwnPort && c.workarounds.ShouldCloseMisdirected():
+		return errMisdirected
+	case !hasLeader && c.workarounds.ShouldCloseLeaderless(time.Now()):
+		return errLeaderless
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+package kafka
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+)
+
+// TestWorkarounds runs a scenario for each row, with and without its workaround.
+func TestWorkarounds(t *testing.T) {
+	scenarios := map[workarounds.Name]func(*testing.T) (s *Server, isHelped bool){
+		workarounds.WakeProducer:     silentProducer,
+		workarounds.WakeUnused:       unusedConnection,
+		workarounds.RefuseLookup:     repeatedLookup,
+		workarounds.Reset:            electionBeforeFirstRequest,
+		workarounds.ListStandbys:     disagreeingGateways,
+		workarounds.CloseMisdirected: misdirectedClient,
+		workarounds.CloseLeaderless:  clientWithoutLeader,
+	}
+	defer func() { workarounds.Off = "" }()
+	for _, row := range workarounds.Table {
+		if !hasTest(row.Test) {
+			t.Errorf("%s: there is no test %s", row.Name, row.Test)
+		}
+		for state, off := range map[string]string{"on": "", "off": string(row.Name)} {
+			t.Run(string(row.Name)+"/"+state, func(t *testing.T) {
+				workarounds.Off = off
+				s, isHelped := scenarios[row.Name](t)
+				uses := countOf(t, s.m.workarounds.WithLabelValues(string(row.Name)))
+				if want := off == ""; isHelped != want || (uses > 0) != want {
+					t.Errorf("the client is helped: %t, and the count is %v", isHelped, uses)
+				}
+			})
+		}
+	}
+}
+
+func hasTest(folderAndName string) bool {
+	folder, name, _ := strings.Cut(folderAndName, " ")
+	files, _ := filepath.Glob(filepath.Join("../..", folder, "*_test.go"))
+	return slices.ContainsFunc(files, func(file string) bool {
+		source, _ := os.ReadFile(file)
+		return strings.Contains(string(source), "func "+name+"(")
+	})
+}
+
+func countOf(t *testing.T, counter prometheus.Counter) float64 {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(counter)
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return families[0].GetMetric()[0].GetCounter().GetValue()
+}
+
+// isCutOff sends a request, and reports whether the connection has ended instead of a response.
+func (c *client) isCutOff() bool {
+	c.nc.Write(frame(0, heartbeatOf("g")))
+	_, _, err := c.raw()
+	return err != nil
+}
+
+// withEachConn lets a test add events of the past to the open connections.
+func withEachConn(s *Server, change func(*workarounds.Conn)) {
+	awaitIdleReaders()
+	for _, c := range s.connections() {
+		c.reading.Lock()
+		change(&c.workarounds)
+		c.reading.Unlock()
+	}
+}
+
+func silentProducer(t *testing.T) (*Server, bool) {
+	s := followerOf(t, newLeadingServer(t))
+	silent, java := greetedAs(s.client(), "karafka"), greeted(s.client())
+	end, endOfJava := openTransaction(silent, "silent"), openTransaction(java, "java")
+	s.srv.wakeClients(time.Now().Add(workarounds.WakeDelay))
+	for c, end := range map[*client]*kmsg.EndTxnRequest{s.client(): end, java: endOfJava} {
+		if code := do[*kmsg.EndTxnResponse](c, 1, end).ErrorCode; code != 0 {
+			t.Errorf("the commit of %s: error %d", end.TransactionalID, code)
+		}
+	}
+	return s.srv, silent.isCutOff()
+}
+
+func unusedConnection(t *testing.T) (*Server, bool) {
+	s, q := newQuorumServer(t)
+	q.follow()
+	used, java := greetedAs(s.client(), "karafka"), greeted(s.client())
+	do[*kmsg.HeartbeatResponse](used, 3, heartbeatOf("g"))
+	unused := greetedAs(s.client(), "karafka")
+	q.role.Store(&Role{})
+	s.srv.wakeClients(time.Now().Add(workarounds.WakeDelay))
+	if used.isCutOff() || java.isCutOff() {
+		t.Error("another connection was closed")
+	}
+	return s.srv, unused.isCutOff()
+}
+
+func repeatedLookup(t *testing.T) (*Server, bool) {
+	s := newPassServer(t, passOptions{isGateway: true, isFollower: true})
+	c, req := greetedAs(s.client(), "karafka"), &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"}
+	found := do[*kmsg.FindCoordinatorResponse](s.client(), 2, req)
+	withEachConn(s.srv, func(w *workarounds.Conn) {
+		w.ShouldRefuseLookup(time.Now().Add(-time.Minute), workarounds.Lookup{Key: "broker", Node: found.NodeID, Host: found.Host, Port: found.Port})
+	})
+	return s.srv, do[*kmsg.FindCoordinatorResponse](c, 2, req).ErrorCode == kerr.CoordinatorNotAvailable.Code
+}
+
+// onConnect is a hook of franz-go. It runs after the response to ApiVersions.
+type onConnect func()
+
+func (f onConnect) OnBrokerConnect(kgo.BrokerMetadata, time.Duration, net.Conn, error) { f() }
+
+func electionBeforeFirstRequest(t *testing.T) (*Server, bool) {
+	s := newTestServer(t, replyOK, leading)
+	f, q := newFollowingServer(t)
+	end := q.followServer(t, s)
+	elect := sync.OnceFunc(func() {
+		end()
+		q.followServer(t, s)
+	})
+	client, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.WithHooks(onConnect(elect)), kgo.DisableClientMetrics())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	_, err = client.SeedBrokers()[0].RetriableRequest(t.Context(), heartbeatOf("g"))
+	return f.srv, err == nil
+}
+
+type quorumWithStandby struct{ fakeQuorum }
+
+func (*quorumWithStandby) Standbys() []Peer {
+	return []Peer{{Node: 3, Address: proxy.Address{Host: "standby", Port: 9}}}
+}
+
+func disagreeingGateways(t *testing.T) (*Server, bool) {
+	q := &quorumWithStandby{}
+	q.follow()
+	gateway := newClusterWith(t, q, nil, 1)
+	brokers := do[*kmsg.MetadataResponse](greeted(gateway.client(-1)), 9, &kmsg.MetadataRequest{}).Brokers
+	return gateway.srv, slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.Host == "standby" })
+}
+
+// misdirectedClient lets the first DNS answer for the leader's name lead franz-go to a follower.
+func misdirectedClient(t *testing.T) (*Server, bool) {
+	q := &fakeQuorum{}
+	q.follow()
+	follower, leader := newClusterWith(t, q, nil, 1), newTestServer(t, replyOK)
+	var stale sync.Once
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		stale.Do(func() { address = follower.own })
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(leader.addr), kgo.Dialer(dial), kgo.DisableClientMetrics())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for range 3 * workarounds.MaxRedirects {
+		if resp, err := heartbeatOf("g").RequestWith(t.Context(), client.SeedBrokers()[0]); err == nil && resp.ErrorCode == 0 {
+			return follower.srv, true
+		}
+	}
+	return follower.srv, false
+}
+
+func clientWithoutLeader(t *testing.T) (*Server, bool) {
+	s, _ := newQuorumServer(t)
+	c := greeted(s.client())
+	withEachConn(s.srv, func(w *workarounds.Conn) {
+		w.NoteError(kerr.NotEnoughReplicas.Code)
+		w.ShouldCloseLeaderless(time.Now().Add(-workarounds.MaxLeaderlessTime))
+	})
+	do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g"))
+	return s.srv, c.isCutOff()
+}
