@@ -162,7 +162,7 @@ func ownKeys() []Key {
 				"kcoord samples about 250 groups a second, so a round can take longer than the interval."),
 		boolean("transaction.stale.connection.fencing", true, func(c *Config) *bool { return &c.Txn.FenceStale },
 			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
-				"if the producer has a newer connection. The older connection is closed. kafkajs and old sarama are partly exempt. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
+				"if the producer has a newer connection. The older connection is closed. This applies only to Java, librdkafka, franz-go, sarama and aiokafka under their default names. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
 				"producer ends the transaction of another, such as Flink, may have to reconnect once; false avoids this."),
 		boolean("transaction.restore.keep.open", false, func(c *Config) *bool { return &c.Txn.KeepUndecided },
 			"A restored log lacks the commits that came after its backup. By default, kcoord aborts an open transaction if neither the log nor the brokers show a decision. "+
