@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/ssl"
 )
 
@@ -38,6 +39,7 @@ func (p *Port) Dial(ctx context.Context, address string, service Service) (net.C
 		}
 		return nil, err
 	}
+	conn = liveness.CloseWhenSilent(conn.(*net.TCPConn), nil)
 	if p.options.TLS != nil {
 		if conn, err = p.secure(ctx, conn, address); err != nil {
 			if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) {

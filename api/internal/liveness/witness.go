@@ -1,6 +1,7 @@
-// Package liveness finds out whether a broker still answers, using a connection that is already open.
+// Package liveness finds out whether a broker or its host still answers, using a connection that is already open.
 //
-// Bytes that arrive prove nothing, because they may have waited in a buffer. Only the response to a new request does.
+// Bytes that arrive prove nothing about a broker, because they may have waited in a buffer.
+// Only the response to a new request does.
 package liveness
 
 import (

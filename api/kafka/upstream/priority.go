@@ -73,11 +73,12 @@ type gate struct {
 	timeout time.Duration
 	log     zerolog.Logger
 
-	mu        sync.Mutex
-	clients   map[*gatedConn]struct{} // the open connections that are not essential
-	evidence  liveness.Evidence
-	refusals  int // since an essential connection was accepted
-	refusedAt time.Time
+	mu              sync.Mutex
+	clients         map[*gatedConn]struct{} // the open connections that are not essential
+	evidence        liveness.Evidence
+	refusals        int // since an essential connection was accepted
+	refusedAt       time.Time
+	silenceLoggedAt time.Time
 }
 
 func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
@@ -95,15 +96,29 @@ func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, e
 		return nil, err
 	}
 	c.Conn = nc
+	socket, isSocket := nc.(*net.TCPConn)
+	if isSocket {
+		c.Conn = liveness.CloseWhenSilent(socket, g.logSilence)
+	}
 	if !c.isEssential {
 		g.mu.Lock()
 		g.clients[c] = struct{}{}
 		g.mu.Unlock()
 	}
-	if socket, ok := nc.(*net.TCPConn); ok {
+	if isSocket {
 		return &gatedSocket{socket, &c.Witness, c}, nil
 	}
 	return c, nil
+}
+
+// logSilence logs one line for the many connections that end together.
+func (g *gate) logSilence() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.silenceLoggedAt) >= time.Minute {
+		g.silenceLoggedAt = time.Now()
+		g.log.Warn().Str("broker", g.addr).Msg("closing the connections on which the broker's host acknowledges nothing: check that host and the network")
+	}
 }
 
 // suspectsLimit is also true right after a refusal, because each essential link needs its own place.

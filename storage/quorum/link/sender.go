@@ -94,7 +94,7 @@ func (s *Sender) serve(ctx context.Context, c net.Conn) {
 		s.closeWhenSilent(c)
 	}()
 	var socket syscall.RawConn
-	if tcp, ok := c.(*net.TCPConn); ok {
+	if tcp, ok := c.(syscall.Conn); ok {
 		socket, _ = tcp.SyscallConn()
 	}
 	var frames []byte

@@ -1,0 +1,57 @@
+package liveness
+
+import (
+	"cmp"
+	"net"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	tcpRTOMaxMs  = 44 // TCP_RTO_MAX_MS, since Linux 6.15
+	maxBackoffMs = 2000
+)
+
+func silenceOf(socket *net.TCPConn) (s silence, err error) {
+	err = control(socket, func(fd int) error {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil {
+			return err
+		}
+		s.length = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+		// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
+		hasSentSinceAck := info.Unacked > 0 && info.Last_data_sent < info.Last_ack_recv
+		s.owesAck = info.Probes > 0 || hasSentSinceAck
+		return nil
+	})
+	return s, err
+}
+
+// limitBackoff makes the kernel probe a full window often. Older kernels double the pause up to two minutes, so they are
+// late to notice a peer that vanishes after it has read nothing for long.
+func limitBackoff(socket *net.TCPConn) (restore func()) {
+	var usual int
+	err := control(socket, func(fd int) (err error) {
+		usual, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, tcpRTOMaxMs)
+		return err
+	})
+	if err != nil {
+		return func() {}
+	}
+	set := func(ms int) { // fails only if the connection is closed
+		_ = control(socket, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, tcpRTOMaxMs, ms) })
+	}
+	set(min(usual, maxBackoffMs))
+	return func() { set(usual) }
+}
+
+func control(socket *net.TCPConn, call func(fd int) error) error {
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var callErr error
+	err = raw.Control(func(fd uintptr) { callErr = call(int(fd)) })
+	return cmp.Or(err, callErr)
+}
