@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -15,6 +16,7 @@ type appendQueue struct {
 	vote   raftlog.Vote // the latest one, which may not be durable
 	// busySince is when the current writes began, or 0.
 	busySince instant
+	syncs     syncTimes
 	wake      signal
 }
 
@@ -26,6 +28,8 @@ type write struct {
 	// responses are delivered when this write and all earlier ones are durable.
 	responses []*pb.Message
 }
+
+func (w write) needsSync() bool { return w.vote != raftlog.Vote{} }
 
 func (q *appendQueue) isIdle() bool { return q.busySince == 0 && len(q.writes) == 0 }
 
@@ -84,7 +88,7 @@ func (r *Replica) appendLoop() {
 // store makes writes durable. Their entries share one sync.
 func (r *Replica) store(writes []write) error {
 	lastAppend := len(writes) - 1
-	for lastAppend >= 0 && writes[lastAppend].vote == (raftlog.Vote{}) {
+	for lastAppend >= 0 && !writes[lastAppend].needsSync() {
 		lastAppend--
 	}
 	if lastAppend >= 0 && r.o.beforeSync != nil {
@@ -95,7 +99,7 @@ func (r *Replica) store(writes []write) error {
 		if w.snapshot != nil {
 			err = r.o.Log.Install(w.snapshot.staged, w.vote)
 		}
-		if err == nil && w.vote != (raftlog.Vote{}) {
+		if err == nil && w.needsSync() {
 			entries := make([]raftlog.Entry, len(w.entries))
 			for i, e := range w.entries {
 				entries[i] = raftlog.Entry{Position: position(e), Type: uint8(e.GetType()), Data: e.Data}
@@ -113,6 +117,9 @@ func (r *Replica) store(writes []write) error {
 func (r *Replica) completeWrites(writes []write) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if slices.ContainsFunc(writes, write.needsSync) {
+		r.appends.syncs.add(r.now() - r.appends.busySince)
+	}
 	for i, w := range writes {
 		if w.snapshot != nil {
 			if err := r.completeInstall(w.snapshot); err != nil {

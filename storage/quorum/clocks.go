@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -12,10 +11,6 @@ const (
 	maxClockError = 30 * time.Second
 	// clockPatience limits how long a new leader waits for a majority that confirms its clock.
 	clockPatience = 500 * time.Millisecond
-	// After quickYields failed handovers, a leader with a wrong clock serves for yieldPause. It may be the only node that
-	// reaches a majority.
-	quickYields = 3
-	yieldPause  = time.Minute
 )
 
 // clockOf returns how far a member's clock is ahead of the leader's.
@@ -71,25 +66,6 @@ func (r *Replica) judgeOwnClock(l *leadership) {
 		r.election.hasWrongClock = true
 	} else if r.isClockConfirmed(l) {
 		r.election.hasWrongClock = false
-	}
-}
-
-// yieldToRightClock hands over if the leader's clock is wrong, and a voter with another clock is ready.
-func (r *Replica) yieldToRightClock(l *leadership) {
-	if r.leading != l || !r.election.hasWrongClock || l.isHandingOver {
-		return
-	}
-	if r.election.yields >= quickYields && r.isRecent(r.election.yieldedAt, yieldPause) {
-		return
-	}
-	candidates := slices.DeleteFunc(slices.Clone(r.members.Voters), func(id uint64) bool {
-		offset, _ := r.clockOf(l, id)
-		return offset.Abs() <= maxClockError || r.hasWrongClock(l, id)
-	})
-	if to, _ := r.successorAmong(l, candidates, anyNode); to != 0 {
-		r.election.yields++
-		r.election.yieldedAt = r.now()
-		r.handOver(to, "its clock differs from the majority's")
 	}
 }
 

@@ -13,7 +13,7 @@
 //   - Options.Lead is called only after the term's first entry is applied, so the leader has all acknowledged records.
 //   - The backend of a term is deposed before this node sends any message of a later term. It is never used again.
 //   - A proposal is appended exactly once in its term, or the term ends.
-//   - A leader resigns when it hears no majority, and hands over when its disk is stalled or full.
+//   - A leader resigns when it hears no majority.
 //
 // # The lease
 //
@@ -31,11 +31,15 @@
 // The wall clock plays no part. The monotonic clock must keep running, which is not true for a suspended machine. Such a
 // leader can answer stale reads for the rest of its lease after it resumes. It still cannot commit.
 //
-// # Wall clocks
+// # Fitness
 //
-// The leader compares the clocks in the responses to its heartbeats. A node whose clock differs from the majority's gets no
-// transfer, campaigns late, and hands over if it leads. It loses no vote, and never resigns without a successor. So it
-// still leads if no node with another clock is ready.
+// One comparison, fitness.defectBeside, decides whether a leader hands over, and to which voter. It looks at disks, wall
+// clocks and brokers. Followers report the first two in their responses, and [Replica.SetReach] supplies the third.
+//
+//   - Only a difference counts, so a leader stays if all nodes have its defect, and never resigns without a successor.
+//   - Nodes notice a shared fault at different times, so a difference must last for the defect's patience.
+//   - A fact that an older release does not report is no advantage.
+//   - An unfit node keeps its vote, and may win an election. With a wrong clock it campaigns late, and gets no transfer.
 //
 // # Members
 //

@@ -25,9 +25,12 @@ type election struct {
 	takeOver *pb.Message
 	// hasWrongClock is the latest leader's verdict on this node.
 	hasWrongClock bool
-	// yields counts the handovers because of that clock, since another node has last led.
+	// yields counts the handovers since another node has last led.
 	yields    int
 	yieldedAt instant
+	// slowYields counts the handovers because of a slow disk. slowUntil is the end of the latest slowPause.
+	slowYields int
+	slowUntil  instant
 }
 
 func (r *Replica) delayFirstElection() {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -12,11 +11,10 @@ import (
 
 const anyNode = -1
 
-// applyStallFactor extends Options.StallTimeout for applying entries, because a purge or a checkpoint takes long.
-const applyStallFactor = 20
+const wasRequested = "a handover was requested"
 
-// Transfer hands the leadership to a voter and waits until that voter leads. With the node id -1, it chooses the first
-// voter that has the whole log.
+// Transfer hands the leadership to a voter and waits until that voter leads. With the node id -1, it chooses the fittest
+// voter.
 func (r *Replica) Transfer(ctx context.Context, node int32) error {
 	r.mu.Lock()
 	defer r.unlock()
@@ -33,7 +31,7 @@ func (r *Replica) Transfer(ctx context.Context, node int32) error {
 			return err
 		}
 	}
-	return r.transfer(ctx, l, node)
+	return r.transfer(ctx, l, node, wasRequested)
 }
 
 // Retire hands over the leadership if this node leads, and keeps the node from being elected again. The node still
@@ -46,11 +44,11 @@ func (r *Replica) Retire(ctx context.Context) error {
 	if wasRetired || r.leading == nil || len(r.members.Voters) == 1 && r.members.isVoter(r.id) {
 		return nil
 	}
-	return r.transfer(ctx, r.leading, anyNode)
+	return r.transfer(ctx, r.leading, anyNode, wasRequested)
 }
 
 // transfer holds back proposals until a successor has the whole log. If none gets that far, the term continues.
-func (r *Replica) transfer(ctx context.Context, l *leadership, node int32) error {
+func (r *Replica) transfer(ctx context.Context, l *leadership, node int32, reason string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
 	if err := r.await(ctx, func() bool { return !l.isHandingOver }); err != nil {
@@ -77,7 +75,7 @@ func (r *Replica) transfer(ctx context.Context, l *leadership, node int32) error
 	case err != nil || to == 0:
 		return fmt.Errorf("%w: the next leader must be a voter that is running and has caught up, and whose disk is not full", ErrTimedOut)
 	}
-	r.handOver(to, "a handover was requested")
+	r.handOver(to, reason)
 	if err := r.awaitNextLeader(ctx); err != nil {
 		return err
 	}
@@ -101,22 +99,16 @@ func (r *Replica) releaseProposals(l *leadership) {
 }
 
 // successor returns a voter that can lead and has the whole log, or 0. It also reports whether a voter may still catch
-// up. A voter with a wrong clock is the last resort.
+// up. With anyNode, only the fittest voters count.
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
-	preferred := slices.DeleteFunc(slices.Clone(r.members.Voters), func(id uint64) bool { return r.hasWrongClock(l, id) })
-	if to, isPossible = r.successorAmong(l, preferred, node); isPossible {
-		return to, true
-	}
-	return r.successorAmong(l, r.members.Voters, node)
-}
-
-func (r *Replica) successorAmong(l *leadership, voters []uint64, node int32) (to uint64, isPossible bool) {
-	for _, id := range voters {
-		f := l.followers[id]
-		if f == nil || f.flags&flagsUnfit != 0 || r.lacksSpace(l, f.space) || !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) ||
-			(node != anyNode && r.members.Members[id].Node != node) || r.checkNeededLevel(r.latest(id)) != nil {
+	for _, id := range r.members.Voters {
+		if !r.canTakeOver(l, id) {
 			continue
 		}
+		if isWanted := r.members.Members[id].Node == node || (node == anyNode && r.isFittest(l, id)); !isWanted {
+			continue
+		}
+		f := l.followers[id]
 		isPossible = true
 		if f.match == r.log.last && (to == 0 || f.heardAt > l.followers[to].heardAt) {
 			to = id
@@ -129,13 +121,10 @@ func (r *Replica) successorAmong(l *leadership, voters []uint64, node int32) (to
 // so the lease must end first, and must not resume if the election is late.
 func (r *Replica) handOver(to uint64, reason string) {
 	term := r.term
+	r.election.yields++
+	r.election.yieldedAt = r.now()
 	r.raft.Tick() // announces the commit index
 	r.advance()
 	r.resign(reason)
 	r.send(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), To: new(to), Term: new(term)})
-}
-
-func (r *Replica) isStalled() bool {
-	return r.appends.busySince != 0 && !r.isRecent(r.appends.busySince, r.o.StallTimeout) ||
-		r.applies.busySince != 0 && !r.isRecent(r.applies.busySince, applyStallFactor*r.o.StallTimeout)
 }

@@ -29,6 +29,7 @@ type leadership struct {
 	// majorityHeardAt is when the leader last heard from a majority.
 	majorityHeardAt instant
 
+	isYielding    bool // yieldInOrder is running
 	isHandingOver bool
 	held          [][]byte // proposals that wait during a handover
 
@@ -54,6 +55,8 @@ type follower struct {
 
 	clockOffset time.Duration
 	hasClock    bool
+	writeTime   time.Duration
+	advantage   advantage
 }
 
 func (r *Replica) beginLeadership() {
@@ -129,6 +132,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 		return
 	}
 	f.heardAt, f.flags, f.space = r.now(), n.flags, diskspace.Level(n.space)
+	f.writeTime = time.Duration(n.writeTime)
 	if m.GetType() == pb.MsgHeartbeatResp {
 		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
@@ -149,7 +153,9 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 		r.advanceAfterAck()
 	}
 	f.checkCaughtUp(r.log.committed)
-	r.yieldToRightClock(l) // under load, a follower has the whole log only just after its response
+	if mayBeFitter := m.GetType() == pb.MsgHeartbeatResp || f.advantage.defect != nil; mayBeFitter && r.leading == l {
+		r.yieldIfFitter(l, m.GetFrom())
+	}
 }
 
 func (f *follower) checkCaughtUp(committed uint64) {
@@ -176,19 +182,8 @@ func (l *leadership) cut() uint64 {
 func (r *Replica) tickLeader(l *leadership) {
 	r.o.Space.SetQuorum(r.majoritySpace(l))
 	r.raft.Tick()
+	r.remeasureDisks(l)
 	r.advance()
-	var problem string
-	if r.isStalled() {
-		problem = "its disk is stalled"
-	} else if r.lacksSpace(l, r.o.Space.Usage().Level) {
-		problem = "its disk is full"
-	}
-	if problem != "" {
-		if to, _ := r.successor(l, anyNode); to != 0 {
-			r.handOver(to, problem)
-			return
-		}
-	}
 	r.maintainMembers(l)
 }
 

@@ -28,6 +28,8 @@ type note struct {
 	clock uint64
 	// space is the sender's diskspace.Level.
 	space uint64
+	// writeTime is the sender's Replica.writeTime, in nanoseconds.
+	writeTime uint64
 }
 
 const (
@@ -37,13 +39,14 @@ const (
 	flagStalled
 	// flagWrongClock is in a heartbeat, and concerns its receiver.
 	flagWrongClock
+	flagWasSlow
 
-	// flagsUnfit mark a node on which the quorum cannot rely.
-	flagsUnfit = flagRetired | flagRecovering | flagStalled
+	// flagsUnreliable mark a node on which the quorum cannot rely.
+	flagsUnreliable = flagRetired | flagRecovering | flagStalled
 )
 
-func (n *note) fields() [13]*uint64 {
-	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space}
+func (n *note) fields() [14]*uint64 {
+	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space, &n.writeTime}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -77,7 +80,10 @@ func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
 }
 
 func (r *Replica) noteFor(m *pb.Message) note {
-	n := note{space: uint64(r.o.Space.Level())}
+	n := note{space: uint64(r.o.Space.Level()), writeTime: uint64(r.writeTime())}
+	if r.now() < r.election.slowUntil {
+		n.flags |= flagWasSlow
+	}
 	if r.isRetired {
 		n.flags |= flagRetired
 	}

@@ -34,6 +34,7 @@ type Replica struct {
 	log     entryLog
 	members membership
 	self    Member
+	reach   map[int32]Reach // by node id
 	// state, leaderID and term repeat raft's state as of the last call of advance.
 	state          raft.StateType
 	leaderID, term uint64

@@ -72,6 +72,18 @@ func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
 	}
 }
 
+// Missed returns the sorted ids of the running brokers to which the latest attempt to connect has failed. KeepOpen keeps
+// the result current.
+func (m *Markers) Missed() (ids []int32) {
+	for _, id := range m.liveNodes() {
+		if m.node(id).l.cannotConnect.Load() {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // everyInterval calls f now, and then after each keepInterval until the context ends.
 func everyInterval(ctx context.Context, f func()) {
 	for {

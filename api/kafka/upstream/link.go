@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,6 +37,7 @@ type link struct {
 	fallback        *fallback                       // may be nil
 	isEssential     bool                            // the link has priority over the connections of clients
 	clientID        *string                         // nil: the default; otherwise the link may have to pass a sidecar
+	cannotConnect   atomic.Bool                     // the latest attempt has failed; any goroutine may read this
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
@@ -185,7 +187,9 @@ func (l *link) open(ctx context.Context) error {
 			return connectError{err}
 		}
 	}
-	return l.backOff(l.connect(ctx))
+	err := l.connect(ctx)
+	l.cannotConnect.Store(err != nil)
+	return l.backOff(err)
 }
 
 // connectError is a failure to connect. Its cause may be the connectError of another link.

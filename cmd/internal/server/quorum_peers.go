@@ -40,6 +40,8 @@ type info struct {
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil in older releases, and if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
+	// Missed has the running brokers to which this node cannot connect. It is nil in older releases.
+	Missed []int32 `json:"missed"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
 }
@@ -96,6 +98,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
 	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
+	i.Missed = append([]int32{}, q.s.markers.Missed()...)
 	i.HasDataBrokers = q.s.layout.SeesDataBrokers()
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
@@ -163,8 +166,6 @@ func peersOf(members []quorum.Member) (peers []kafka.Peer) {
 
 const (
 	watchInterval = 100 * time.Millisecond
-	// maxWithoutBroker is how long a node leads without its broker if another voter has one.
-	maxWithoutBroker = 2 * time.Second
 	// maxVoterSilence is how long a silent voter counts as running.
 	maxVoterSilence = 2 * time.Second
 	// briefSilence replaces maxVoterSilence for a voter that shuts down, or that has not answered a new leader yet.
@@ -178,7 +179,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	var published info
 	var roster rosterAge
 	handover := sidecars.Handover{Layout: &q.s.layout}
-	for hadBroker := time.Now(); ; {
+	for {
 		select {
 		case <-tick.C:
 		case <-q.wakeWatch:
@@ -186,7 +187,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		live, silent := q.updateStandbys()
+		silent := q.updateStandbys()
 		if own := q.sharedInfo(silent...); !reflect.DeepEqual(own, published) {
 			published = own
 			q.replica.SetInfo(own.encode())
@@ -195,18 +196,11 @@ func (q *quorumNode) watch(ctx context.Context) {
 		if err := q.readFinalized(); err != nil {
 			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
 		}
-		if err := checkCluster(published.Cluster, q.replica.Status()); err != nil {
+		status := q.replica.Status()
+		if err := checkCluster(published.Cluster, status); err != nil {
 			q.s.fail(err)
 		}
-		if successors := handover.Successors(time.Now(), published.Broker); successors != nil {
-			q.leaveStoppingBroker(ctx, live, successors)
-		}
-		if published.HasBroker {
-			hadBroker = time.Now()
-		} else if time.Since(hadBroker) > maxWithoutBroker {
-			q.transferToBroker(ctx, live, "the broker does not respond")
-			hadBroker = time.Now()
-		}
+		q.replica.SetReach(reachOf(status, handover.Successors(time.Now(), published.Broker)))
 	}
 }
 
@@ -221,8 +215,8 @@ func (q *quorumNode) describe() (quorum.Description, bool) {
 	return d, err == nil
 }
 
-// updateStandbys stores the running voters. A leader returns the other voters that answer it, and those that do not.
-func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
+// updateStandbys stores the running voters. A leader returns those that do not answer it.
+func (q *quorumNode) updateStandbys() (silent []int32) {
 	d, leads := q.describe()
 	if !leads {
 		s := q.replica.Status()
@@ -233,8 +227,9 @@ func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
 			return q.reportedSilent == nil || slices.Contains(q.reportedSilent, v.Node)
 		}
 		q.standbys.Store(new(peersOf(slices.DeleteFunc(slices.Clone(s.Voters), mayBeDead))))
-		return nil, nil
+		return nil
 	}
+	var live []quorum.Member
 	isNewTerm := time.Since(q.roles.current().since) < briefSilence
 	for _, v := range d.Voters {
 		switch silence := time.Since(v.LastFetch); {
@@ -248,27 +243,18 @@ func (q *quorumNode) updateStandbys() (live []quorum.Member, silent []int32) {
 		}
 	}
 	q.standbys.Store(new(peersOf(live)))
-	return live, silent
+	return silent
 }
 
-// leaveStoppingBroker hands the leadership to a voter whose broker is one of the successors.
-func (q *quorumNode) leaveStoppingBroker(ctx context.Context, voters []quorum.Member, successors []int32) {
-	mayStop := func(v quorum.Member) bool { return !slices.Contains(successors, infoOf(v).Broker) }
-	q.transferToBroker(ctx, slices.DeleteFunc(slices.Clone(voters), mayStop), "the broker stops, or its replicas lag")
-}
-
-// transferToBroker hands the leadership to a voter whose broker responds. A leader without a broker cannot end
-// transactions, and many clients cannot find a sidecar whose broker is missing in Metadata.
-func (q *quorumNode) transferToBroker(ctx context.Context, voters []quorum.Member, reason string) {
-	for _, v := range voters {
-		if infoOf(v).HasBroker {
-			err := q.replica.Transfer(ctx, v.Node)
-			q.s.log.Warn().Err(err).Msgf("%s: asked node %d to take over the leadership", reason, v.Node)
-			if err == nil {
-				return
-			}
-		}
+// reachOf returns the reach of each voter. A leader cannot end transactions at a broker that it misses, and many clients
+// cannot find a sidecar whose broker is missing in Metadata. While this node's broker stops, staying has those that do not.
+func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
+	byNode := map[int32]quorum.Reach{}
+	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters
+		i := infoOf(m)
+		byNode[m.Node] = quorum.Reach{HasBroker: i.HasBroker, Missed: i.Missed, IsStopping: staying != nil && !slices.Contains(staying, i.Broker)}
 	}
+	return byNode
 }
 
 // checkCluster returns an error if this node's broker belongs to the wrong cluster. As a leader, the node would send

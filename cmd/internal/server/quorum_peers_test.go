@@ -1,6 +1,7 @@
 package server
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/kcoord/kcoord/internal/nodekey"
@@ -14,5 +15,20 @@ func TestOnlyOlderReleasesLackAKey(t *testing.T) {
 	}
 	if older := (quorum.Member{Info: []byte(`{"host":"h","port":1,"level":2}`)}); !hasKey([]quorum.Member{current, older}, "") {
 		t.Error("the requests of an older release are not accepted")
+	}
+}
+
+func TestReachOfVoters(t *testing.T) {
+	member := func(node int32, i info) quorum.Member { return quorum.Member{Node: node, Info: i.encode()} }
+	s := quorum.Status{
+		Self: member(1, info{Broker: 11, HasBroker: true, Missed: []int32{13}}),
+		Voters: []quorum.Member{
+			member(1, info{}), member(2, info{Broker: 12, Missed: []int32{}}),
+			{Node: 3, Info: []byte(`{"broker":13,"hasBroker":true}`)}, // an older release
+		},
+	}
+	want := map[int32]quorum.Reach{1: {HasBroker: true, IsStopping: true, Missed: []int32{13}}, 2: {Missed: []int32{}}, 3: {HasBroker: true}}
+	if got := reachOf(s, []int32{12, 13}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %#v, want %#v", got, want)
 	}
 }

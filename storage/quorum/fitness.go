@@ -1,0 +1,234 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+	"time"
+)
+
+const (
+	// A disk is slow if its writes take longer than slowWrite, and slowFactor times as long as those of another node.
+	slowWrite  = 250 * time.Millisecond
+	slowFactor = 4
+	// slowPause is how long a node does not count as fast after it has handed over as slow. The leader's work may have
+	// been the cause. The time doubles with each such handover.
+	slowPause = 30 * time.Minute
+	// maxPatience is longer than the time in which all nodes notice that a broker has stopped or is back.
+	maxPatience = 10 * time.Second
+	// outageGrace is how long the leader gets to reconnect after an outage that has also hit the other node.
+	outageGrace = 5 * time.Second
+	// After quickYields failed handovers, an unfit leader serves for yieldPause. It may be the only node that reaches a
+	// majority.
+	quickYields = 3
+	yieldPause  = time.Minute
+)
+
+// Reach tells which brokers a node can use.
+type Reach struct {
+	// HasBroker means that a sidecar's broker responds, or any broker of a gateway.
+	HasBroker bool
+	// IsStopping means that a sidecar's broker seems to shut down.
+	IsStopping bool
+	// Missed has the running brokers to which the node cannot connect. It is nil if they are unknown.
+	Missed []int32
+}
+
+// SetReach replaces the reach of all voters, by node id. The caller must not change the map afterwards.
+func (r *Replica) SetReach(byNode map[int32]Reach) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reach = byNode
+}
+
+// fitness has all facts that decide how well a node would lead.
+type fitness struct {
+	Reach
+	isFull, isStalled, hasWrongClock bool
+	// writeTime is the longest of its latest writes, or 0 if that is unknown.
+	writeTime time.Duration
+	// wasSlow is true during its slowPause.
+	wasSlow bool
+}
+
+// defect is a reason to prefer another node.
+type defect struct {
+	reason string
+	// patience is how long the other node must be fitter before a leader hands over.
+	patience time.Duration
+	// mayFinishWrites means that the leader can complete its writes in flight first.
+	mayFinishWrites bool
+}
+
+var (
+	fullDisk       = &defect{reason: "its disk is full"}
+	stalledDisk    = &defect{reason: "its disk is stalled"}
+	wrongClock     = &defect{reason: "its clock differs from the majority's"}
+	stoppingBroker = &defect{reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
+	noBroker       = &defect{reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
+	missedBrokers  = &defect{reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
+	slowDisk       = &defect{reason: "its disk is slow", patience: maxPatience}
+)
+
+// defectBeside returns why a node is less fit to lead than another one, or nil. The gravest difference decides, so no
+// nodes prefer each other in a circle.
+func (f fitness) defectBeside(other fitness) *defect {
+	isSlower := f.writeTime > slowFactor*other.writeTime
+	knowsMissed := f.HasBroker && f.Missed != nil && other.Missed != nil
+	switch {
+	case f.isFull != other.isFull:
+		return fullDisk.onlyIf(f.isFull)
+	case f.isStalled && isSlower:
+		return stalledDisk
+	case other.isStalled:
+		return nil
+	case f.hasWrongClock != other.hasWrongClock:
+		return wrongClock.onlyIf(f.hasWrongClock)
+	case f.IsStopping && other.HasBroker && !other.IsStopping:
+		return stoppingBroker
+	case f.HasBroker != other.HasBroker:
+		return noBroker.onlyIf(other.HasBroker)
+	case other.IsStopping:
+		return nil
+	case knowsMissed && len(f.Missed) != len(other.Missed):
+		return missedBrokers.onlyIf(len(f.Missed) > len(other.Missed))
+	}
+	return slowDisk.onlyIf(f.writeTime > slowWrite && isSlower && other.writeTime != 0 && !other.wasSlow)
+}
+
+func (d *defect) onlyIf(applies bool) *defect {
+	if applies {
+		return d
+	}
+	return nil
+}
+
+func (r *Replica) ownFitness(l *leadership) fitness {
+	return fitness{
+		Reach: r.reach[r.self.Node], isFull: r.lacksSpace(l, r.o.Space.Usage().Level), isStalled: r.isStalled(),
+		hasWrongClock: r.election.hasWrongClock, writeTime: r.writeTime(),
+	}
+}
+
+// fitnessOf returns a follower's fitness. A stall counts until some writes have been faster.
+func (r *Replica) fitnessOf(l *leadership, id uint64) fitness {
+	f := l.followers[id]
+	offset, _ := r.clockOf(l, id)
+	sharesWrongClock := r.election.hasWrongClock && offset.Abs() <= maxClockError
+	return fitness{
+		Reach: r.reach[r.members.Members[id].Node], isFull: r.lacksSpace(l, f.space), isStalled: f.writeTime > r.o.StallTimeout,
+		hasWrongClock: sharesWrongClock || r.hasWrongClock(l, id), writeTime: f.writeTime, wasSlow: f.flags&flagWasSlow != 0,
+	}
+}
+
+// canTakeOver reports whether another member could lead at all, once it has the whole log.
+func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
+	f := l.followers[id]
+	return f != nil && r.members.isVoter(id) && f.flags&flagsUnreliable == 0 && !r.lacksSpace(l, f.space) &&
+		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) && r.checkNeededLevel(r.latest(id)) == nil
+}
+
+// isFittest reports whether no other follower is a better successor. Only a right clock is worth waiting for one that lags.
+func (r *Replica) isFittest(l *leadership, id uint64) bool {
+	own := r.fitnessOf(l, id)
+	return !slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
+		if rival == id || !r.canTakeOver(l, rival) {
+			return false
+		}
+		d := own.defectBeside(r.fitnessOf(l, rival))
+		return d == wrongClock || (d != nil && r.keepsUp(l.followers[rival]))
+	})
+}
+
+func (r *Replica) keepsUp(f *follower) bool { return r.isRecent(f.caughtUpAt, r.o.FetchTimeout) }
+
+// advantage tracks for how long a follower has been fitter than the leader.
+type advantage struct {
+	defect *defect // of the leader, or nil
+	// since is when this defect began, and anySince when the leader last had none.
+	since, anySince instant
+	comparedAt      instant
+	// outageAt is when both nodes last lacked a broker.
+	outageAt instant
+}
+
+// compareWith updates a follower's advantage. Call it when the follower has answered.
+func (r *Replica) compareWith(l *leadership, id uint64) {
+	a, now := &l.followers[id].advantage, r.now()
+	own, other := r.ownFitness(l), r.fitnessOf(l, id)
+	if !own.HasBroker && !other.HasBroker {
+		a.outageAt = now
+	}
+	if a.defect == nil || !r.isRecent(a.comparedAt, r.o.FetchTimeout) {
+		a.since, a.anySince = now, now
+	}
+	if d := own.defectBeside(other); d != a.defect {
+		a.defect, a.since = d, now
+	}
+	a.comparedAt = now
+}
+
+func (r *Replica) hasLasted(a advantage) bool {
+	if a.defect == nil || (a.defect == noBroker && r.isRecent(a.outageAt, outageGrace)) {
+		return false
+	}
+	return r.now()-a.since >= a.defect.patience || r.now()-a.anySince >= maxPatience
+}
+
+// yieldIfFitter hands over to a follower that has been fitter for long enough. Call it when the follower has answered:
+// under load, it has the whole log only then.
+func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
+	f := l.followers[id]
+	r.compareWith(l, id)
+	if !r.hasLasted(f.advantage) || l.isHandingOver || l.isYielding || !r.canTakeOver(l, id) || !r.isFittest(l, id) {
+		return
+	}
+	d, e := f.advantage.defect, &r.election
+	if d != stalledDisk && e.yields >= quickYields && r.isRecent(e.yieldedAt, yieldPause) {
+		return
+	}
+	isOrderly := d.mayFinishWrites && r.writeTime() <= r.o.RequestTimeout/slowFactor
+	switch {
+	case isOrderly && l.isReady && r.keepsUp(f):
+		l.isYielding = true
+		node := r.members.Members[id].Node
+		r.running.Go(func() { r.yieldInOrder(l, f, node, d) })
+	case !isOrderly && f.match == r.log.last:
+		if d == slowDisk {
+			e.slowUntil = r.now() + slowPause<<min(e.slowYields, 10)
+			e.slowYields++
+		}
+		r.handOver(id, d.reason)
+	default:
+		return
+	}
+	r.warn("another node is fitter to lead than this one", errors.New(d.reason))
+}
+
+func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defect) {
+	r.mu.Lock()
+	defer r.unlock()
+	if err := r.transfer(r.ctx, l, node, d.reason); err != nil {
+		r.warn("could not hand over the leadership", err)
+	}
+	l.isYielding, to.advantage.defect = false, nil // the next attempt needs new patience
+}
+
+// remeasureDisks writes an empty entry while a handover depends on the times of earlier writes. An idle quorum would
+// never update them.
+func (r *Replica) remeasureDisks(l *leadership) {
+	if !r.appends.isIdle() || l.isHandingOver || !r.members.isVoter(r.id) {
+		return
+	}
+	own := r.ownFitness(l)
+	for id, f := range l.followers {
+		recovered := r.fitnessOf(l, id)
+		wasStalled := recovered.isStalled
+		recovered.isStalled = false
+		d := own.defectBeside(recovered)
+		dependsOnDisks := d == slowDisk || (d != nil && wasStalled)
+		if dependsOnDisks && f.match == r.log.last && r.canTakeOver(l, id) {
+			_ = r.raft.Propose(nil)
+			return
+		}
+	}
+}
