@@ -60,6 +60,10 @@ func (a *refusedApp) run(steps string) {
 		"repeat":   func() { a.positions[0]-- },
 		"half":     func() { a.commit("g", 0, 10) },
 		"broker":   func() { a.producer = -1 },
+		"step-back": func() {
+			change := group.OffsetChange{Topic: "orders", Expected: a.positions[0], New: a.positions[0] - 1}
+			ask[any](a.t, a.node, group.SetOffsets{Group: "g", By: history.Actor{User: "op"}, Changes: []group.OffsetChange{change}})
+		},
 		"reset-other": func() {
 			change := group.OffsetChange{Topic: "orders", Partition: 1, Expected: a.positions[1], New: 5}
 			ask[any](a.t, a.node, group.SetOffsets{Group: "g", By: history.Actor{User: "op"}, Changes: []group.OffsetChange{change}})
@@ -115,6 +119,7 @@ func TestFindingsAboutRefusals(t *testing.T) {
 		"offsets other" + refused + "exempt producer fetch rewind nameless":        {""},
 		"half other nameless exempt producer fetch rewind nameless 20m":            {"commits-refused", "commits again", "orders-1"},
 		"offsets broker" + refused + "exempt producer fetch nameless":              {"commits-refused", "give-back --force"},
+		"offsets" + refused + "exempt producer fetch nameless 20s step-back":       {"went-past-refused"},
 		"offsets broker nameless exempt producer fetch nameless nameless 20s":      {"commits-refused"},
 		"half nameless other exempt producer fetch nameless other 20s reset-other": {"went-past-refused", "up to 2 records", "kcoord offsets undo g --event"},
 	} {
