@@ -216,7 +216,11 @@ func (m *Machine) becomeConsumer(e *entry, r consumer.Heartbeat, out *output) (r
 	if old == nil || old.Empty() {
 		g = consumer.New(&m.consumers, e.id)
 	} else {
-		g, failure = consumer.Upgrade(&m.consumers, e.id, old.ProtocolType(), old.Roster())
+		roster := old.Roster()
+		if hard := m.hard.Group(e.id); hard != nil && hard.Classic() != nil {
+			roster.Written = hard.Classic().Members
+		}
+		g, failure = consumer.Upgrade(&m.consumers, e.id, old.ProtocolType(), roster)
 	}
 	if failure == nil {
 		if reply, failure = g.Heartbeat(r); failure != nil {

@@ -138,7 +138,7 @@ func (m *Machine) drainSync(e *entry, r Sync, _ *output) *kmsg.SyncGroupResponse
 	switch _, protocol, code := e.members.Holder(r.MemberID, r.InstanceID); {
 	case code != none:
 		return refuseSync(r, code)
-	case protocol != cooperative:
+	case protocol != cooperative, r.Protocol != nil && *r.Protocol != cooperative:
 		return refuseSync(r, rebalanceInProgress)
 	}
 	resp := refuseSync(r, none)

@@ -20,6 +20,6 @@
 //   - A parked JoinGroup or SyncGroup is answered if its member repeats it or leaves. Kafka never answers it.
 //   - Only members that join during the initial delay extend it.
 //   - If JoinGroup names a protocol twice, the first entry counts. Kafka's rebalance never ends.
-//   - After a load, a static member that misses the next join phase still counts with its one stored protocol.
+//   - After a load, a static member with a wrong protocol fences its earlier instance before it is refused itself.
 //   - A group id that no record can hold gets INVALID_GROUP_ID, instead of UNKNOWN_SERVER_ERROR.
 package classic

@@ -27,7 +27,7 @@ type Group struct {
 	joining  int                // members with a parked JoinGroup
 	unsynced int                // members that have not synced in this generation
 	support  map[string]int     // protocol → number of members that support it
-	// isFromRecord means that the generation was loaded. Its record has only one protocol of each member.
+	// isFromRecord means that members of this generation were loaded. A record has only one protocol of each member.
 	isFromRecord bool
 
 	bytes         int // memory of the members, including pending ones

@@ -19,7 +19,7 @@ func (g *Group) Roster() kind.Roster {
 func (g *Group) HandOver(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 
 // Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
-// The group rebalances, because only a member that knows that it leads reacts to new partitions (KAFKA-21860).
+// The group rebalances to name its leader, because only the leader reacts to new partitions (KAFKA-21860).
 func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g := New(id, s.Now)
 	g.state, g.protocolType, g.generation, g.turnover = stable, kind.ConsumerProtocol, r.Generation, r.Turnover
@@ -43,9 +43,9 @@ func Adopt(s *Step, id string, r kind.Roster) *Group {
 	return g
 }
 
-// mayHaveNamed reports whether an adopted member's latest JoinGroup may have named a protocol. A consumer group names each
-// member's own first protocol (KAFKA-21858).
-func (g *Group) mayHaveNamed(mb *member, protocol string) bool {
+// isFromBeforeAdoption reports whether the protocol in a SyncGroup can stem from the consumer group. That group gave each
+// member its own first protocol (KAFKA-21858).
+func (g *Group) isFromBeforeAdoption(mb *member, protocol string) bool {
 	isAdopted := g.state == preparingRebalance && g.latest.Cause == kind.ProtocolChanged
 	return isAdopted && (mb.isRestored || mb.offers(protocol))
 }

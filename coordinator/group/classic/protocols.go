@@ -50,8 +50,8 @@ func (g *Group) countSupport(mb *member, by int) {
 	}
 }
 
-// supports reports whether all members may support one of these protocols. If the members were loaded, only the end of the next
-// join phase shows that: see removeIncompatible.
+// supports reports whether all members may support one of these protocols. Loaded members may support any protocol, so
+// removeIncompatible decides after they have joined again.
 func (g *Group) supports(protocolType string, ps []protocol) bool {
 	if g.state == empty {
 		return protocolType != "" && len(ps) > 0
@@ -62,8 +62,8 @@ func (g *Group) supports(protocolType string, ps []protocol) bool {
 	return protocolType == g.protocolType && slices.ContainsFunc(ps, func(p protocol) bool { return g.support[p.name] == len(g.sorted) })
 }
 
-// removeIncompatible refuses the members that share no protocol with the others. Members with the protocol of the loaded
-// generation always stay.
+// removeIncompatible refuses the members that share no protocol with the others. It prefers earlier members to new ones,
+// and then those with the protocol of the loaded generation.
 func (g *Group) removeIncompatible(s *Step) {
 	support, kept := map[string]int{}, 0
 	keep := func(mb *member) {
@@ -72,15 +72,20 @@ func (g *Group) removeIncompatible(s *Step) {
 			support[p.name]++
 		}
 	}
-	var others []*member
+	var changed, added []*member
 	for _, mb := range g.sorted {
-		if mb.offers(*g.protocol) {
+		switch {
+		case mb.offers(*g.protocol) && !mb.isNew:
 			keep(mb)
-		} else {
-			others = append(others, mb)
+		case !mb.isNew:
+			changed = append(changed, mb)
+		case mb.offers(*g.protocol):
+			added = slices.Insert(added, 0, mb)
+		default:
+			added = append(added, mb)
 		}
 	}
-	for _, mb := range others {
+	for _, mb := range slices.Concat(changed, added) {
 		if slices.ContainsFunc(mb.protocols, func(p protocol) bool { return support[p.name] == kept }) {
 			keep(mb)
 			continue

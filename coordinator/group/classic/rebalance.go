@@ -1,6 +1,9 @@
 package classic
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // rebalanceOrComplete starts a rebalance. If one is already in its join phase and all members have joined, it ends that
 // phase instead.
@@ -119,7 +122,8 @@ func (g *Group) becomeEmpty(s *Step) {
 func (g *Group) startGeneration(s *Step) {
 	g.generation++
 	chosen := g.vote()
-	g.protocol, g.isFromRecord = &chosen, false
+	g.protocol = &chosen
+	g.isFromRecord = slices.ContainsFunc(g.sorted, func(mb *member) bool { return mb.isRestored }) // a static member has not joined
 	g.learnTopics()
 	g.transitionTo(completingRebalance, s.Now)
 	for _, mb := range g.sorted {

@@ -50,7 +50,7 @@ func (g *Group) checkSync(r *kmsg.SyncGroupRequest) (*member, int16) {
 		return nil, illegalGeneration
 	case r.ProtocolType != nil && g.protocolType != "" && *r.ProtocolType != g.protocolType:
 		return nil, inconsistentGroupProtocol // KIP-559
-	case r.Protocol != nil && g.protocol != nil && *r.Protocol != *g.protocol && !g.mayHaveNamed(mb, *r.Protocol):
+	case r.Protocol != nil && g.protocol != nil && *r.Protocol != *g.protocol && !g.isFromBeforeAdoption(mb, *r.Protocol):
 		return nil, inconsistentGroupProtocol
 	}
 	return mb, none

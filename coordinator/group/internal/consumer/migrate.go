@@ -24,15 +24,15 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 		return nil, fail(groupIDNotFound, cannot, id, "the group size exceeds the consumer group maximum size")
 	case cat == nil:
 		return nil, topicsUnknown()
-	case !shareProtocol(r.Members): // the end of their join phase refuses one of them
+	case !shareProtocol(r.Members): // the classic group is about to refuse one of them
 		return nil, fail(coordinatorLoadInProgress, cannot, id, "its members have not agreed on an assignor yet")
 	}
-	isAssigned := r.Settled || slices.ContainsFunc(r.Members, func(m kind.Member) bool { return len(m.Assignment) > 0 })
+	mayAssignData := !r.Settled && (len(r.Written) == 0 || slices.ContainsFunc(r.Written, hasAssignedData))
 	members, claimed := make([]*member, len(r.Members)), make([]holdings, len(r.Members))
 	growth := kind.Refusal{Group: id}
 	for i := range r.Members {
 		var problem string
-		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i], isAssigned); problem != "" {
+		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i], mayAssignData); problem != "" {
 			return nil, fail(groupIDNotFound, cannot, id, problem)
 		}
 		// Topics and partitions take far more memory once they are decoded.
@@ -66,6 +66,11 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 	return g, nil
 }
 
+func hasAssignedData(m state.Member) bool {
+	var assignment kmsg.ConsumerMemberAssignment
+	return assignment.ReadFrom(m.Assignment) == nil && len(assignment.UserData) > 0
+}
+
 // shareProtocol reports whether all members support one protocol.
 func shareProtocol(members []kind.Member) bool {
 	support := map[string]int{}
@@ -81,8 +86,8 @@ func shareProtocol(members []kind.Member) bool {
 }
 
 // upgraded converts a classic member. It also returns the partitions that the member owned when it last joined.
-// isAssigned says whether the group has assignments.
-func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, isAssigned bool) (mb *member, claimed holdings, problem string) {
+// mayAssignData means that the running rebalance may put user data into the assignments.
+func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, mayAssignData bool) (mb *member, claimed holdings, problem string) {
 	const malformed = "the embedded consumer protocol is malformed"
 	var assignment kmsg.ConsumerMemberAssignment
 	if len(m.Assignment) > 0 && (assignment.ReadFrom(m.Assignment) != nil || assignment.Version < 0) {
@@ -100,7 +105,7 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, isAssigned bool) (mb
 	if !ok {
 		return nil, nil, malformed
 	}
-	if !isAssigned { // an assignor that collects data probably also hands some out (KAFKA-21828)
+	if mayAssignData && len(m.Assignment) == 0 { // only the subscription shows whether the assignor uses data (KAFKA-21828)
 		assignment.UserData = sub.UserData
 	}
 	if needsUserData(used.Name, sub.UserData, assignment.UserData) {

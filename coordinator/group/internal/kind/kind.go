@@ -32,6 +32,8 @@ type Roster struct {
 	Generation int32
 	Protocol   *string // of the generation; nil if it has none
 	Members    []Member
+	// Written has the members of the latest written generation. A rebalance may have cleared their assignments since.
+	Written []state.Member
 	// Settled means that the members' assignments are complete and up to date.
 	Settled  bool
 	Turnover *Turnover
