@@ -24,7 +24,7 @@ type memberChecks struct {
 	warnings chan membercheck.Warning // for the process's log; see rebalances
 	isLoaded []atomic.Bool            // by shard: its machine has seen the stored refusals
 
-	// A doubt's line is the only trace of skipped records, so none is dropped. Each ends a stored refusal, which limits their number.
+	// A doubt's line is the only trace of skipped records, so none is dropped. There is at most one for each refused partition.
 	mu        sync.Mutex
 	doubts    []membercheck.Doubt
 	hasDoubts chan struct{}

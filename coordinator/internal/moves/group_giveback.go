@@ -87,7 +87,7 @@ func (m *Groups) GiveBackSoon(id string) {
 		var last Report
 		if err := m.GiveBack(context.Background(), []string{id}, GroupCommand{}, func(r Report) { last = r }); err != nil || last.Status == Refused {
 			m.Log.Warn().Err(err).Str("group", id).Str("reason", last.Detail).
-				Msg("a transaction of the broker commits to a group that cannot be given back: deal with the reason, or move its transactional id with kcoord txns take")
+				Msg("a transaction of the broker commits to a group that cannot be given back: remove the obstacle, or move its transactional id with kcoord txns take")
 			_ = wait.Sleep(m.Context, retrySoon)
 		}
 		m.mu.Lock()
@@ -162,7 +162,10 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
-	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was), Accepted: acceptedRefusals(status, force)}
+	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was), Accepted: latestRefusal(status)}
+	if refusedNote != "" {
+		first.Accepted = allRefusals
+	}
 	return rep, first, err
 }
 

@@ -27,35 +27,25 @@ func checkRefused(status ownership.Status, d group.Drained, force bool) (note st
 	return "", errors.New(refusedRisk + ": stop the application first, and then give the group back with --force")
 }
 
-// allRefusals is the Move.Accepted of a forced give-back.
+// allRefusals is the Move.Accepted of a forced give-back whose plan has named the risk.
 const allRefusals = "all refusals"
 
-// acceptedRefusals returns the Move.Accepted of a give-back that has passed checkRefused.
-func acceptedRefusals(status ownership.Status, force bool) string {
-	if force {
-		return allRefusals
-	}
-	return latestRefusal(status)
-}
-
-// latestRefusal identifies the latest refusal of a group, if there is one. The count alone could repeat, because it ends with its record.
+// latestRefusal identifies the latest refusal of a group. It is empty if no records were refused.
 func latestRefusal(status ownership.Status) string {
 	refused := membercheck.Decode(status.Records[membercheck.Label])
-	if refused.Count == 0 {
-		return ""
+	for _, p := range refused.All {
+		if p.HasRecords() {
+			return fmt.Sprint("the refusal at ", refused.At)
+		}
 	}
-	return fmt.Sprintf("refusal %d at %d", refused.Count, refused.At)
+	return ""
 }
 
-// checkRefusedSince fails if a commit was refused after the plan of a give-back that is not forced.
+// checkRefusedSince fails for a refusal that the plan of a give-back has not accepted.
 func checkRefusedSince(status ownership.Status, move ownership.Move) error {
-	if move.Accepted == allRefusals || move.Accepted == latestRefusal(status) {
+	latest := latestRefusal(status)
+	if latest == "" || move.Accepted == latest || move.Accepted == allRefusals {
 		return nil
 	}
-	refused := membercheck.Decode(status.Records[membercheck.Label])
-	refused.Members = nil // the give-back has removed them
-	if refused.MayRun(nil) {
-		return errors.New(refusedRisk + ": stop the application first")
-	}
-	return nil
+	return errors.New(refusedRisk + ": stop the application first")
 }

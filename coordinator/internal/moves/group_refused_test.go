@@ -58,7 +58,12 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 		refuseDuringMove(w)
 		w.expect(giveBack, advice)
 	})
-	inWorld(t, "a refusal comes during a forced move", func(w *world) {
+	inWorld(t, "the first refusal comes during a forced move", func(w *world) {
+		refuseDuringMove(w)
+		w.expect((*coordinator.Node).ForceGiveBackGroups, advice)
+	})
+	inWorld(t, "the refusals go on during a forced move", func(w *world) {
+		refuse(w)
 		refuseDuringMove(w)
 		w.expect((*coordinator.Node).ForceGiveBackGroups, "moved")
 	})
