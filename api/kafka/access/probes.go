@@ -57,13 +57,16 @@ var (
 	describeTransactions = probe{ask: askDescribeTransactions, denial: txnDenial, proofs: txnProofs, refusesEmpty: true}
 	produce              = probe{ask: askProduce, denial: topicDenial, proofs: partitionProofs}
 	listOffsets          = probe{ask: askListOffsets, denial: topicDenial, proofs: partitionProofs}
-	clusterOperations    = probe{ask: askClusterOperations, denial: clusterDenial, proofs: successProofs}
+	clusterOperations    = probe{ask: askClusterFor(kmsg.ACLOperationDescribe), denial: clusterDenial, proofs: successProofs}
 	updateFeatures       = probe{ask: askUpdateFeatures, denial: clusterDenial, proofs: successProofs}
 
 	// If a consumer exceeds its quota, the response to a Fetch is empty. So DescribeProducers comes first. Fetch is
 	// needed only for invalid names, which DescribeProducers refuses before it authorizes.
 	describeProducers = probe{ask: askDescribeProducers, denial: topicDenial, proofs: partitionProofs}
 	consumerFetch     = probe{ask: fetchAs(-1), denial: topicDenial, proofs: partitionProofs}
+
+	// With ZooKeeper, only the controller accepts UpdateFeatures. This probe comes second, because it also needs DESCRIBE.
+	alterOperation = probe{ask: askClusterFor(kmsg.ACLOperationAlter), denial: clusterDenial, proofs: successProofs}
 
 	// OffsetDelete takes only one group, but DeleteGroups may name hundreds.
 	deleteOperation = probe{ask: grantsByOperations(kmsg.ACLOperationDelete), denial: groupDenial, proofs: successProofs}
@@ -246,20 +249,22 @@ func askListOffsets(b Broker, topics []string, got codes) error {
 	return nil
 }
 
-// askClusterOperations tests DESCRIBE. The broker answers without the controller.
-func askClusterOperations(b Broker, _ []string, got codes) error {
-	req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}, IncludeClusterAuthorizedOperations: true}
-	resp, err := send[*kmsg.MetadataResponse](b, req)
-	switch {
-	case err != nil:
-		return err
-	case resp.AuthorizedOperations < 0: // the request has failed
-	case resp.AuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0:
-		got[Cluster] = 0
-	default:
-		got[Cluster] = clusterDenial.Code
+// askClusterFor returns a function that tests an operation on the cluster. The broker answers without the controller.
+func askClusterFor(operation kmsg.ACLOperation) func(Broker, []string, codes) error {
+	return func(b Broker, _ []string, got codes) error {
+		req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}, IncludeClusterAuthorizedOperations: true}
+		resp, err := send[*kmsg.MetadataResponse](b, req)
+		switch {
+		case err != nil:
+			return err
+		case resp.AuthorizedOperations < 0: // the request has failed
+		case resp.AuthorizedOperations&(1<<operation) != 0:
+			got[Cluster] = 0
+		default:
+			got[Cluster] = clusterDenial.Code
+		}
+		return nil
 	}
-	return nil
 }
 
 func askUpdateFeatures(b Broker, _ []string, got codes) error {

@@ -67,7 +67,7 @@ var rights = [rightCount]struct {
 	TopicWrite:           {"Topic WRITE", topicDenial, []probe{produce}},
 	TopicDescribe:        {"Topic DESCRIBE", topicDenial, []probe{listOffsets}},
 	ClusterDescribe:      {"Cluster DESCRIBE", clusterDenial, []probe{clusterOperations}},
-	ClusterAlter:         {"Cluster ALTER", clusterDenial, []probe{updateFeatures}},
+	ClusterAlter:         {"Cluster ALTER", clusterDenial, []probe{updateFeatures, alterOperation}},
 	ClusterAction:        {"Cluster CLUSTER_ACTION", clusterDenial, []probe{replicaFetch}},
 }
 
