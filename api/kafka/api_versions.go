@@ -154,7 +154,7 @@ func (c *conn) announcement() *announcement {
 	if a := c.port.announced.Load(); a != nil && a.brokerResponse == broker && a.finalizedEpoch == epoch {
 		return a
 	}
-	a := newAnnouncement(c.srv.apis, broker)
+	a := newAnnouncement(c.announcedAPIs(broker), broker)
 	a.finalizedEpoch = epoch
 	if c.srv.meansCluster() {
 		a.addClusterFeatures(c.srv.transactionVersion(finalized))
@@ -167,6 +167,20 @@ func (c *conn) announcement() *announcement {
 	}
 	c.port.announced.Store(a)
 	return a
+}
+
+// announcedAPIs returns the dispatch table as the client's port serves it. The broker's versions may be nil.
+func (c *conn) announcedAPIs(broker *kmsg.ApiVersionsResponse) []call.API {
+	apis := slices.Clone(c.srv.apis)
+	if !c.forwardsOpaque() {
+		return slices.DeleteFunc(apis, func(a call.API) bool { return a.IsOpaque })
+	}
+	for i := range apis {
+		if a := &apis[i]; broker != nil && isOfReplication(a.Key) {
+			a.Max = cluster.MaxVersion(broker, a.Key)
+		}
+	}
+	return apis
 }
 
 // brokerVersions returns the ApiVersions response of the broker that the client's port stands for. The brokers of a

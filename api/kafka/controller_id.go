@@ -5,11 +5,14 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/metadataversion"
 )
 
 // Admin clients send UpdateFeatures to the controller in Metadata, which is a random broker. Most brokers have no sidecar
 // beside coordinator brokers, so the request would miss kcoord's guard against downgrades. Therefore a sidecar names its
-// own broker to a client that asks only for the brokers.
+// own broker to a client that asks only for the brokers. With ZooKeeper, the id stays, because only the real controller
+// creates topics. Such a cluster has no metadata.version.
 
 // brokersOnly replaces the line of Metadata in the dispatch table for such a request.
 var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}
@@ -20,6 +23,9 @@ const maxBrokersOnlyBytes = 16
 // isBrokersOnly reports whether a request of n bytes is for brokersOnly.
 func (c *conn) isBrokersOnly(a *call.API, h *wire.Header, n int) (bool, error) {
 	if a.Key != kmsg.Metadata || h.Version < 4 || n > min(h.Size+maxBrokersOnlyBytes, freeElements) || !c.srv.hasDataBrokers() {
+		return false, nil
+	}
+	if versions := c.brokerVersions(); versions == nil || features.Level(versions, metadataversion.FeatureName) == 0 {
 		return false, nil
 	}
 	header := *h

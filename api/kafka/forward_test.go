@@ -71,7 +71,7 @@ func TestForwardUnchanged(t *testing.T) {
 	sizes := []int{0, 1, 100, 5000, flushAt/4 - 1, flushAt / 4, flushAt + 1, 200_000, 3 << 20}
 	n := 0
 	for _, a := range served() {
-		if a.Handle != nil {
+		if a.Handle != nil || a.IsOpaque {
 			continue
 		}
 		for v := max(a.Min, a.Current); v <= a.Max; v++ {

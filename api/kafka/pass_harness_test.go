@@ -91,6 +91,7 @@ type passServer struct {
 
 type passOptions struct {
 	versions   versionRanges
+	features   []kmsg.ApiVersionsResponseFinalizedFeature
 	isGateway  bool // in front of three brokers
 	isFollower bool
 	authorize  bool
@@ -113,7 +114,7 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 		t.Fatal(err)
 	}
 	s.topicID = s.fake.TopicInfo("t").TopicID
-	s.limitVersions(po.versions)
+	s.limitVersions(po.versions, po.features)
 	uo := upstream.Options{Addr: s.fake.ListenAddrs()[0], Log: zerolog.Nop()}
 	if po.isGateway {
 		ports := proxy.Ports{Nodes: map[int32]proxy.Address{0: {Host: "127.0.0.1"}, 1: {Host: "127.0.0.1"}, 2: {Host: "127.0.0.1"}}}
@@ -150,7 +151,7 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 }
 
 // limitVersions makes the broker announce and accept only some versions, and records its requests.
-func (s *passServer) limitVersions(ranges versionRanges) {
+func (s *passServer) limitVersions(ranges versionRanges, features []kmsg.ApiVersionsResponseFinalizedFeature) {
 	direct := s.clientAt(s.fake.ListenAddrs()[0])
 	keys := do[*kmsg.ApiVersionsResponse](direct, 0, kmsg.NewPtrApiVersionsRequest()).ApiKeys
 	for i, k := range keys {
@@ -163,7 +164,7 @@ func (s *passServer) limitVersions(ranges versionRanges) {
 		key, v := kmsg.Key(req.Key()), req.GetVersion()
 		switch r, ok := ranges[key]; {
 		case key == kmsg.ApiVersions:
-			return &kmsg.ApiVersionsResponse{Version: v, ApiKeys: keys, FinalizedFeaturesEpoch: -1}, nil, true
+			return &kmsg.ApiVersionsResponse{Version: v, ApiKeys: keys, FinalizedFeaturesEpoch: -1, FinalizedFeatures: features}, nil, true
 		case ok && (v < r[0] || v > r[1]):
 			return nil, fmt.Errorf("version %d of %s", v, key.Name()), true
 		case key != kmsg.Metadata:

@@ -242,7 +242,8 @@ func TestSidecarNamesTheCoordinatorOfTheDataBrokers(t *testing.T) {
 func TestSidecarNamesItsBrokerAsTheController(t *testing.T) {
 	q := &splitQuorum{}
 	q.role.Store(&Role{})
-	s := newPassServer(t, passOptions{change: q.follows})
+	withKRaft := []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "metadata.version", MaxVersionLevel: 21}}
+	s := newPassServer(t, passOptions{change: q.follows, features: withKRaft})
 	own, _ := s.up.Cluster()
 	s.fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		s.fake.KeepControl()

@@ -25,10 +25,10 @@ func (c *conn) request(n int) error {
 	}
 	switch {
 	case a == nil:
-		return &unsupported{errUnknownAPI, h.Key, h.Version}
+		return c.forwardOpaque(c.srv.table[unknownKey], &h, n)
 	case key == kmsg.ApiVersions && (h.Version > a.Max || h.Version < a.Min): // the handler answers in version 0
-	case h.Version < a.Min || h.Version > a.Max:
-		return &unsupported{errVersion, h.Key, h.Version}
+	case a.IsOpaque || h.Version < a.Min || h.Version > a.Max:
+		return c.forwardOpaque(a, &h, n)
 	}
 	if c.origin != nil { // the follower has identified and admitted the client
 		c.followOrigin()

@@ -15,13 +15,13 @@ import (
 )
 
 // kafkaNames replaces the spelling of names in package kmsg by Kafka's spelling.
-var kafkaNames = strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId", "PartitionAssignments", "PartitionReassignments")
+var kafkaNames = strings.NewReplacer("ACLs", "Acls", "ISR", "Isr", "SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId", "PartitionAssignments", "PartitionReassignments")
 
 // apiName returns the name of an API in Kafka's metrics and documentation.
 func apiName(key kmsg.Key) string { return kafkaNames.Replace(key.Name()) }
 
-// served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced, and a request for
-// them closes its connection, as in Kafka. Only brokers and controllers use them.
+// served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced. See opaque.go
+// for their requests.
 func served() []call.API {
 	apis := []call.API{
 		{Key: kmsg.Produce, Current: 3, Max: 13, Route: routeProduce},
@@ -73,6 +73,10 @@ func served() []call.API {
 		isForEachBroker := a.Key == kmsg.ListGroups || a.Key == kmsg.ListTransactions || a.Key == kmsg.WriteTxnMarkers
 		a.IsForCoordinator = a.Handle != nil && !isForEachBroker
 		a.IsForTxn = slices.ContainsFunc(txns.APIs, func(t call.API) bool { return t.Key == a.Key })
+		apis = append(apis, a)
+	}
+	for _, a := range opaqueAPIs {
+		a.IsOpaque = true
 		apis = append(apis, a)
 	}
 	slices.SortFunc(apis, func(a, b call.API) int { return cmp.Compare(a.Key, b.Key) })

@@ -40,7 +40,12 @@ type API struct {
 	Deletes bool
 	// Optional: some brokers do not have the API. It is announced only if the broker announces it.
 	Optional bool
+	// IsOpaque: only brokers send the request, and only a sidecar forwards it.
+	IsOpaque bool
 }
+
+// IsForwarded reports whether the broker gets all requests of an API, without a check by kcoord.
+func (a *API) IsForwarded() bool { return a.Handle == nil && a.Route == nil }
 
 // IsLocal reports whether kcoord answers all requests of an API.
 func (a *API) IsLocal() bool { return a.Handle != nil && a.Route == nil }

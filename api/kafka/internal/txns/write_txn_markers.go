@@ -32,13 +32,13 @@ func routeWriteTxnMarkers(version int16, body []byte) (call.Route, bool) {
 	return call.ToBroker, true
 }
 
-// brokerSenderSuffix ends the client id with which a broker's coordinator sends markers.
-const brokerSenderSuffix = "-txn-marker-sender"
+// BrokerSenderSuffix ends the client id with which a broker's coordinator sends markers.
+const BrokerSenderSuffix = "-txn-marker-sender"
 
 // writeTxnMarkers handles WriteTxnMarkers requests for __consumer_offsets. kcoord writes the markers to its groups. It
 // also forwards the request, because the broker's own groups are in a topic of this name.
 func writeTxnMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest) error {
-	if strings.HasSuffix(k.Conn.TxnClient().ID, brokerSenderSuffix) { // kcoord's groups have no offsets of the broker's transactions
+	if strings.HasSuffix(k.Conn.TxnClient().ID, BrokerSenderSuffix) { // kcoord's groups have no offsets of the broker's transactions
 		resp, err := k.Forward(req)
 		if err == nil {
 			k.CompleteWith(resp)

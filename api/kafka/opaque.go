@@ -1,0 +1,141 @@
+package kafka
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/txns"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// Brokers reach each other through their sidecars, and often choose a version without asking for ApiVersions. So a sidecar
+// forwards opaque requests: those that its broker serves, and that kcoord need not read. They use the sender's own connection
+// to the broker, after its login. A gateway forwards none, because their responses may contain addresses.
+
+// unknownKey is the key of the line in the dispatch table that stands for all APIs without a line.
+const unknownKey kmsg.Key = -1
+
+// opaqueAPIs are the lines of the dispatch table that only a sidecar serves. With ZooKeeper, the brokers and their controller
+// send these requests.
+var opaqueAPIs = []call.API{
+	{Key: kmsg.LeaderAndISR, Max: 7, Optional: true},
+	{Key: kmsg.StopReplica, Max: 4, Optional: true},
+	{Key: kmsg.UpdateMetadata, Max: 8, Optional: true},
+	{Key: kmsg.ControlledShutdown, Max: 3, Optional: true},
+
+	// Brokers ask for these versions once for each connection, so they are announced even before the broker has answered.
+	{Key: kmsg.AlterPartition, Max: 3},
+	{Key: kmsg.AllocateProducerIDs, Max: 0},
+	{Key: kmsg.Envelope, Max: 0},
+
+	{Key: unknownKey, Max: -1, Optional: true},
+}
+
+// isOfReplication reports whether followers use an API. A sidecar announces all of the broker's versions of it.
+func isOfReplication(key kmsg.Key) bool {
+	return key == kmsg.Fetch || key == kmsg.ListOffsets || key == kmsg.OffsetForLeaderEpoch
+}
+
+// forwardsOpaque reports whether the client has connected to the sidecar of a broker.
+func (c *conn) forwardsOpaque() bool {
+	return c.port.listener.Gateway == nil && !c.srv.o.Embedded && !c.isRelayed
+}
+
+// forwardOpaque forwards a request of n bytes whose API or version kcoord does not understand, or returns why it must not.
+func (c *conn) forwardOpaque(a *call.API, h *wire.Header, n int) error {
+	switch isAllowed, err := c.mayForwardOpaque(a, h); {
+	case err != nil:
+		return err
+	case !isAllowed && a.IsOpaque:
+		return &unsupported{errUnknownAPI, h.Key, h.Version}
+	case !isAllowed:
+		return &unsupported{errVersion, h.Key, h.Version}
+	case a.Key == kmsg.Envelope:
+		return c.forwardEnvelope(a, h, n)
+	}
+	return c.forward(a, h, n, false, nil)
+}
+
+func (c *conn) mayForwardOpaque(a *call.API, h *wire.Header) (bool, error) {
+	if !c.forwardsOpaque() || c.isStranger() {
+		return false, nil
+	}
+	b, err := c.in.Peek(h.Size)
+	if err != nil || mustUnderstand(a, h.Version, b[wire.MinHeaderSize:]) {
+		return false, err
+	}
+	if !c.isIdentified() {
+		if err := c.identify(a, h); err != nil {
+			return false, err
+		}
+	}
+	switch first, last, err := c.BrokerVersions(kmsg.Key(h.Key)); {
+	case errors.Is(err, kerr.UnsupportedVersion):
+		return false, nil
+	case err != nil, h.Version < first, h.Version > last:
+		return false, err
+	case a.Key == unknownKey:
+		return c.mayActAsBroker()
+	}
+	return true, nil
+}
+
+// mustUnderstand reports whether kcoord has to read a request before the broker gets it.
+func mustUnderstand(a *call.API, version int16, clientID []byte) bool {
+	switch a.Key {
+	case kmsg.WriteTxnMarkers: // those of a broker's coordinator do not concern kcoord's groups
+		return !bytes.HasSuffix(clientID, []byte(txns.BrokerSenderSuffix))
+	case kmsg.Envelope:
+		return version > a.Max
+	case kmsg.DeleteTopics:
+		return true
+	}
+	return !a.IsForwarded()
+}
+
+// mayActAsBroker guards the APIs that kcoord does not know. Such an API might write records or change a group, so kcoord never
+// announces it, and clients do not use it. A sender with this right can already end any transaction.
+func (c *conn) mayActAsBroker() (bool, error) {
+	if !c.Authorizes() {
+		return true, nil
+	}
+	denied, err := c.Denied(access.ClusterAction, []string{access.Cluster})
+	return err == nil && !denied[access.Cluster], err
+}
+
+// forwardEnvelope forwards an Envelope if kcoord would also forward the request inside it. During a migration to KRaft,
+// brokers send their clients' admin requests to the controller in this way.
+func (c *conn) forwardEnvelope(a *call.API, h *wire.Header, n int) error {
+	header := *h
+	b, err := c.gather(a, &header, n)
+	if err != nil {
+		return err
+	}
+	body := kbin.Reader{Src: b[header.Size:]}
+	inner := body.CompactBytes()
+	if len(inner) < wire.MinHeaderSize {
+		return wire.ErrMalformed
+	}
+	header.Parse(inner)
+	if wrapped := c.srv.table[kmsg.Key(header.Key)]; wrapped != nil && wrapped.IsForwarded() && !wrapped.IsOpaque {
+		return c.forward(a, h, n, false, nil)
+	}
+	k, err := c.begin(a, h, 0, false)
+	if err != nil {
+		return err
+	}
+	return c.handle(k, refuseEnvelope, nil, n, 0)
+}
+
+// refuseEnvelope answers with an error. After a closed connection, the broker would repeat the request ahead of all others.
+func refuseEnvelope(k *call.Call, _ []byte) error {
+	k.CountError(kerr.InvalidRequest.Code)
+	k.CompleteWith(&kmsg.EnvelopeResponse{ErrorCode: kerr.InvalidRequest.Code})
+	return nil
+}
