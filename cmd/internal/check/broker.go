@@ -4,29 +4,13 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/table"
 )
-
-// versions checks that the broker supports the requests that kcoord sends.
-func (c *checker) versions() {
-	metadata := max(0, cluster.MaxVersion(c.conn.Versions, kmsg.Metadata))
-	switch {
-	case metadata < 4:
-		c.add(Fail, "The broker is too old: it supports Metadata up to version %d, but kcoord needs version 4 (Kafka 0.11).", metadata)
-	case metadata < 10:
-		c.add(Warn, "The broker has no topic ids, which Kafka 2.8 introduced (it supports Metadata up to version %d). If a topic is deleted and created again within %s, kcoord does not notice and keeps the old offsets. Clients cannot use group.protocol=consumer.", metadata, time.Second)
-	default:
-		c.add(OK, "The broker's API versions are new enough (Metadata up to version %d).", metadata)
-	}
-}
 
 // settings checks the broker's configuration.
 func (c *checker) settings(ctx context.Context) {
@@ -52,6 +36,7 @@ func (c *checker) settings(ctx context.Context) {
 			c.mayAllowEveryone = e.MaybeValue() != "false"
 		}
 	}
+	c.protocolVersion(values)
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
 	switch v, has := values[verificationKey]; {
 	case c.layout == coordinatorBrokers: // it has a check for all brokers

@@ -99,12 +99,14 @@ func All(ctx context.Context, planned config.Config, cluster string, ask AskKcoo
 	}
 	defer c.conn.Close()
 	defer c.admin.Close()
-	c.versions()
+	if !c.versions() {
+		return c.found
+	}
 	for _, l := range planned.Listeners {
 		c.listener(ctx, l)
 	}
 	c.sidecars(ctx)
-	c.run(ctx, c.nodeID, c.clusterFeatures, c.settings, c.limits, c.rights, c.owners, c.polls, c.offsetsCleanup, c.groupSettings, c.groups, c.authorizer, c.clock)
+	c.run(ctx, c.otherVersions, c.nodeID, c.clusterFeatures, c.settings, c.limits, c.rights, c.owners, c.polls, c.offsetsCleanup, c.groupSettings, c.groups, c.authorizer, c.accessVersions, c.clock)
 	return c.found
 }
 
