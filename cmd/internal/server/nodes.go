@@ -7,10 +7,12 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/oldtxns"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -39,7 +41,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
 	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
-		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.upstream.Sender, c.BrokerGroups, c.BrokerTxns
+		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.connectToCluster, c.BrokerGroups, c.BrokerTxns
 	}
 	if s.isSidecar() {
 		o.CheckVerification, o.CheckOffsetsReplicas = s.layout.CheckVerification, s.layout.CheckOffsetsReplicas
@@ -66,6 +68,16 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 		stopGuard()
 		node.Close()
 	}, nil
+}
+
+// connectToCluster returns a sender for the coordinator's questions to the brokers. A watch moves no transactional ids, so it
+// does not read an old broker's log for them.
+func (s *server) connectToCluster() (_ cluster.Sender, disconnect func()) {
+	sender, disconnect := s.upstream.Sender()
+	if s.config.WatchesOnly {
+		return sender, disconnect
+	}
+	return oldtxns.Wrap(sender), disconnect
 }
 
 // devSampleInterval is short, so that the page of kcoord dev soon has something to draw.

@@ -1,0 +1,111 @@
+package oldtxns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+	"github.com/kcoord/kcoord/txnlog"
+)
+
+// maxPause is how long a reader may pause without missing a tombstone. By default, Kafka keeps those for a day.
+const maxPause = 12 * time.Hour
+
+type described = kmsg.DescribeTransactionsResponseTransactionState
+
+// partition has the transactional ids in one partition of the log.
+type partition struct {
+	index int32
+	inUse chan struct{} // a lock for the other fields, for which a caller waits only until its context ends
+
+	reader *topiclog.Reader // nil: the next read starts at the beginning
+	latest map[string]described
+	readAt time.Time
+}
+
+// read catches up with the log, and calls use. If ctx ends first, the next call continues, so a long log only delays the answer.
+func (p *partition) read(ctx context.Context, topic topiclog.Topic, use func(latest map[string]described)) error {
+	select {
+	case p.inUse <- struct{}{}:
+		defer func() { <-p.inUse }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if p.reader == nil || time.Since(p.readAt) > maxPause {
+		p.reader, p.latest = topic.Reader(p.index), map[string]described{}
+	}
+	p.readAt = time.Now()
+	err := p.reader.CatchUp(ctx, p.consume)
+	switch {
+	case err == nil:
+		use(p.latest)
+	case ctx.Err() == nil: // the log may have been truncated
+		p.reader = nil
+	}
+	return err
+}
+
+// consume implements topiclog.Consume.
+func (p *partition) consume(batches []byte, next int64) (int64, error) {
+	for len(batches) > 0 {
+		batch, err := recordbatch.Parse(batches, 0)
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			break
+		} else if err != nil {
+			return next, err
+		}
+		batches = batches[len(batch.Bytes()):]
+		if batch.NextOffset() <= next {
+			continue
+		}
+		if batch.Compressed() { // the topic can have another compression.type
+			if batch, _, err = batch.AppendUncompressed(nil); err != nil {
+				return next, err
+			}
+		}
+		records := batch.Iter()
+		for records.Next() {
+			if err := p.apply(records.Record); err != nil {
+				return next, err
+			}
+		}
+		if err := records.Err(); err != nil {
+			return next, err
+		}
+		next = batch.NextOffset()
+	}
+	return next, nil
+}
+
+func (p *partition) apply(r recordbatch.Record) error {
+	key, err := txnlog.DecodeKey(r.Key)
+	if err != nil {
+		return err
+	}
+	v, _, err := txnlog.DecodeValue(key.Type(), r.Value)
+	switch id := key.TransactionalID; {
+	case err != nil:
+		return err
+	case v == nil:
+		delete(p.latest, id)
+	case state.Status(v.TransactionStatus) > state.PrepareEpochFence:
+		return fmt.Errorf("transactional id %q has the unknown state %d", id, v.TransactionStatus)
+	default:
+		t := described{
+			TransactionalID: id, State: state.Status(v.TransactionStatus).String(), ProducerID: v.ProducerID, ProducerEpoch: v.ProducerEpoch,
+			TimeoutMillis: v.TransactionTimeoutMs, StartTimestamp: v.TransactionStartTimestampMs,
+		}
+		for _, topic := range v.TransactionPartitions {
+			t.Topics = append(t.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: topic.Topic, Partitions: topic.PartitionIds})
+		}
+		p.latest[id] = t
+	}
+	return nil
+}
