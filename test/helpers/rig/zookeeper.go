@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strconv"
 
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
@@ -12,17 +13,28 @@ import (
 // may be nil.
 func NewZooKeeperBroker(t T, version string, settings Settings) *Broker {
 	t.Helper()
-	address, b := freeport.Address(), newBrokers(t, 1, settings)[0]
+	brokers := newBrokers(t, 1, settings)
+	brokers.UseZooKeeper(version)
+	return brokers[0]
+}
+
+// UseZooKeeper starts ZooKeeper, and gives the brokers a version before Kafka 4. Call it before their first start. The
+// broker that starts first becomes the controller.
+func (brokers Brokers) UseZooKeeper(version string) {
+	t := brokers[0].t
+	t.Helper()
+	address, jars := freeport.Address(), Jars(t, version)
 	host, port, err := net.SplitHostPort(address)
 	Check(t, err)
-	b.ClassPath = Jars(t, version)
 	file := WriteProperties(t, Settings{"dataDir": t.TempDir(), "clientPortAddress": host, "clientPort": port, "admin.enableServer": "false"})
-	Background(t, "ZooKeeper", Java(context.Background(), b.ClassPath, "org.apache.zookeeper.server.ZooKeeperServerMain", file))
+	Background(t, "ZooKeeper", Java(context.Background(), jars, "org.apache.zookeeper.server.ZooKeeperServerMain", file))
 
-	b.listeners = slices.DeleteFunc(b.listeners, func(l *Listener) bool { return l.Name == "CONTROLLER" })
-	for _, name := range []string{"node.id", "process.roles", "controller.quorum.bootstrap.servers", "controller.listener.names"} {
-		delete(b.Settings, name)
+	for _, b := range brokers {
+		b.ClassPath = jars
+		b.listeners = slices.DeleteFunc(b.listeners, func(l *Listener) bool { return l.Name == "CONTROLLER" })
+		for _, name := range []string{"node.id", "process.roles", "controller.quorum.bootstrap.servers", "controller.listener.names"} {
+			delete(b.Settings, name)
+		}
+		b.Settings["broker.id"], b.Settings["zookeeper.connect"], b.Settings["zookeeper.connection.timeout.ms"] = strconv.Itoa(b.ID), address, "120000"
 	}
-	b.Settings["broker.id"], b.Settings["zookeeper.connect"], b.Settings["zookeeper.connection.timeout.ms"] = "1", address, "120000"
-	return b
 }
