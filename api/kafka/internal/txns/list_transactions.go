@@ -55,7 +55,7 @@ type listedTxn = kmsg.ListTransactionsResponseTransactionState
 // listAtBroker returns the broker's transactional ids. It applies the filters that an older broker does not know.
 func listAtBroker(k *call.Call, req *kmsg.ListTransactionsRequest, list txn.List) ([]listedTxn, int16, error) {
 	resp, err := k.Forward(req)
-	if errors.Is(err, kerr.UnsupportedVersion) { // such a broker cannot tell kcoord of its ids, so it owns none
+	if errors.Is(err, kerr.UnsupportedVersion) { // such a broker shows its ids to no client
 		return nil, 0, nil
 	} else if err != nil {
 		return nil, 0, err
