@@ -224,7 +224,7 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 	}
 	k.takeWriteEnded()(false) // report the end of a Produce before the client can end the transaction
 	if k.API.Topics {
-		c.srv.topicsChanged(k.API.Deletes)
+		c.readChangedTopics(k)
 	}
 	if k.alteredGroups != nil {
 		c.srv.groupSettingsChanged(k.alteredGroups)

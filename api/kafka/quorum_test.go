@@ -133,7 +133,9 @@ func TestSidecarFollows(t *testing.T) {
 	if r := do[*kmsg.ListGroupsResponse](c, 3, kmsg.NewPtrListGroupsRequest()); r.ErrorCode != 0 || len(r.Groups) != 0 {
 		t.Errorf("ListGroups: %+v", r)
 	}
-	do[*kmsg.DeleteTopicsResponse](c, 4, kmsg.NewPtrDeleteTopicsRequest())
+	s.topic("t")
+	leader.changes.Store(0)
+	do[*kmsg.DeleteTopicsResponse](c, 4, &kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}})
 	if leader.changes.Load() != 1 {
 		t.Error("the leader was not told about DeleteTopics")
 	}

@@ -56,7 +56,7 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 func (k *slot) sendTranslated(resp kmsg.Response) {
 	c := k.c
 	if k.API.Topics {
-		c.srv.topicsChanged(k.API.Deletes)
+		c.srv.topicsChangedByName(changedTopics(resp, c.srv.o.Upstream.Topics()), k.API.Deletes)
 	}
 	limit := time.AfterFunc(legacy.MaxWriteTime, func() { c.close(errSlowReader) })
 	defer limit.Stop()

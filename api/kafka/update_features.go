@@ -87,7 +87,7 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 		if isShown {
 			return
 		}
-		up.Topics().Changed(false) // starts a refresh
+		up.Topics().ChangedByName(nil, false) // starts a refresh
 		if wait.Sleep(ctx, 50*time.Millisecond) != nil {
 			return
 		}

@@ -48,7 +48,10 @@ type marker struct {
 	Marker    group.Marker
 }
 
-type topicsChanged struct{ Deleted bool }
+type topicsChanged struct {
+	Deleted bool
+	Names   []string // empty: all topics. Releases up to 0.5.0 neither send nor read the names
+}
 
 type kafkaRequest struct {
 	Client    string // host:port

@@ -26,6 +26,7 @@ type Coordinator interface {
 type Term struct {
 	Coordinator          Coordinator
 	TopicsChanged        func(deleted bool)
+	TopicsChangedByName  func(names []string, deleted bool)
 	GroupSettingsChanged func(groups []string)
 	Owners               func(ctx context.Context, questions []ownership.Question) []ownership.Answer
 	Answer               func(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
@@ -114,6 +115,8 @@ func (f *follower) handle(req request) response {
 		f.endWrite(*req.EndWrite)
 	case req.Marker != nil:
 		return f.writeMarker(*req.Marker)
+	case req.TopicsChanged != nil && req.TopicsChanged.Names != nil && f.term.TopicsChangedByName != nil:
+		f.term.TopicsChangedByName(req.TopicsChanged.Names, req.TopicsChanged.Deleted)
 	case req.TopicsChanged != nil:
 		f.term.TopicsChanged(req.TopicsChanged.Deleted)
 	case req.GroupSettingsChanged != nil && f.term.GroupSettingsChanged != nil:

@@ -152,8 +152,11 @@ func (s *Session) GroupSettingsChanged(groups []string) {
 }
 
 // TopicsChanged tells the leader that a client has changed topics through this node.
-func (s *Session) TopicsChanged(deleted bool) {
-	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted}}) // after a failure, the leader's next refresh finds the change
+func (s *Session) TopicsChanged(deleted bool) { s.TopicsChangedByName(nil, deleted) }
+
+// TopicsChangedByName is like TopicsChanged, but says which topics have changed. Without names, any may have.
+func (s *Session) TopicsChangedByName(names []string, deleted bool) {
+	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted, names}}) // after a failure, the leader's next refresh finds the change
 }
 
 // GuardFeatures lets the leader do one step of a change of the cluster's features.

@@ -24,6 +24,10 @@ type Response struct {
 	ExtraBrokers  []ExtraBroker // a gateway adds them to a Metadata response
 }
 
+// PeekResponse returns the next n bytes of a response, and leaves them for Relay. Only Responses.Arrived may call it,
+// before Relay can run.
+func (b *BrokerConn) PeekResponse(n int) ([]byte, error) { return b.in.Peek(n) }
+
 // Relay passes a response on to the client. The buffer out contains earlier responses, which have not been written yet.
 // Relay appends a short response to this buffer. Before a long one, it sends the earlier responses and empties the
 // buffer. Call Relay in the order in which Responses.Arrived was called.

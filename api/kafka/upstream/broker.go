@@ -190,15 +190,13 @@ func (b *Broker) run(ctx context.Context) {
 			return
 		case <-tick.C:
 			refresh = true
-			b.second.moveOn()                                            // use each broker in turn
-			if waiting := takeQuestions(b.questions); len(waiting) > 0 { // answer them first: a refresh can take long if the broker hangs
-				b.answer(ctx, l, waiting)
-			}
+			b.second.moveOn()                            // use each broker in turn
+			b.answer(ctx, l, takeQuestions(b.questions)) // first, because a refresh can take long if the broker hangs
 			if fastLeft--; fastLeft == 0 {
 				tick.Reset(b.o.Refresh)
-				b.topics.trustNames()
 			}
 		case <-b.changed:
+			b.answer(ctx, l, takeQuestions(b.questions))
 			refresh, fastLeft = true, fastRefreshes
 			tick.Reset(min(fastRefresh, b.o.Refresh))
 		case i := <-b.intervals:

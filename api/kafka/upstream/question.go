@@ -115,7 +115,8 @@ func allNew(before, now []*Topic) bool {
 // ask asks the link's broker for topics and updates the view. It returns the topics about which the response says
 // nothing.
 func (b *Broker) ask(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
-	if !b.topics.isCurrent() { // otherwise Asked would return nil for topics that exist
+	mayHaveOldIDs := len(ids) > 0 && !b.topics.isCurrent() // an answer by id removes no topic from the view
+	if b.topics.stale || mayHaveOldIDs {
 		err = b.refresh(ctx, l)
 	}
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 
 // refresh gets all topics and updates the view.
 func (b *Broker) refresh(ctx context.Context, l *link) error {
-	changes, began := b.topics.changeCount(), time.Now()
+	start := b.topics.startRefresh()
 	var names []string // all topics
 	if b.o.WithoutTopics {
 		names = []string{}
@@ -44,8 +44,8 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	}
 	b.refreshAuthorizer(ctx, l)
 	wasDown := b.isReady && b.Down() != nil
-	replaced, suspects := b.topics.updateAll(resp, time.Now(), changes)
-	b.topics.refreshTook = time.Since(began)
+	replaced, suspects := b.topics.updateAll(resp, time.Now(), start)
+	b.topics.refreshTook = time.Since(start.at)
 	if b.gateway() && !b.hasCompared { // the first catalog must not come from a broker that lags
 		b.hasCompared = true
 		if b.moveToBetter(ctx, l, nil, nil, &unknownTopics{}) {

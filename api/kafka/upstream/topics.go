@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // If this many complete responses in a row do not contain a topic, the broker is asked for the topic by name.
@@ -35,16 +34,11 @@ type Topics struct {
 	b       *Broker
 	catalog atomic.Pointer[group.Catalog]
 
-	mu     sync.RWMutex
-	byName map[string]*Topic
-	byID   map[[16]byte]*Topic
-	stale  bool // the view is older than MaxAge, or was never filled
-	// changes counts the calls of Changed. refreshedChanges is the count when the latest refresh began. While they
-	// differ, the view is not used.
-	changes, refreshedChanges uint64
-	// namesUncertain makes Find return nil after a client has deleted a topic through kcoord. The client may have
-	// created a new topic with the same name, while the broker still shows the old one.
-	namesUncertain bool
+	mu      sync.RWMutex
+	byName  map[string]*Topic
+	byID    map[[16]byte]*Topic
+	stale   bool // the view is older than MaxAge, or was never filled
+	changes changes
 	// deleting contains the names of deleted topics until OnDeleted has succeeded for them. New topics of these names
 	// are hidden. A name can be deleted several times, so the map counts its deletions.
 	deleting map[string]int
@@ -89,6 +83,7 @@ func (l listing) isIncomplete(earlier listing) bool {
 }
 
 func (t *Topics) init(b *Broker) {
+	t.changes.byName = map[string]doubt{}
 	t.verification.askedAt = map[string]time.Time{}
 	t.b, t.stale, t.catalogChanges = b, true, map[string]group.Topic{}
 	t.byName, t.byID, t.missing, t.deleting = map[string]*Topic{}, map[[16]byte]*Topic{}, map[string]*missingTopic{}, map[string]int{}
@@ -98,20 +93,22 @@ func (t *Topics) init(b *Broker) {
 func (t *Topics) Find(name []byte) *Topic {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if t.namesUncertain || !t.isCurrentLocked() {
+	topic := t.byName[string(name)]
+	if t.stale || topic == nil || t.changes.doubtsName(topic.Name) {
 		return nil
 	}
-	return t.byName[string(name)]
+	return topic
 }
 
 // FindID returns the topic with an id. If it returns nil, the broker must be asked.
 func (t *Topics) FindID(id [16]byte) *Topic {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if !t.isCurrentLocked() {
+	topic := t.byID[id]
+	if t.stale || topic == nil || t.changes.doubtsID(topic.Name) {
 		return nil
 	}
-	return t.byID[id]
+	return topic
 }
 
 // Asked returns a topic after a successful Ask for its name, or nil if it does not exist.
@@ -140,41 +137,4 @@ func (t *Topics) all(names []string, ids [][16]byte) []*Topic {
 		all = append(all, t.byID[id])
 	}
 	return all
-}
-
-// Changed must be called after the broker has changed or deleted topics for a client. Find and FindID return nil until
-// the next refresh has begun.
-//
-// A broker may respond before its metadata shows the change. A client may delete a topic, create it again and commit to
-// it, and this commit must not count for the old topic. So after a deletion, Find returns nil until the fast refreshes
-// are over.
-func (t *Topics) Changed(deleted bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.changes++
-	t.namesUncertain = t.namesUncertain || deleted
-	wait.Signal(t.b.changed)
-}
-
-// trustNames makes Find work again after a deletion, unless there was another change meanwhile.
-func (t *Topics) trustNames() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.namesUncertain = t.namesUncertain && len(t.b.changed) > 0
-}
-
-// isCurrent reports whether the view can be used.
-func (t *Topics) isCurrent() bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.isCurrentLocked()
-}
-
-// REQUIRES: mu held.
-func (t *Topics) isCurrentLocked() bool { return !t.stale && t.changes == t.refreshedChanges }
-
-func (t *Topics) changeCount() uint64 {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.changes
 }

@@ -64,7 +64,7 @@ func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (re
 
 // updateAll updates the view with a response about all topics. It returns the topics whose name has another id now, and
 // those that may have been deleted.
-func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, changes uint64) (replaced map[string][16]byte, suspects []string) {
+func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start refreshStart) (replaced map[string][16]byte, suspects []string) {
 	found, _ := parseTopics(resp, &unknownTopics{})
 	replaced = map[string][16]byte{}
 	present := make(map[string]bool, len(resp.Topics)) // including topics with errors
@@ -83,7 +83,8 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, changes u
 			t.hide(name)
 		}
 	}
-	t.refreshed, t.stale, t.down, t.refreshedChanges = now, false, nil, changes
+	t.refreshed, t.stale, t.down = now, false, nil
+	t.changes.noteRefresh(start)
 	t.verification.isSuspended = false
 	clear(t.verification.askedAt)
 
@@ -171,7 +172,7 @@ func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	if now.Sub(t.refreshed) > t.b.o.MaxAge {
 		t.stale = true
 	}
-	t.refreshedChanges, t.namesUncertain = t.changes, false // continue to use the old view, but not longer than MaxAge
+	t.changes.endDoubts() // continue to use the old view, but not longer than MaxAge
 	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster) ||
 		isLoginError(err) && !isLoginError(t.down)
 	t.down = err

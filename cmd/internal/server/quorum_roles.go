@@ -148,7 +148,8 @@ func (q *quorumNode) serveFollower(nc net.Conn) {
 		return
 	}
 	leader.Term{
-		Coordinator: r.node, TopicsChanged: q.s.upstream.Topics().Changed, GroupSettingsChanged: q.s.upstream.GroupSettingsChanged,
+		Coordinator: r.node, GroupSettingsChanged: q.s.upstream.GroupSettingsChanged,
+		TopicsChanged: q.s.upstream.Topics().Changed, TopicsChangedByName: q.s.upstream.Topics().ChangedByName,
 		Owners: r.node.Owners, GuardFeatures: q.s.features.Do, Relay: q.s.kafka.Relay(&r.kafka),
 		Answer: func(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
 			return q.s.kafka.Answer(ctx, &r.kafka, client, principal, frame)

@@ -1,0 +1,108 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// A commit waits for the broker if a client has just changed its topic. The names come from the broker's response, and not
+// from the request. Otherwise a client without any right could delay the commits to all topics.
+
+const (
+	// maxTopicsResponse limits the responses that kcoord searches for changed topics.
+	maxTopicsResponse = 32 << 20
+	// bytesPerElement bytes of such a response need about as much memory as one element of a large request.
+	bytesPerElement = 32
+)
+
+// topicRefusals are the errors that prove that the broker has not changed a topic.
+var topicRefusals = []*kerr.Error{
+	kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TopicDeletionDisabled, kerr.PolicyViolation,
+	kerr.ThrottlingQuotaExceeded, kerr.TopicAlreadyExists, kerr.ReassignmentInProgress, kerr.InvalidRequest, kerr.InvalidTopicException,
+	kerr.InvalidPartitions, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment, kerr.InvalidConfig,
+}
+
+// readChangedTopics reports the changes in the broker's response to k, before the client gets that response.
+func (c *conn) readChangedTopics(k *slot) {
+	if names, isKnown := c.peekChangedTopics(k); isKnown {
+		c.srv.topicsChangedByName(names, k.API.Deletes)
+	} else {
+		c.srv.topicsChanged(k.API.Deletes)
+	}
+}
+
+func (c *conn) peekChangedTopics(k *slot) (names []string, isKnown bool) {
+	resp, size := k.API.Key.Response(), int(k.size)-4
+	if size > maxTopicsResponse || k.Version > resp.MaxVersion() {
+		return nil, false
+	}
+	release, err := c.srv.memory.reserve(c.Context(), size/bytesPerElement)
+	if err != nil {
+		return nil, false
+	}
+	if release != nil {
+		defer release()
+	}
+	resp.SetVersion(k.Version)
+	if body, err := c.broker.PeekResponse(size); err != nil || wire.DecodeResponse(resp, body) != nil {
+		return nil, false
+	}
+	return changedTopics(resp, c.srv.o.Upstream.Topics()), true
+}
+
+// changedTopics returns the topics that a response shows as changed. It adds those topics of the view whose outcome is
+// unknown, as after a timeout.
+func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
+	add := func(name string, code int16) {
+		isRefused := slices.Contains(topicRefusals, kerr.TypedErrorForCode(code))
+		if code == 0 || (!isRefused && view.Asked(name) != nil) {
+			names = append(names, name)
+		}
+	}
+	switch resp := resp.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, t := range resp.Topics {
+			add(t.Topic, t.ErrorCode)
+		}
+	case *kmsg.CreatePartitionsResponse:
+		for _, t := range resp.Topics {
+			add(t.Topic, t.ErrorCode)
+		}
+	case *kmsg.DeleteTopicsResponse:
+		for _, t := range resp.Topics {
+			if known := view.AskedID(t.TopicID); known != nil {
+				add(known.Name, t.ErrorCode)
+			} else if t.Topic != nil {
+				add(*t.Topic, t.ErrorCode)
+			}
+		}
+	}
+	return names
+}
+
+// topicsListener is a Leader that can be told which topics have changed.
+type topicsListener interface {
+	TopicsChangedByName(names []string, deleted bool)
+}
+
+// topicsChangedByName is like topicsChanged, but does not delay the requests for other topics.
+func (s *Server) topicsChangedByName(names []string, deleted bool) {
+	if len(names) == 0 {
+		return
+	}
+	s.o.Upstream.Topics().ChangedByName(names, deleted)
+	if s.o.Quorum == nil {
+		return
+	}
+	switch leader := s.o.Quorum.Role().Leader.(type) {
+	case topicsListener:
+		leader.TopicsChangedByName(names, deleted)
+	case Leader:
+		leader.TopicsChanged(deleted)
+	}
+}

@@ -1,0 +1,97 @@
+package upstream
+
+import (
+	"maps"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// changes tracks the topics that clients have changed through kcoord, until the view can be trusted again. Topics.mu
+// guards it.
+type changes struct {
+	count     uint64
+	refreshed uint64 // the count when the latest completed refresh began
+	byName    map[string]doubt
+	ofAll     doubt // from changes whose topics are unknown
+}
+
+// doubt keeps the view from answering for a topic. The zero value is no doubt.
+type doubt struct {
+	change uint64    // the number of the latest change
+	until  time.Time // after a deletion, only a refresh that begins at this time or later ends the doubt
+}
+
+func (d doubt) after(change uint64, deleted bool) doubt {
+	d.change = change
+	if deleted {
+		d.until = time.Now().Add(fastRefreshes * fastRefresh)
+	}
+	return d
+}
+
+func (c *changes) doubtsName(name string) bool { return c.latest(name) > 0 }
+
+// doubtsID ends earlier than doubtsName, because an id never means a newer topic.
+func (c *changes) doubtsID(name string) bool { return c.latest(name) > c.refreshed }
+
+func (c *changes) latest(name string) uint64 { return max(c.ofAll.change, c.byName[name].change) }
+
+// refreshStart is the moment at which a refresh began.
+type refreshStart struct {
+	changes uint64
+	at      time.Time
+}
+
+func (c *changes) noteRefresh(start refreshStart) {
+	hasEnded := func(d doubt) bool { return d.change <= start.changes && !start.at.Before(d.until) }
+	c.refreshed = start.changes
+	maps.DeleteFunc(c.byName, func(_ string, d doubt) bool { return hasEnded(d) })
+	if hasEnded(c.ofAll) {
+		c.ofAll = doubt{}
+	}
+}
+
+func (c *changes) endDoubts() {
+	c.refreshed, c.ofAll = c.count, doubt{}
+	clear(c.byName)
+}
+
+// ChangedByName must be called after the broker has changed or deleted topics for a client. It starts a refresh, and
+// Find and FindID return nil for these topics until that has ended.
+//
+// A broker may respond before its metadata shows the change. A client may delete a topic, create it again and commit to
+// it, and this commit must not count for the old topic. So after a deletion, Find returns nil for at least a second.
+func (t *Topics) ChangedByName(names []string, deleted bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := &t.changes
+	c.count++
+	for _, name := range names {
+		c.byName[name] = c.byName[name].after(c.count, deleted)
+	}
+	wait.Signal(t.b.changed)
+}
+
+// Changed is like ChangedByName for all topics. It delays all commits, so use it only if the names are unknown.
+func (t *Topics) Changed(deleted bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := &t.changes
+	c.count++
+	c.ofAll = c.ofAll.after(c.count, deleted)
+	wait.Signal(t.b.changed)
+}
+
+// isCurrent reports whether the view is filled, and was refreshed after the latest change.
+func (t *Topics) isCurrent() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return !t.stale && t.changes.count == t.changes.refreshed
+}
+
+func (t *Topics) startRefresh() refreshStart {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return refreshStart{t.changes.count, time.Now()}
+}
