@@ -37,7 +37,10 @@ var iamModule = module{
 
 // iam logs in to Amazon MSK. Unlike AWS's library for Java, it does not fall back to the default credentials if a profile
 // or a role fails.
-type iam struct{ provider aws.CredentialsProvider }
+type iam struct {
+	provider aws.CredentialsProvider
+	limit    loginLimit
+}
 
 func withIAM(s Settings, options map[string]string) (sasl.Mechanism, error) {
 	if err := iamModule.check(s, options); err != nil {
@@ -55,22 +58,25 @@ func withIAM(s Settings, options map[string]string) (sasl.Mechanism, error) {
 		c.Credentials = currentAccessKey(profile)
 	}
 	if options["awsRoleArn"] != "" {
-		return iam{assumeRole(c, options)}, nil
+		return &iam{provider: assumeRole(c, options)}, nil
 	}
-	return iam{c.Credentials}, nil
+	return &iam{provider: c.Credentials}, nil
 }
 
-func (iam) Name() string { return iamModule.mechanism }
+func (*iam) Name() string { return iamModule.mechanism }
 
-func (m iam) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, endpointTimeout)
+func (m *iam) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
+	limited, cancel := context.WithTimeout(ctx, endpointTimeout)
 	defer cancel()
-	c, err := m.provider.Retrieve(ctx)
+	c, err := m.provider.Retrieve(limited)
 	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok { // its text may contain the secret key
 		return nil, nil, errors.New("the credential_process of the AWS profile gave no valid credentials: run it to see why")
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot get AWS credentials (%w): check the role or the profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", err)
+	}
+	if err := m.limit.wait(ctx, addr); err != nil {
+		return nil, nil, err
 	}
 	auth := msk.Auth{AccessKey: c.AccessKeyID, SecretKey: c.SecretAccessKey, SessionToken: c.SessionToken, UserAgent: "kcoord"}
 	session, request, err := auth.AsManagedStreamingIAMMechanism().Authenticate(ctx, addr)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -143,4 +144,30 @@ func TestIAMNeedsARegion(t *testing.T) {
 	expectLine(t, firstToken(t, m, "localhost:1"), "set AWS_REGION")
 	t.Setenv("AWS_REGION", "eu-north-1")
 	expectLine(t, firstToken(t, m, "localhost:1"), "/eu-north-1/")
+}
+
+func TestIAMLoginsAreSpaced(t *testing.T) {
+	fakeaws.Isolate(t, http.NotFound)
+	synctest.Test(t, func(t *testing.T) {
+		m, err := iamWith("")
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now() // fake time
+		for i := range 9 {
+			for _, addr := range []string{mskBroker, "other." + mskBroker} {
+				expectLine(t, firstToken(t, m, addr), "ENVIRONMENT")
+				if second := int(time.Since(began).Seconds()); second != i/3 {
+					t.Errorf("login %d at %s came in second %d", i, addr, second)
+				}
+			}
+		}
+	})
+}
+
+func TestOAuthSettingsForMSK(t *testing.T) {
+	for _, handler := range []string{"", "software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler"} {
+		_, err := Mechanism(Settings{Mechanism: "OAUTHBEARER", JAASConfig: "OAuthBearerLoginModule required;", ClientCallbackHandler: handler})
+		expectLine(t, fmt.Sprint(err), "AWS_MSK_IAM")
+	}
 }

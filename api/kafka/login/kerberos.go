@@ -3,6 +3,7 @@ package login
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -30,10 +31,11 @@ var kerberosModule = module{
 
 // gssapi logs in with Kerberos. All connections share the tickets.
 type gssapi struct {
-	service string
+	service  string
+	user     kerberosUser
+	patience time.Duration // see kdcPatience
 
 	lock     chan struct{} // has an element while a login uses the fields below
-	user     kerberosUser
 	client   *client.Client
 	reloadAt time.Time
 	names    map[string]string // the host name in each broker's principal, by the host in its address
@@ -62,8 +64,8 @@ func withKerberos(s Settings, options map[string]string) (sasl.Mechanism, error)
 	}
 	user.principal = principalOf(c) // another user's kinit must not change the account
 	return &gssapi{
-		service: cmp.Or(s.KerberosServiceName, options["serviceName"], "kafka"),
-		lock:    make(chan struct{}, 1), user: user, client: c, names: map[string]string{},
+		service: cmp.Or(s.KerberosServiceName, options["serviceName"], "kafka"), patience: kdcPatience,
+		lock: make(chan struct{}, 1), user: user, client: c, names: map[string]string{},
 	}, nil
 }
 
@@ -109,8 +111,11 @@ func (g *gssapi) authenticate(ctx context.Context, addr string) (sasl.Session, [
 
 // ensureTicket leaves a valid ticket for a broker in g.client. While the KDC is down, old tickets serve until they expire.
 func (g *gssapi) ensureTicket(ctx context.Context, host string) error {
-	if time.Now().Before(g.reloadAt) && g.getTicket(ctx, g.client, host) == nil {
-		return nil
+	if time.Now().Before(g.reloadAt) {
+		if name, err := g.getTicket(ctx, g.client, host, g.names[host]); err == nil {
+			g.names[host] = name
+			return nil
+		}
 	}
 	err := g.reload(ctx, host)
 	if _, _, isValid := g.client.GetCachedTicket(g.service + "/" + g.names[host]); err != nil && !isValid {
@@ -122,46 +127,58 @@ func (g *gssapi) ensureTicket(ctx context.Context, host string) error {
 
 // reload reads the files again, because other processes renew them. It replaces g.client if it gets a ticket for a broker.
 func (g *gssapi) reload(ctx context.Context, host string) error {
-	c, err := g.user.newClient()
+	clients, err := g.user.clientsByKDC()
 	if err != nil {
 		return err
 	}
-	if c, err = kinit(c); err != nil {
-		return g.user.explain(err)
+	known := g.names[host]
+	a := askInOrder(clients, g.patience, func(c *client.Client) kdcAnswer {
+		c, err := kinit(c)
+		if err != nil {
+			return kdcAnswer{err: g.user.explain(err)}
+		}
+		name, err := g.getTicket(ctx, c, host, known)
+		if err != nil {
+			c.Destroy()
+			return kdcAnswer{err: err}
+		}
+		return kdcAnswer{client: c, name: name}
+	})
+	if errors.Is(a.err, errUnknownBroker) {
+		delete(g.names, host)
 	}
-	if err := g.getTicket(ctx, c, host); err != nil {
-		c.Destroy()
-		return err
+	if a.err != nil {
+		return a.err
 	}
 	g.client.Destroy()
-	g.client = c
+	g.client, g.names[host] = a.client, a.name
 	return nil
 }
 
-// getTicket lets a client get a ticket for the first name of a host that the KDC knows.
-func (g *gssapi) getTicket(ctx context.Context, c *client.Client, host string) (err error) {
+var errUnknownBroker = errors.New("use the host name in the broker's principal as its address, and check sasl.kerberos.service.name")
+
+// getTicket lets a client get a ticket for the first name of a host that the KDC knows, and returns that name.
+// The argument known is an earlier result, or empty.
+func (g *gssapi) getTicket(ctx context.Context, c *client.Client, host, known string) (string, error) {
+	knownName := func(context.Context, string) string { return cmp.Or(known, host) }
 	var tried []string
-	for _, lookUp := range []func(context.Context, string) string{g.knownName, reverseName, machineName} {
+	for _, lookUp := range []func(context.Context, string) string{knownName, reverseName, machineName} {
 		name := strings.ToLower(strings.TrimSuffix(lookUp(ctx, host), "."))
 		if name == "" {
 			continue
 		}
 		principal := g.service + "/" + name
-		if _, _, err = c.GetServiceTicket(principal); err == nil {
-			g.names[host] = name
-			return nil
+		_, _, err := c.GetServiceTicket(principal)
+		if err == nil {
+			return name, nil
 		}
 		if !strings.Contains(err.Error(), "KDC_ERR_S_PRINCIPAL_UNKNOWN") { // the library keeps only the text of an error
-			return g.user.explain(err)
+			return "", g.user.explain(err)
 		}
 		tried = append(tried, principal)
 	}
-	delete(g.names, host)
-	return fmt.Errorf("the KDC does not know %s: use the host name in the broker's principal as its address, and check sasl.kerberos.service.name",
-		strings.Join(tried, " or "))
+	return "", fmt.Errorf("the KDC does not know %s: %w", strings.Join(tried, " or "), errUnknownBroker)
 }
-
-func (g *gssapi) knownName(_ context.Context, host string) string { return cmp.Or(g.names[host], host) }
 
 // reverseName returns the name of an IP address, which Java's clients use too. It returns "" for other hosts.
 func reverseName(ctx context.Context, host string) string {

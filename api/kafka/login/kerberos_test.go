@@ -122,7 +122,9 @@ func TestKrb5Conf(t *testing.T) {
 		kdc = [::1]:750 # a comment
 	}
 [domain_realm]
-	.Shop.invalid = S`)
+	.Shop.invalid = S
+	shop.invalid = HOST
+	bank.invalid = B`)
 	conf, err := readKrb5Conf()
 	if err != nil {
 		t.Fatal(err)
@@ -130,4 +132,5 @@ func TestKrb5Conf(t *testing.T) {
 	c := conf.forClient()
 	got := fmt.Sprint([]any{c.LibDefaults.DefaultRealm, c.LibDefaults.DNSLookupKDC, c.LibDefaults.DefaultTGSEnctypeIDs, c.Realms[0].KDC, c.ResolveRealm("b.shop.invalid")})
 	expectLine(t, got, "[R false [20] [a.invalid:88 [::1]:750] S]")
+	expectLine(t, c.ResolveRealm("shop.invalid")+" "+c.ResolveRealm("a.b.bank.invalid"), "HOST B")
 }

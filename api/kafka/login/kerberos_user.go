@@ -121,6 +121,9 @@ func kinit(c *client.Client) (*client.Client, error) {
 		return nil, err
 	}
 	resp, err := c.ASExchange(realm, req, 0)
+	if err != nil && renumberKeys(c.Credentials.Keytab(), err) {
+		resp, err = c.ASExchange(realm, req, 0)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +137,23 @@ func kinit(c *client.Client) (*client.Client, error) {
 	cache := &credentials.CCache{Credentials: []*credentials.Credential{entry}}
 	cache.DefaultPrincipal.Realm, cache.DefaultPrincipal.PrincipalName = realm, name
 	return client.NewFromCCache(cache, c.Config)
+}
+
+// missingVersion finds the KDC's version of a key in the library's error.
+var missingVersion = regexp.MustCompile(`matching key not found in keytab.* kvno: (-?[1-9]\d*) `)
+
+// renumberKeys gives all keys the version that an error asks for, so that the library tries the newest one. Keytabs for
+// Active Directory often have the right key under another version, which kinit and Java accept.
+func renumberKeys(keys *keytab.Keytab, failure error) bool {
+	match := missingVersion.FindStringSubmatch(failure.Error())
+	if match == nil {
+		return false
+	}
+	version, _ := strconv.ParseInt(match[1], 10, 64) // the library has printed an int
+	for i := range keys.Entries {
+		keys.Entries[i].KVNO = uint32(version)
+	}
+	return true
 }
 
 func principalOf(c *client.Client) string {
@@ -161,12 +181,12 @@ var kdcReason = regexp.MustCompile(`\b(KDC_ERR|KRB_AP_ERR|KRB_ERR)_\w+|no valid 
 
 // explain returns the error for a failed request to the KDC.
 func (u kerberosUser) explain(err error) error {
-	advice := "run kinit"
+	advice := errors.New("run kinit")
 	switch {
-	case strings.Contains(err.Error(), "Networking_Error"):
-		advice = "check that the KDC in krb5.conf runs"
+	case strings.Contains(err.Error(), "Networking_Error"), strings.Contains(err.Error(), "KDC_ERR_SVC_UNAVAILABLE"):
+		advice = errKDCDown
 	case u.hasKeytab:
-		advice = "check the keytab with kinit -kt"
+		advice = errors.New("check the keytab with kinit -kt")
 	}
-	return fmt.Errorf("%s gets no Kerberos ticket (%s): %s", u.principal, cmp.Or(kdcReason.FindString(err.Error()), err.Error()), advice)
+	return fmt.Errorf("%s gets no Kerberos ticket (%s): %w", u.principal, cmp.Or(kdcReason.FindString(err.Error()), err.Error()), advice)
 }

@@ -111,7 +111,12 @@ func (c *krb5Conf) addKDCs(realm, addresses string) {
 // forClient returns the settings in the library's form.
 func (c *krb5Conf) forClient() *config.Config {
 	out := config.New()
-	out.DomainRealm = c.domains
+	for domain, realm := range c.domains {
+		out.DomainRealm[domain] = realm
+		if !strings.HasPrefix(domain, ".") { // as for kinit, the entry also applies to the hosts below
+			out.DomainRealm["."+domain] = cmp.Or(c.domains["."+domain], realm)
+		}
+	}
 	for realm, kdcs := range c.kdcs {
 		out.Realms = append(out.Realms, config.Realm{Realm: realm, KDC: kdcs})
 	}

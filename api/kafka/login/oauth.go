@@ -22,6 +22,9 @@ import (
 type tokenSource func(context.Context) (string, error)
 
 func withToken(s Settings, options map[string]string) (sasl.Mechanism, error) {
+	if strings.HasPrefix(s.ClientCallbackHandler, "software.amazon.msk.") && s.TokenEndpointURL == "" {
+		return nil, fmt.Errorf("kcoord cannot create OAUTHBEARER tokens for Amazon MSK: set %ssasl.mechanism=AWS_MSK_IAM, and remove the callback handler classes", s.Prefix)
+	}
 	source, err := newTokenSource(s, options)
 	if err != nil {
 		return nil, err
@@ -78,7 +81,7 @@ func unsecuredTokens(s Settings, options map[string]string) (tokenSource, error)
 		claims[name] = number
 	}
 	if principal := cmp.Or(options["unsecuredLoginPrincipalClaimName"], "sub"); claims[principal] == nil {
-		return nil, fmt.Errorf("OAUTHBEARER needs a token: set %ssasl.oauthbearer.token.endpoint.url, or unsecuredLoginStringClaim_%s in %[1]ssasl.jaas.config", s.Prefix, principal)
+		return nil, fmt.Errorf("OAUTHBEARER needs a token: set %ssasl.oauthbearer.token.endpoint.url, or unsecuredLoginStringClaim_%s in %[1]ssasl.jaas.config; for Amazon MSK, use the mechanism AWS_MSK_IAM", s.Prefix, principal)
 	}
 	seconds, err := strconv.ParseInt(cmp.Or(options["unsecuredLoginLifetimeSeconds"], "3600"), 10, 32)
 	if err != nil || seconds <= 0 {

@@ -40,6 +40,9 @@ func (b *broker) authenticate(req kmsg.Request, expires *time.Time) kmsg.Respons
 			*expires, resp.SessionLifetimeMillis = time.Now().Add(5*time.Second), 5000
 		} else {
 			resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
+			if b.password == "busy" {
+				resp.ErrorMessage = new("[1]: Too many connects")
+			}
 		}
 		return resp
 	case *kmsg.ApiVersionsResponse:
@@ -93,6 +96,7 @@ func TestFailedLogin(t *testing.T) {
 		account  Account
 	}{
 		"refused the PLAIN login":      {"p", withPassword("wrong")},
+		"limit of new PLAIN logins":    {"busy", withPassword("p")},
 		"requires SASL":                {"p", Account{}},
 		"does not use SASL":            {"", withPassword("p")},
 		"does not offer SCRAM-SHA-256": {"p", Account{SASL: scram.Auth{User: "u", Pass: "p"}.AsSha256Mechanism()}},

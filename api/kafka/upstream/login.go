@@ -93,6 +93,9 @@ func (l *link) authenticate(ctx context.Context) (time.Duration, error) {
 			if resp.ErrorMessage != nil {
 				reason = *resp.ErrorMessage
 			}
+			if strings.Contains(reason, "Too many connects") { // Amazon MSK
+				return 0, loginErrorf("the broker has reached its limit of new %s logins per second (%s): try again, or use larger brokers", name, reason)
+			}
 			return 0, loginErrorf("the broker refused the %s login (%s): correct the credentials", name, reason)
 		}
 		token = nil

@@ -167,6 +167,11 @@ var openedToAll = map[string]string{
 // that select the resource.
 func (c *checker) addGrant(operation, resource string) {
 	f := &c.found[len(c.found)-1]
+	c.hasAuthorizer = true
+	if a := c.config.Account; a.Protocol.HasSASL() && a.SASL.MechanismName() == "AWS_MSK_IAM" {
+		f.Text += " " + iamAdvice(operation, resource)
+		return
+	}
 	principal := c.principal
 	if principal == "" && c.config.Account.Protocol == config.Plaintext {
 		principal = ssl.Anonymous
@@ -179,7 +184,6 @@ func (c *checker) addGrant(operation, resource string) {
 	}
 	f.Command = fmt.Sprintf("kafka-acls.sh --bootstrap-server %s --command-config admin.properties --add --allow-principal %s --operation %s %s",
 		shell.Command("%s", c.conn.Addr), shell.Quote(cmp.Or(principal, "User:NAME")), operation, resource)
-	c.hasAuthorizer = true
 }
 
 // authorizer reports whether kcoord applies the broker's ACLs, if that does not follow from TLS or SASL.

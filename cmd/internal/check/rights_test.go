@@ -17,3 +17,21 @@ func TestGrantToAnonymousSaysWhatItOpens(t *testing.T) {
 		}
 	}
 }
+
+func TestGrantWithIAMNamesTheAction(t *testing.T) {
+	for _, tc := range []struct{ operation, resource, want string }{
+		{"Describe", "--group '*'", "kafka-cluster:DescribeGroup in"},
+		{"Read", "--group '*'", "kafka-cluster:AlterGroup and kafka-cluster:DescribeGroup"},
+		{"Read", "--resource-pattern-type prefixed --topic=a", "kafka-cluster:ReadData"},
+		{upstream.WriteMarkers.Operation, onCluster, "kafka-cluster:AlterCluster"},
+		{upstream.GetProducerIDs.Operation, onCluster, "kafka-cluster:WriteDataIdempotently"},
+		{"DescribeConfigs", "--group '*'", "no IAM action"},
+	} {
+		c := &checker{conn: &upstream.Conn{}, found: make([]Finding, 1)}
+		c.config.Account.Protocol, c.config.Account.SASL.Mechanism = "SASL_SSL", "aws_msk_iam"
+		c.addGrant(tc.operation, tc.resource)
+		if f := c.found[0]; f.Command != "" || !strings.Contains(f.Text, tc.want) {
+			t.Errorf("%+v: %+v", tc, f)
+		}
+	}
+}

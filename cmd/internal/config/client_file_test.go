@@ -69,6 +69,7 @@ func TestWarningsOfClientFiles(t *testing.T) {
 	for _, tc := range []struct{ lines, env, want string }{
 		{"sasl.password=|my.secret:x", "", "the one in line 2"},
 		{"sasl.kerberos.keytab=${env:NONE}" + plain, "", "only for GSSAPI"},
+		{`security.protocol=SASL_SSL|sasl.jaas.config=Krb5LoginModule required useTicketCache=true renewTGT="true";`, "", "let another program renew it"},
 		{"ssl.ca.location=none" + plain, "", "trusts the system's authorities"},
 		{"bootstrap.servers=a:1", "KCOORD_UPSTREAM=b:1", "ignoring bootstrap.servers"},
 	} {

@@ -40,6 +40,9 @@ func DoubtPattern(pattern string) string {
 	return ""
 }
 
+// renewsTickets matches the option with which Java's clients run kinit -R.
+var renewsTickets = regexp.MustCompile(`\brenewTGT\s*=\s*["']?(?i:true)\b`)
+
 // doubt explains why a valid value is probably not what its author meant. Otherwise it returns "".
 func (k *Key) doubt(value string) string {
 	hasHost := strings.Contains(k.Allowed, "HOST")
@@ -51,6 +54,8 @@ func (k *Key) doubt(value string) string {
 		return DoubtPattern(value)
 	case k.Secret && secretVariable.MatchString(value), !k.Secret && shellVariable.MatchString(value), hasHost && strings.Contains(value, "$"):
 		return "seems to contain a variable, but kcoord does not expand variables: write the value itself"
+	case k.Name == accountPrefix+"sasl.jaas.config" && renewsTickets.MatchString(value):
+		return "has renewTGT=true, but kcoord does not renew a ticket cache: let another program renew it with kinit -R, or use a keytab"
 	case hasHost && wildcardHost.MatchString(value), hasNames && strings.Contains(value, "*"):
 		return "contains *, but is not a pattern: write each name in full"
 	case k.Name == nodePrincipalsKey && strings.Contains(strings.ReplaceAll(value, " ", ""), ",User:"):

@@ -1,0 +1,41 @@
+package check
+
+import (
+	"slices"
+	"strings"
+)
+
+// iamActions has the actions of an IAM policy that replace an ACL. Unlike in Kafka, no action includes Describe.
+var iamActions = []struct {
+	operation, flag string // as for kafka-acls.sh
+	actions         []string
+}{
+	{"Describe", onCluster, []string{"DescribeCluster"}},
+	{"DescribeConfigs", onCluster, []string{"DescribeClusterDynamicConfiguration"}},
+	{"IdempotentWrite", onCluster, []string{"WriteDataIdempotently"}},
+	{"ClusterAction", onCluster, []string{"AlterCluster", "DescribeCluster"}}, // since Kafka 3.8, Alter allows markers too
+	{"Describe", "--topic", []string{"DescribeTopic"}},
+	{"DescribeConfigs", "--topic", []string{"DescribeTopicDynamicConfiguration"}},
+	{"Read", "--topic", []string{"ReadData", "DescribeTopic"}},
+	{"Describe", "--group", []string{"DescribeGroup"}},
+	{"Read", "--group", []string{"AlterGroup", "DescribeGroup"}},
+	{"Delete", "--group", []string{"DeleteGroup", "DescribeGroup"}},
+	{"Describe", "--transactional-id", []string{"DescribeTransactionalId"}},
+	{"Write", "--transactional-id", []string{"AlterTransactionalId", "DescribeTransactionalId"}},
+}
+
+// iamAdvice says how an account of Amazon MSK gets a right. MSK ignores ACLs for it. The arguments are those of addGrant.
+func iamAdvice(operation, resource string) string {
+	words := strings.Fields(strings.ReplaceAll(resource, "=", " "))
+	for _, a := range iamActions {
+		if a.operation != operation || !slices.Contains(words, a.flag) {
+			continue
+		}
+		advice := "Allow kafka-cluster:" + strings.Join(a.actions, " and kafka-cluster:") + " in the account's IAM policy."
+		if operation == "ClusterAction" {
+			advice += " This needs Kafka 3.8 or later."
+		}
+		return advice
+	}
+	return "kcoord knows no IAM action for this right."
+}
