@@ -47,6 +47,7 @@ func AddShareOffsets(ctx context.Context, b Brokers, groups []*Group) {
 }
 
 // readShareOffsets leaves out the partitions that no member has fetched yet. They have no start offset.
+// A partition with an error, for example one without a leader, gets the offset -1. The error is returned if no other one has an offset.
 func readShareOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse, id string) (offsets []Offset, lags map[entity.TopicPartition]int64, _ error) {
 	i := slices.IndexFunc(resp.Groups, func(g kmsg.DescribeShareGroupOffsetsResponseGroup) bool { return g.GroupID == id })
 	if i < 0 {
@@ -56,16 +57,20 @@ func readShareOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse, id string) (
 		return nil, nil, err
 	}
 	lags = map[entity.TopicPartition]int64{}
+	var failure error
 	for _, t := range resp.Groups[i].Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode != 0 {
-				return nil, nil, partitionError(t.Topic, p.Partition, p.ErrorCode)
-			}
-			if p.StartOffset >= 0 {
+				failure = partitionError(t.Topic, p.Partition, p.ErrorCode)
+				offsets = append(offsets, Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: -1, Offset: -1})
+			} else if p.StartOffset >= 0 {
 				offsets = append(offsets, Offset{Topic: t.Topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, Offset: p.StartOffset})
 				lags[entity.PartitionOf(t.Topic, p.Partition)] = p.Lag
 			}
 		}
+	}
+	if failure != nil && len(lags) == 0 {
+		return nil, nil, failure
 	}
 	slices.SortFunc(offsets, ByPartition)
 	return offsets, lags, nil

@@ -31,6 +31,8 @@ const (
 	roleLeft
 	// roleRest stands for all partitions of a subscribed topic that have neither an offset nor a member. Their records are unassigned.
 	roleRest
+	// roleFailed: they are unknown, because the broker has failed for this partition of a share group.
+	roleFailed
 )
 
 // entriesOf returns the partitions that a group has an offset in, is assigned, or subscribes to. It reuses the memory of spare.
@@ -46,7 +48,9 @@ func (c *computation) entriesOf(g *Scanned, of audience, spare []entry) []entry 
 			topic = c.index(o.Topic, of)
 		}
 		p := entity.PartitionOf(o.Topic, o.Partition)
-		if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(p)) {
+		if g.IsShare && o.Offset < 0 && !s.HasLeft(o.Topic) {
+			entries = append(entries, entry{topic: topic, partition: int64(o.Partition), offset: Uncommitted, role: roleFailed})
+		} else if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(p)) {
 			entries = append(entries, entry{topic, int64(o.Partition), max(o.Offset, Uncommitted), o.Committed, s.roleOf(p), g.ShareLags[p]})
 		}
 	}

@@ -97,7 +97,7 @@ func (s *subtraction) addTopic(entries []entry) {
 		l := s.log(topic, e.partition)
 		if e.role == roleLeft {
 			t.uncommitted = 0
-		} else if e.offset >= 0 && l != nil && l.End > l.Start {
+		} else if (e.offset >= 0 || e.role == roleFailed) && l != nil && l.End > l.Start {
 			t.uncommitted--
 		}
 		one := s.lagOf(e, l)
@@ -150,6 +150,8 @@ func (s *subtraction) restOf(entries []entry) int64 {
 // partitions if the number of records is unknown. The log is nil if the partition has no range.
 func (s *subtraction) lagOf(e entry, l *log) (one Total) {
 	switch {
+	case e.role == roleFailed:
+		s.group.WithoutEnd++
 	case l == nil:
 		if s.lacksEnds(e.topic) && e.role != roleLeft {
 			s.group.WithoutEnd++

@@ -3,6 +3,7 @@ package lags
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
@@ -56,11 +57,20 @@ func (s *Service) describe(ctx context.Context, groups []*inspect.Group, offsets
 		all[i].Partitions = appendOthers(partitions[i], &subscriptions[i], logs)
 		lacksTopic := slices.ContainsFunc(subscriptions[i].Topics(), func(topic string) bool { return logs[topic] == nil })
 		if lacksTopic || slices.ContainsFunc(partitions[i], func(p Partition) bool { return p.Log == nil }) {
-			all[i].EndsUnknown = cmp.Or(err, all[i].EndsUnknown)
+			all[i].EndsUnknown = cmp.Or(err, all[i].EndsUnknown, shareFailure(partitions[i]))
 		}
 	}
 	blockerFinder{s.Inspector, s.Logs}.addBlocking(ctx, all)
 	return all
+}
+
+func shareFailure(partitions []Partition) error {
+	for _, p := range partitions {
+		if p.hasFailed() {
+			return fmt.Errorf("the share group's coordinator has returned an error for %s-%d", p.Topic, p.Number)
+		}
+	}
+	return nil
 }
 
 // appendOthers appends the missing partitions of the group's topics, if they have records.

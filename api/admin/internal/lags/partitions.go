@@ -77,6 +77,9 @@ func (p *Partition) Records() *int64 {
 // counts reports whether the records after the offset are lag.
 func (p *Partition) counts() bool { return p.Offset >= 0 && !p.IsUnsubscribed }
 
+// hasFailed reports whether the broker has returned an error for this partition of a share group.
+func (p *Partition) hasFailed() bool { return p.isShare && p.Offset < 0 }
+
 func offsetsOf(g *inspect.Group) []lag.Offset {
 	offsets := make([]lag.Offset, len(g.Offsets))
 	for i, o := range g.Offsets {
@@ -145,7 +148,7 @@ func (l *Logs) measureWith(ctx context.Context, topics map[string]bool, groups [
 	earlier := map[entity.TopicPartition]*timeline.Line{} // AllAges may have read the records before the broker deleted them
 	for p := range eachPartition(groups) {
 		log, isKnown := logs[p.Topic][p.Number]
-		if !isKnown {
+		if !isKnown || p.hasFailed() {
 			continue
 		}
 		p.measure(log, lines[p.TopicPartition], now)

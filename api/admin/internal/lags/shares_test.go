@@ -18,6 +18,7 @@ type shareBroker struct {
 	*clustertest.Broker
 	lag  int64
 	code int16
+	more []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 }
 
 func (b shareBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
@@ -27,6 +28,7 @@ func (b shareBroker) Send(ctx context.Context, node int32, req kmsg.Request) (km
 	topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{
 		Topic: "jobs", Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{StartOffset: 10, Lag: b.lag, ErrorCode: b.code}},
 	}
+	topic.Partitions = append(topic.Partitions, b.more...)
 	return &kmsg.DescribeShareGroupOffsetsResponse{
 		Groups: []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: "queue", Topics: []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{topic}}},
 	}, nil
@@ -58,6 +60,28 @@ func TestLagOfShareGroups(t *testing.T) {
 		}
 		d := s.Describe(t.Context(), groups)[0]
 		if (d.EndsUnknown == nil) != (tc.unjudged == "") || d.EndsUnknown == nil && *d.Partitions[0].Records() != tc.want {
+			t.Errorf("%s: the details are %+v", name, d)
+		}
+	}
+}
+
+func TestShareGroupWithoutOneLeader(t *testing.T) {
+	for name, logs := range map[string]map[int32]lag.Range{
+		"no leader":          {0: {End: 1000}},
+		"the leader is back": {0: {End: 1000}, 1: {End: 50}},
+	} {
+		b := shareBroker{Broker: clustertest.New(), lag: 700}
+		b.more = []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{Partition: 1, ErrorCode: kerr.LeaderNotAvailable.Code}}
+		b.Groups = map[string]clustertest.Group{"queue": {Type: cluster.ShareGroup}}
+		s := &Service{Logs: logsWith(lag.Ranges{"jobs": logs})}
+		groups := s.Logs.shares.list(cluster.New(b)).shares
+		snapshot := s.Logs.snapshotOf(t.Context(), groups, lag.Rules{}, nil)
+		g, _ := snapshot.Find(0, "queue")
+		if f := snapshot.Facts(&g); f.Records != 700 || f.WithoutEnd != 1 || f.Uncommitted != 0 || snapshot.IsComplete() {
+			t.Errorf("%s: the facts are %+v", name, f)
+		}
+		d := s.Describe(t.Context(), groups)[0]
+		if d.EndsUnknown == nil || len(d.Partitions) != 2 || *d.Partitions[0].Records() != 700 || d.Partitions[1].Records() != nil {
 			t.Errorf("%s: the details are %+v", name, d)
 		}
 	}
