@@ -41,6 +41,7 @@ type Scanned struct {
 	Unjudged string
 
 	// The offsets of a share group are its start offsets. ShareLags has the argument of OfShare for each of them.
+	// A negative one means that the broker has failed for the partition.
 	IsShare   bool
 	ShareLags map[timeline.Partition]int64
 
@@ -161,6 +162,9 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 		return err
 	}
 	c.setLogs(byName)
+	if c.HasPartitions {
+		c.Ranges = byName
+	}
 	if previous == nil {
 		previous = &Snapshot{shards: make([]shard, len(c.shards))}
 	}

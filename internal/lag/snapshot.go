@@ -26,6 +26,8 @@ type Snapshot struct {
 
 	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
 	BrokerEndsUnknown error
+	// Ranges has the known partitions of the groups' topics. It is nil without HasPartitions.
+	Ranges Ranges
 
 	rules    Rules
 	outage   outage

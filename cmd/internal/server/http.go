@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/web"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -92,6 +93,7 @@ func (s *server) problem() string {
 func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {
 	metrics := metricsHandler{gatherer: s.metrics}
 	if s.config.GroupLag != "off" {
+		metrics.topic = func(name string) *upstream.Topic { return s.upstream.Topics().Asked(name) }
 		metrics.lag = func(ctx context.Context) (*lag.Snapshot, bool) {
 			node := s.nodes.open.Load()
 			if node == nil {
@@ -167,6 +169,8 @@ type metricsHandler struct {
 	// lag returns the lag, or nil if it is not computed yet. On a follower it returns false. Without lag metrics the field
 	// is nil.
 	lag func(context.Context) (_ *lag.Snapshot, isLeader bool)
+	// topic returns a topic from the view, or nil.
+	topic func(name string) *upstream.Topic
 }
 
 // lagTimeout limits how long a scrape waits for lag. Prometheus waits ten seconds for all metrics.
@@ -203,7 +207,7 @@ func (h metricsHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = expfmt.MetricFamilyToText(out, f)
 	}
 	if hasLag {
-		writeLag(out, snapshot)
+		writeLag(out, snapshot, h.topic)
 	}
 }
 

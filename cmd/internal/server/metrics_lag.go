@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
@@ -39,7 +40,7 @@ func (g lagGauge) header() string {
 }
 
 // writeLag writes the lag of all groups, also of those without members. The snapshot may be nil.
-func writeLag(w *bufio.Writer, s *lag.Snapshot) {
+func writeLag(w *bufio.Writer, s *lag.Snapshot, findTopic func(name string) *upstream.Topic) {
 	fmt.Fprintf(w, "%s%s %v\n", gaugeLagComplete.header(), gaugeLagComplete.name, oneIf(s != nil && s.IsComplete()))
 	if s == nil {
 		return
@@ -64,6 +65,7 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot) {
 	if !s.HasPartitions {
 		return
 	}
+	writeTopics(w, s.Ranges, findTopic)
 	writeGroups(w, s, gaugeLag, func(lines, prefix []byte, g *lag.Group) []byte {
 		for t := range g.Topics() {
 			for partition, total := range t.Partitions() {

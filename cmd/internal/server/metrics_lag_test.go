@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
@@ -70,9 +71,14 @@ func (g oddGroups) compute(t *testing.T, keepPartitions bool) (s *lag.Snapshot) 
 	return s
 }
 
+func findOrders(name string) *upstream.Topic {
+	return map[string]*upstream.Topic{"orders": {Partitions: 3}}[name]
+}
+
 // TestLagMetrics checks which lags are exported, and that one unusual group does not affect the others.
 func TestLagMetrics(t *testing.T) {
 	const sum, seconds, odd = "kafka_consumergroup_lag_sum ", "kcoord_group_lag_seconds ", "a\"\\\n日"
+	const end = "kafka_topic_partition_current_offset "
 	const unknown, unread = "kcoord_group_lag_unknown_partitions ", "kcoord_lag_unread_shards"
 	for name, tc := range map[string]struct {
 		snapshot   *lag.Snapshot
@@ -83,6 +89,7 @@ func TestLagMetrics(t *testing.T) {
 		"partitions": {snapshot: oddGroups{}.compute(t, true), want: map[string]float64{
 			"kcoord_lag_complete": 1, sum + odd + " orders": 5, "kafka_consumergroup_lag " + odd + " 0 orders": 5, "kafka_consumergroup_lag " + odd + " 1 orders": 0,
 			seconds + odd: 3600, "kcoord_group_partition_lag_seconds " + odd + " 0 orders": 3600, "kcoord_group_partition_lag_seconds " + odd + " 1 orders": 0,
+			end + "0 orders": 10, end + "1 orders": 10, end + "0 emptied": 10, "kafka_topic_partitions orders": 3,
 		}},
 		"a broker is down": {
 			snapshot: oddGroups{brokerErr: errors.New("down")}.compute(t, false), want: map[string]float64{
@@ -136,7 +143,7 @@ func TestLagMetrics(t *testing.T) {
 		"not computed yet": {want: map[string]float64{"kcoord_lag_complete": 0}},
 		"follower":         {isFollower: true},
 	} {
-		h := metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return tc.snapshot, !tc.isFollower }}
+		h := metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return tc.snapshot, !tc.isFollower }, findOrders}
 		for _, isCompressed := range []bool{false, true} {
 			got := scrapeGauges(t, h, isCompressed)
 			if _, hasAge := got["kcoord_lag_age_seconds"]; hasAge != (tc.snapshot != nil) {
@@ -161,7 +168,7 @@ func TestFindingsMetric(t *testing.T) {
 	s := oddGroups{others: map[string][]lag.Offset{
 		"overtaken": {{Topic: "emptied", Offset: 3}}, "current": {{Topic: "emptied", Offset: 10}}, "beyond": {{Topic: "emptied", Offset: 11}},
 	}}.compute(t, false)
-	got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }}, false)
+	got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }, findOrders}, false)
 	maps.DeleteFunc(got, func(name string, _ float64) bool { return !strings.HasPrefix(name, gaugeFindings.name) })
 	want := map[string]float64{
 		"kcoord_group_findings overtaken lost-records": 1, "kcoord_group_findings beyond not-judged": 1, "kcoord_group_findings a\"\\\n日 not-judged": 1,
@@ -188,7 +195,7 @@ func TestActivityMetrics(t *testing.T) {
 		{oddGroups{others: many}, gaugeState.name + " new Empty", 0},
 	} {
 		s := tc.groups.compute(t, false)
-		got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }}, false)
+		got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }, findOrders}, false)
 		if got[tc.series] != tc.want {
 			t.Errorf("%q is %v, not %v", tc.series, got[tc.series], tc.want)
 		}

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"bufio"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/lag"
+)
+
+// The dashboard of kafka_exporter needs these metrics.
+var (
+	gaugeEnd        = lagGauge{"kafka_topic_partition_current_offset", "topic,partition", "End of a partition, in the topics of groups. Only with `metrics.group.lag=partitions`."}
+	gaugePartitions = lagGauge{"kafka_topic_partitions", "topic", "Number of partitions, in the topics of groups. Only with `metrics.group.lag=partitions`."}
+)
+
+// writeTopics writes the ends and the numbers of partitions. It does not count the ranges, because a partition without a
+// leader has none.
+func writeTopics(w *bufio.Writer, ranges lag.Ranges, find func(name string) *upstream.Topic) {
+	names := slices.Sorted(maps.Keys(ranges))
+	header := gaugeEnd.header()
+	for _, name := range names {
+		for _, partition := range slices.Sorted(maps.Keys(ranges[name])) {
+			fmt.Fprintf(w, "%s%s{partition=\"%d\",topic=%q} %d\n", header, gaugeEnd.name, partition, name, ranges[name][partition].End)
+			header = ""
+		}
+	}
+	header = gaugePartitions.header()
+	for _, name := range names {
+		if topic := find(name); topic != nil {
+			fmt.Fprintf(w, "%s%s{topic=%q} %d\n", header, gaugePartitions.name, name, topic.Partitions)
+			header = ""
+		}
+	}
+}
