@@ -119,7 +119,7 @@ func (n *Node) beginOffsets(r txn.BeginOffsets, reply func(txn.Response, error))
 	}
 	r.Partition, r.BrokerPartition = n.groups.Partition(r.Group), entity.Partition(r.Group, count)
 	if !r.Implicit {
-		n.txnShard(r).Do(r, reply)
+		n.txnWithRetry(r, time.Time{}, reply)
 		return
 	}
 	n.txnWithRetry(r, time.Now().Add(maxRetryTime), reply)

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/calendar"
 	"github.com/kcoord/kcoord/coordinator/internal/compare"
+	"github.com/kcoord/kcoord/coordinator/internal/drain"
 	"github.com/kcoord/kcoord/coordinator/internal/historystore"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
@@ -148,6 +149,7 @@ type Node struct {
 	commits     inFlightCommits
 	workers     workers
 	retries     retryQueue
+	drainer     *drain.Drainer
 	txnOwners   txnOwners
 
 	owners      *owners.Owners
@@ -228,6 +230,7 @@ func Open(o Options) (*Node, error) {
 		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch, RaiseEpochAbove: o.RaiseEpochAbove,
 	})
 	n.txns, n.txnTallies, n.txnCodecs = make(shards.Txns, o.TxnShards), make([]txnTally, o.TxnShards), make([]*txnstate.Codec, o.TxnShards)
+	n.drainer = drain.Open(n.ctx, drain.Options{Backend: o.Backend, Shards: n.txns, Epoch: n.markers.Epoch, Space: o.Space, Log: o.Log})
 	for i := range n.txns {
 		n.txns[i] = n.newTxnShard(i)
 	}
@@ -319,6 +322,7 @@ func (n *Node) Close() {
 	}
 	n.producerIDs.close() // must come after the shards are closed: the pool may wait for a reply from one of them
 	n.owners.Wait()
+	n.drainer.Wait()
 	n.workers.close()
 	n.done.Wait()
 	n.memberChecks.logDoubts(n.o.Log)

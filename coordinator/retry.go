@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/internal/drain"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
@@ -95,16 +97,21 @@ func (q *retryQueue) close() {
 	}
 }
 
-// txnWithRetry sends a request, and sends it again while the previous transaction is not complete.
+// txnWithRetry sends a request, and sends it again while the previous transaction is not complete. A write also
+// waits for the end of a drain, whatever its time limit, because refusals would use up the producer's retries.
 func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Response, error)) {
 	n.txnShard(req).Do(req, func(resp txn.Response, err error) {
+		id, _ := req.Entity()
+		again := func() { n.txnWithRetry(req, until, reply) }
+		if errors.Is(err, drain.ErrHeld) && n.retries.add(id, maxRetryTime, again) != nil {
+			return
+		}
 		left := time.Until(until)
 		if err != nil || !isConcurrent(resp) || left <= 0 {
 			reply(n.explainMissing(req, resp), err)
 			return
 		}
-		id, _ := req.Entity()
-		cancel := n.retries.add(id, min(left, maxRetryTime), func() { n.txnWithRetry(req, until, reply) })
+		cancel := n.retries.add(id, min(left, maxRetryTime), again)
 		if cancel == nil {
 			reply(resp, err)
 			return

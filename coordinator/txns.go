@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -36,6 +37,7 @@ func Index(id storage.ShardID, key []byte) (entity []byte, class storage.Class) 
 func (n *Node) newTxnShard(i int) *shards.Txn {
 	codec := &txnstate.Codec{Unreadable: n.unreadableTxns.add, Versions: n.Versions.Finalized().Writes()}
 	n.txnCodecs[i] = codec
+	checkRoom := room.For[txn.Request](n.o.Space, func(id string) bool { return n.txnTallies[i].machine.IsOngoing(id) })
 	return shard.New(shard.Options[txn.Request, txnstate.Record, txn.Response, txn.Effect]{
 		ID:      TxnShards + storage.ShardID(i),
 		Backend: n.o.Backend,
@@ -48,6 +50,7 @@ func (n *Node) newTxnShard(i int) *shards.Txn {
 			m := txn.New(c)
 			m.HoldPartitions(n.comparison.AwaitsMarker)
 			m.ShareCalendar(n.calendar.Until)
+			n.drainer.Prepare(i, m)
 			if !n.comparison.IsDone() {
 				m.HoldMarkers() // the comparison sends txn.Resume later
 			}
@@ -56,7 +59,7 @@ func (n *Node) newTxnShard(i int) *shards.Txn {
 		},
 		Now:       n.calendar.Now,
 		Monotonic: n.clock.monotonic,
-		Check:     room.For[txn.Request](n.o.Space, func(id string) bool { return n.txnTallies[i].machine.IsOngoing(id) }),
+		Check:     func(req txn.Request) error { return cmp.Or(checkRoom(req), n.drainer.Check(req)) },
 		Effect:    n.runEffect,
 		Timer:     func(at time.Time) { n.clock.set(len(n.groups)+i, at) },
 		Memory:    n.memory,
@@ -92,6 +95,9 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 		return
 	case txn.AddImplicit:
 		n.txnWithRetry(req, time.Now().Add(maxRetryTime), reply)
+		return
+	case txn.BeginWrite:
+		n.txnWithRetry(req, time.Time{}, reply)
 		return
 	case txn.Init, txn.End, txn.Abort:
 		n.txnWithProducerID(req, reply)

@@ -3,8 +3,8 @@
 //
 // A Session is one connection to one term of a leader. It never reconnects. Two rules follow from this:
 //
-//   - An EndWrite can only reach the term that counted the write. A later term always assumes that writes of
-//     open transactions are unanswered.
+//   - An EndWrite can only reach the term that counted the write. A later term assumes that the writes of open
+//     transactions are unanswered, unless its predecessor has drained them.
 //   - When a session ends, the leader counts its open writes as unanswered, because the follower may still pass them to
 //     a broker. Both sides end a session that is silent for three seconds.
 //

@@ -121,7 +121,9 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	if t != nil && !e.initialised {
 		e.initialised, e.predecessor = true, t.Predecessor()
 		e.epochOver = t.Version == state.EpochOver && t.Status != state.Empty
-		e.writes.unanswered = t.Status == state.Ongoing // records that were sent before kcoord started may still arrive
+		if t.Status == state.Ongoing && (m.inherited == nil || m.inherited[t.Producer.ID]) {
+			e.writes.unanswered = true // records that were sent before kcoord started may still arrive
+		}
 	}
 	switch {
 	case t == nil, m.isFrozen(e):

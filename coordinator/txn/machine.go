@@ -40,6 +40,7 @@ type Machine struct {
 
 	holdsMarkers bool                          // from HoldMarkers until Resume
 	awaitsMarker func(ProducerID, Topics) bool // may be nil: see HoldPartitions
+	inherited    map[ProducerID]bool           // may be nil: see InheritWrites
 }
 
 type output = machine.Output[state.Record, Response, Effect]
@@ -205,6 +206,8 @@ func (m *Machine) handleAll(req Request, out *output) Response {
 		return m.hasBrokerOffsets()
 	case ListCommitting:
 		return m.listCommitting()
+	case ListWrites:
+		return m.listWrites()
 	case Resume:
 		return m.resume(out)
 	case machine.Rewrite:

@@ -22,11 +22,33 @@ import (
 // Kafka, a late record can then join the producer's next transaction. Ending the epoch after each abort would stop old clients.
 type writes struct {
 	inFlight int
-	// unanswered reports that some records may still be written: their connection broke, or kcoord was restarted.
+	// unanswered reports that some records may still be written: their connection broke, or the previous coordinator
+	// has not drained them.
 	unanswered bool
 	// uncounted reports that the transaction has used Produce 12 or later. inFlight does not include these requests.
 	uncounted bool
 }
+
+// ListWrites asks which producers of a shard have records that may still arrive. The response is a map[ProducerID]int. It has
+// the number of writes that await a response, which can be 0.
+type ListWrites struct{}
+
+// Entity is part of Request.
+func (ListWrites) Entity() (string, bool) { return "", false }
+
+func (m *Machine) listWrites() map[ProducerID]int {
+	all := map[ProducerID]int{}
+	for e := range m.dir.Unsorted() {
+		if e.status.Open() && (!e.InMemory || e.writes != writes{}) {
+			all[e.producer.ID] += e.writes.inFlight
+		}
+	}
+	return all
+}
+
+// InheritWrites names the only producers whose earlier records may still arrive. Without it, the machine assumes that of all
+// open transactions. Call it before the first step.
+func (m *Machine) InheritWrites(unanswered map[ProducerID]bool) { m.inherited = unanswered }
 
 // count returns the verdict with this code, and counts the write as in flight unless it is refused.
 func (w *writes) count(code int16) WriteVerdict {

@@ -111,6 +111,14 @@ func (n *nodes) txnStats() coordinator.TxnStats {
 	return coordinator.TxnStats{}
 }
 
+// drainWrites does nothing on a follower, whose writes the leader counts.
+func (n *nodes) drainWrites(ctx context.Context) (resume func()) {
+	if node := n.open.Load(); node != nil {
+		return node.DrainWrites(ctx)
+	}
+	return func() {}
+}
+
 // opened returns how many shards of groups were opened. A follower has no shards.
 func (n *nodes) opened() (opened, all int) {
 	if node := n.open.Load(); node != nil {

@@ -198,12 +198,7 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	if err := s.serveHTTP(l, broker, a); err != nil {
 		return err
 	}
-	s.onClose(func(ctx context.Context) error {
-		if err := s.kafka.Shutdown(ctx); err != nil {
-			s.log.Warn().Msg("closed connections with pending requests, because shutdown.timeout.ms had passed")
-		}
-		return nil
-	})
+	s.onClose(func(ctx context.Context) error { s.drainClients(ctx); return nil })
 	for _, l := range s.clientListeners {
 		s.serve(l.Name, func() error { return s.kafka.Serve(l.socket, &l.Listener) })
 	}

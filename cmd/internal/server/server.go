@@ -242,6 +242,17 @@ func (s *server) shutdown() error {
 	return errors.Join(err, coreErr)
 }
 
+// drainClients completes the requests in flight, and tells the next coordinator which writes were answered.
+func (s *server) drainClients(ctx context.Context) {
+	if node := s.nodes.open.Load(); node != nil {
+		node.BeginShutdown()
+	}
+	if err := s.kafka.Shutdown(ctx); err != nil {
+		s.log.Warn().Msg("closed connections with pending requests, because shutdown.timeout.ms had passed")
+	}
+	s.nodes.drainWrites(ctx)
+}
+
 func closeAll(ctx context.Context, closers []func(context.Context) error) error {
 	var errs []error
 	for _, f := range slices.Backward(closers) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
@@ -147,7 +148,6 @@ func (l *debtLog) put(debts ...debt) error {
 	return nil
 }
 
-// write opens the log each time, because that recovers it after a failed write.
 func (l *debtLog) write(id txn.ProducerID, debts []debt) (err error) {
 	record := storage.Record{Key: fmt.Appendf(nil, debtKey, id), Time: time.Now()}
 	if len(debts) > 0 {
@@ -155,23 +155,5 @@ func (l *debtLog) write(id txn.ProducerID, debts []debt) (err error) {
 			return err
 		}
 	}
-	durable := make(chan error, 1)
-	log, err := l.backend.Open(debtShard, func(_ storage.Offset, err error) {
-		select {
-		case durable <- err:
-		default:
-		}
-	})
-	if err != nil {
-		return err
-	}
-	if err := log.Append([]storage.Record{record}); err != nil {
-		return err
-	}
-	select {
-	case err := <-durable:
-		return err
-	case <-l.closing.Done():
-		return l.closing.Err()
-	}
+	return shards.Store(l.closing, l.backend, debtShard, record)
 }

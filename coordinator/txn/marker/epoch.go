@@ -19,7 +19,7 @@ const maxLeap = 1 << 24
 func (s *Sender) ExceedEpoch(seen int32) error {
 	s.raising.Lock()
 	defer s.raising.Unlock()
-	if s.o.RaiseEpochAbove == nil || s.coordinatorEpoch() > seen {
+	if s.o.RaiseEpochAbove == nil || s.Epoch() > seen {
 		return nil
 	}
 	epoch, err := s.o.RaiseEpochAbove(min(seen, MaxFollowedEpoch))
@@ -52,7 +52,8 @@ func (s *Sender) logRaise(err error) {
 	}
 }
 
-func (s *Sender) coordinatorEpoch() int32 {
+// Epoch returns the coordinator epoch of the next markers.
+func (s *Sender) Epoch() int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.epoch
@@ -89,5 +90,5 @@ func (s *Sender) nextEpoch() (int32, error) {
 	if s.o.RaiseEpoch != nil {
 		return s.o.RaiseEpoch()
 	}
-	return s.coordinatorEpoch() + 1, nil
+	return s.Epoch() + 1, nil
 }

@@ -253,9 +253,9 @@ func (b *batch) request(coordinatorEpoch int32) *kmsg.WriteTxnMarkersRequest {
 func (s *Sender) write(b *batch) {
 	ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
 	defer cancel()
-	b.epoch = s.coordinatorEpoch()
+	b.epoch = s.Epoch()
 	resp, err := s.o.Brokers.Write(ctx, b.node, b.request(b.epoch))
-	if errors.Is(err, ErrUnanswered) {
+	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // the next Sender starts with a higher epoch anyway
 		s.raiseEpoch()
 	}
 	now := time.Now()

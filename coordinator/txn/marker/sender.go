@@ -185,7 +185,7 @@ func (j *job) takeGroups(count int) (groups []int, others bool) {
 
 // writeGroups writes markers to shards of groups. The method run repeats markers that fail.
 func (s *Sender) writeGroups(j *job, groups []int) {
-	m := Marker{j.Attempt.Producer, j.Commit, s.coordinatorEpoch(), j.TransactionVersion, j.TransactionalID}
+	m := Marker{j.Attempt.Producer, j.Commit, s.Epoch(), j.TransactionVersion, j.TransactionalID}
 	for _, i := range groups {
 		s.o.Group(j.targets[i].index, m, func(err error) {
 			s.mu.Lock()
