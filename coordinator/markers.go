@@ -34,6 +34,26 @@ func (n *Node) reportToShard(req txn.Request, reply func(error)) {
 	n.retries.runAll(id)
 }
 
+// addObstacles completes the explanations in a response with the marker that the brokers have not written.
+func (n *Node) addObstacles(resp txn.Response) txn.Response {
+	switch r := resp.(type) {
+	case txn.Explanation:
+		return n.withObstacle(r)
+	case txn.OpenTxns:
+		for i, x := range r.Oldest {
+			r.Oldest[i] = n.withObstacle(x)
+		}
+	}
+	return resp
+}
+
+func (n *Node) withObstacle(x txn.Explanation) txn.Explanation {
+	if status, _ := txnstate.StatusOf(x.Status); status.Preparing() && x.Obstacle == "" {
+		x.Obstacle = n.markers.Obstacle(x.TransactionalID)
+	}
+	return x
+}
+
 // maxMissingMarkerTime replaces maxRetryTime while a partition awaits the marker that it has missed. Kafka would accept the
 // request at once, but kcoord must first ask the brokers whether the topic has returned or is a new one.
 const maxMissingMarkerTime = 5 * time.Second

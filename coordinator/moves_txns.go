@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/brokertxns"
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -20,7 +21,8 @@ import (
 
 // txnOwners is the node's state for transactions that involve the broker's coordinators.
 type txnOwners struct {
-	mover *moves.Txns
+	mover    *moves.Txns
+	verifier *brokertxns.Verifier // nil without Options.Cluster
 	// offsetsPartitions is the number of partitions of the broker's __consumer_offsets; 0: not known yet.
 	offsetsPartitions atomic.Int64
 }
@@ -34,6 +36,7 @@ func (n *Node) startTxnMover() *moves.Txns {
 	if n.owners.Cluster == nil {
 		return m
 	}
+	n.txnOwners.verifier = brokertxns.New(brokertxns.Options{Coordinator: n.owners.Cluster.Coordinator, OffsetsPartitions: n.brokerOffsetsPartitions})
 	n.done.Go(func() {
 		for wait.Sleep(n.ctx, max(n.o.Txn.RemoveInterval, time.Minute)) == nil {
 			m.ExpireHandovers()
@@ -103,6 +106,22 @@ func (n *Node) awaitProducerID() (txn.ProducerID, error) {
 		return 0, ErrNoTransactions
 	}
 	return wait.Reply(context.Background(), n.producerIDs.take)
+}
+
+// verifyAtBroker wraps the reply to a Pass, and refuses a write that is not part of the broker's transaction.
+func (n *Node) verifyAtBroker(r txn.Pass, reply func(txn.Response, error)) func(txn.Response, error) {
+	return func(resp txn.Response, err error) {
+		if passage, is := resp.(txn.Passage); !is || err != nil || passage.IsAnswered || n.txnOwners.verifier == nil {
+			reply(resp, err)
+			return
+		}
+		n.txnOwners.verifier.Check(n.ctx, r, func(code int16) {
+			if code != 0 {
+				resp = txn.Passage{IsAnswered: true, Code: code}
+			}
+			reply(resp, nil)
+		})
+	}
 }
 
 // beginOffsets finds the partitions of a group of the broker, and adds the broker's one to the transaction. It may block.

@@ -87,6 +87,10 @@ func (n *Node) Txn(req txn.Request, reply func(txn.Response, error)) {
 			go n.takeIfDue(r, reply)
 			return
 		}
+		reply = n.verifyAtBroker(r, reply)
+	case txn.Explain:
+		n.txnShard(req).Do(req, func(resp txn.Response, err error) { reply(n.addObstacles(resp), err) })
+		return
 	case txn.BeginOffsets:
 		go n.beginOffsets(r, reply)
 		return
@@ -216,7 +220,12 @@ func (n *Node) runEffect(e txn.Effect) {
 // EachTxn sends a request to all shards of transactional ids. The function reply gets the responses in the order of the
 // shards, or the first error.
 func (n *Node) EachTxn(req txn.Request, reply func([]txn.Response, error)) {
-	n.txns.DoAll(req, reply)
+	n.txns.DoAll(req, func(all []txn.Response, err error) {
+		for i := range all {
+			all[i] = n.addObstacles(all[i])
+		}
+		reply(all, err)
+	})
 }
 
 // txnTally adds up the counters of all machines that a shard has had. The shard's lock guards it.
@@ -262,6 +271,7 @@ type TxnStats struct {
 // TxnStats visits one shard after the other. It does not open any.
 func (n *Node) TxnStats() TxnStats {
 	s := TxnStats{Census: txn.Census{}}
+	s.Waiting, s.WaitingSince = n.markers.Waiting()
 	for i, sh := range n.txns {
 		t := &n.txnTallies[i]
 		sh.Look(func(m shards.TxnMachine) {
@@ -269,11 +279,20 @@ func (n *Node) TxnStats() TxnStats {
 			if m != nil {
 				s.Open++
 				t.machine.Census(s.Census)
+				s.addWaiting(t.machine.HeldMarkers())
 			}
 		})
 	}
 	s.Markers = n.markers.Counters()
-	s.Waiting, s.WaitingSince = n.markers.Waiting()
 	s.FreshIDs, s.FreshIDsAsked = n.producerIDs.count()
 	return s
+}
+
+func (s *TxnStats) addWaiting(decided []time.Time) {
+	s.Waiting += len(decided)
+	for _, at := range decided {
+		if s.WaitingSince.IsZero() || at.Before(s.WaitingSince) {
+			s.WaitingSince = at
+		}
+	}
 }

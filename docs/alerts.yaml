@@ -36,7 +36,7 @@ groups:
           severity: critical
         annotations:
           summary: "A transaction on {{ $labels.instance }} ended {{ $value | humanizeDuration }} ago, and its markers are not all written."
-          description: read_committed consumers of its partitions wait. Check the brokers that lead these partitions. `kcoord txns list --state PrepareCommit,PrepareAbort` lists the transactions.
+          description: read_committed consumers of its partitions wait. `kcoord status` names a partition and the reason. `kcoord txns list --state PrepareCommit,PrepareAbort` lists the transactions.
 
       - alert: KcoordGroupBypassed
         expr: kcoord_mirror_bypassed_groups > 0

@@ -272,7 +272,11 @@ func waitsFor(x txn.Explanation) string {
 		}
 		return fmt.Sprintf("its producer until %s, and is aborted then", x.Deadline.UTC().Format(time.RFC3339))
 	case "PrepareCommit", "PrepareAbort":
-		return fmt.Sprintf("the markers of %s", table.Count(int64(x.Topics.Len()), "partition"))
+		text := "the markers of " + table.Count(int64(x.Topics.Len()), "partition")
+		if x.Obstacle != "" {
+			text += ": " + validText(x.Obstacle)
+		}
+		return text
 	}
 	return ""
 }

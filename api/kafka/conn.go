@@ -49,9 +49,8 @@ type conn struct {
 	clientID string
 	recent   call.Recent
 
-	retries      proxy.Retries // used by the reader
-	oldBatches   legacy.Cache  // used by the reader
-	controlledID string        // the transactional id of the latest control request (see txn.Machine); used by the reader
+	oldBatches   legacy.Cache // used by the reader
+	controlledID string       // the transactional id of the latest control request (see txn.Machine); used by the reader
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader

@@ -1,12 +1,15 @@
 package kafka
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -53,7 +56,7 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if release != nil {
 		defer release()
 	}
-	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Retries: &c.retries, Rights: c.authorizer(), Owners: c}
+	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, AwaitEarlier: c.flushed, Rights: c.authorizer(), Owners: c}
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
@@ -86,6 +89,17 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	return nil
 }
 
+// newOrderGuard returns a guard that asks the brokers with kcoord's account, because producers need no right to read.
+func (s *Server) newOrderGuard() *firstbatch.Guard {
+	return firstbatch.New(func(ctx context.Context, producerID int64, partitions []entity.TopicPartition) firstbatch.Codes {
+		brokers, err := s.followerWitnesses()
+		if err != nil {
+			return nil
+		}
+		return brokers.FindProducer(ctx, producerID, partitions)
+	})
+}
+
 // IsTxnAtBroker is for proxy.Client.
 func (c *conn) IsTxnAtBroker(id string) bool {
 	return c.Owners([]call.Question{call.OfTxn(id)})[0].Owner == ownership.Broker
@@ -104,7 +118,7 @@ func (k *slot) forwards(p *proxy.Produce) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	k.writeEnded = p.TakeEnded()
-	if !p.IsUnchanged() {
+	if p.NeedsResponse() {
 		k.produce = p
 	}
 }

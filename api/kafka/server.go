@@ -124,6 +124,7 @@ func New(o Options) *Server {
 		s.table[apis[i].Key] = &apis[i]
 	}
 	s.workarounds = workarounds.NewServer(s.m.workedAround)
+	s.produce.Order = s.newOrderGuard()
 	s.sockets.max = int64(o.MaxSockets)
 	s.followerWitnesses = sync.OnceValues(s.openWitnesses)
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -100,6 +100,8 @@ type Explanation struct {
 	Updated        time.Time
 	Version        int16 // the version of the transaction: 0 stands for 1
 	Topics         Topics
+	// Obstacle names a partition that lacks the marker of a decided transaction, and the reason. It may be empty.
+	Obstacle string
 	// Owner is the client that sent the producer's latest control request, and LastSeen is the time of that request.
 	// After a restart, both are unknown until the next control request.
 	Owner    Client
@@ -240,6 +242,7 @@ func (m *Machine) facts(e *entry) Explanation {
 		x.Status, x.Producer, x.Previous, x.Next = t.Status.String(), t.Producer, t.Previous, t.Next
 		x.Timeout, x.Started, x.Updated = t.Timeout, t.Started, t.Updated
 		x.Version, x.Topics, x.Latest = t.Version, t.Topics, e.attempt(t).Producer.Epoch
+		x.Obstacle = m.obstacle(e, t)
 		if t.Status == state.Ongoing && !t.Unbounded() {
 			x.Deadline = m.deadline(e, t)
 		}

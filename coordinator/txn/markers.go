@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -86,6 +87,43 @@ func (m *Machine) advance(e *entry, t *state.Txn, out *output) {
 	case !m.holdsMarkers:
 		out.Effect(e.sendMarkers(t))
 	}
+}
+
+// whyHeld returns why the markers of a decided transaction are not sent yet, or "".
+func (m *Machine) whyHeld(e *entry) string {
+	switch {
+	case !e.status.Preparing():
+	case e.writes.inFlight > 0:
+		return "a broker has not answered a write of the transaction"
+	case m.holdsMarkers, m.isFrozen(e):
+		return "the brokers have not described their producers since kcoord's start, election or restore"
+	}
+	return ""
+}
+
+// obstacle returns Explanation.Obstacle if the machine holds the markers back.
+func (m *Machine) obstacle(e *entry, t *state.Txn) string {
+	reason := m.whyHeld(e)
+	if reason == "" {
+		return ""
+	}
+	for topic, partition := range t.Topics[max(slices.IndexFunc(t.Topics, isAtBroker), 0):].All() {
+		return fmt.Sprintf("%s-%d lacks its marker, because %s", NameAtBroker(topic), partition, reason)
+	}
+	return ""
+}
+
+// HeldMarkers returns the times of the decisions whose markers are not sent yet. It visits all ids, so call it rarely.
+func (m *Machine) HeldMarkers() (decided []time.Time) {
+	for e := range m.dir.Unsorted() {
+		if m.whyHeld(e) == "" {
+			continue
+		}
+		if t := m.hard.Txn(e.id); t != nil {
+			decided = append(decided, t.Updated)
+		}
+	}
+	return decided
 }
 
 // complete ends a transaction that needs no more markers. Then it begins the abort that had to wait for it, if any.

@@ -47,6 +47,9 @@ type Pass struct {
 	Hidden *[]HiddenTopic
 	// Issued is the producer in the broker's response, for ActMove.
 	Issued Producer
+	// Topics or Group is what a request of transaction version 1 adds or writes to. Both are empty if that is unknown.
+	Topics *Topics
+	Group  string
 }
 
 // HiddenTopic has the name or the id of a topic, as the producer has sent it.
@@ -107,9 +110,12 @@ func PassOf(req Request) Pass {
 			p.Action = ActWrite
 		} else if r.Broker {
 			p.Action = ActAddImplicit
+		} else {
+			p.Topics = new(topicsOf(r.Topics))
 		}
 	case AddOffsets:
 		p.Producer, p.Action, p.Version = of(r.ProducerID, r.ProducerEpoch), ActAddOffsets, r.Version
+		p.Group = r.Group
 	case AddImplicit:
 		p.Producer, p.Action, p.IsOffsets = r.Producer, ActAddImplicit, r.Group != ""
 	case BeginWrite:
@@ -117,7 +123,7 @@ func PassOf(req Request) Pass {
 	case VerifyOffsets:
 		p.Producer, p.Action = r.Producer, ActCommitOffsets
 	case BeginOffsets:
-		p.Producer, p.Action = r.Producer, ActCommitOffsets
+		p.Producer, p.Action, p.Group = r.Producer, ActCommitOffsets, r.Group
 		if r.Implicit {
 			p.Action, p.IsOffsets = ActAddImplicit, true
 		}

@@ -16,6 +16,29 @@
 // connection has broken, the shard of the transaction must be told before the client gets the response
 // (Produce.TakeEnded). Otherwise an abort could end the transaction while records may still arrive.
 //
+// # What replaces the brokers' verification
+//
+// A broker verifies nothing with transaction.partition.verification.enable=false and Produce 11 or earlier. This list has
+// what Kafka 4.4.0 does otherwise, and what kcoord does in its place:
+//
+//   - ReplicaManager asks the coordinator whether the producer id and the epoch are current, and whether the ongoing transaction
+//     has the partition. ProduceChecker asks the same with txn.BeginWrite.
+//   - In transaction version 2 it adds the partition, and retries for 100 ms while the previous transaction completes. So does
+//     txn.AddImplicit.
+//   - AddPartitionsToTxnManager and ReplicaManager turn the coordinator's errors into codes that the producer's version knows
+//     or retries. So does ProduceChecker.ProduceCode.
+//   - UnifiedLog refuses a batch if a marker was written since its verification (VerificationGuard). kcoord's markers wait for
+//     the batch, or have a later epoch: see writes.go in package txn.
+//   - ProducerAppendInfo refuses a first batch whose sequence number is above the lowest one in its VerificationStateEntry, or
+//     is not 0 in version 2. See package firstbatch.
+//   - The group coordinator verifies or adds its partition for a TxnOffsetCommit, with the same guard. See txn.VerifyOffsets,
+//     txn.BeginOffsets, and package coordinator.
+//
+// The broker still refuses old epochs, recognizes duplicates, and checks the sequence numbers of the producers that it knows.
+//
+// If the broker owns the id, it verifies version 2 itself, and package brokertxns verifies version 1. But the broker's markers
+// do not wait for a write that kcoord has already forwarded.
+//
 // # What the clients of a gateway see
 //
 // Brokers without a port are hidden, because clients would find another coordinator at their real address. The port of a

@@ -14,9 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -50,8 +52,9 @@ const (
 type ProduceChecker struct {
 	Transactions      Transactions
 	Topics            *upstream.Topics
-	OffsetsPartitions int32 // the number of partitions of __consumer_offsets
-	Embedded          bool  // the broker is that of package embedded
+	OffsetsPartitions int32             // the number of partitions of __consumer_offsets
+	Embedded          bool              // the broker is that of package embedded
+	Order             *firstbatch.Guard // may be nil
 
 	// ErrorCode returns Kafka's code for an error of the coordinator or of Topics.
 	ErrorCode func(error) int16
@@ -64,10 +67,12 @@ type Client struct {
 	txn.Client
 	Context context.Context
 	Closed  <-chan struct{}
-	Retries *Retries          // the retries of this connection
+	Retries *Retries          // not used
 	Rights  access.Authorizer // nil: authorization is off
 	// Owners reports whether the broker owns a transactional id. It may be slow. If it is nil, kcoord owns all.
 	Owners interface{ IsTxnAtBroker(id string) bool }
+	// AwaitEarlier returns when the responses to all earlier requests were relayed. Only ProduceChecker.Order needs it.
+	AwaitEarlier func()
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.
@@ -78,6 +83,8 @@ type Produce struct {
 	ids     map[string][16]byte // topic ids by topic name, for topics that the client named by id
 	refused []refusedPartition
 	ended   func(lost bool) // reports the end of the request to the transaction's shard; nil: the shard does not wait for it
+
+	answered func(entity.TopicPartition, int16) // gets the broker's error codes; may be nil
 }
 
 // Check decodes a request, and adds its partitions to its transaction or verifies that they are part of it. It takes
@@ -99,8 +106,8 @@ func (c *ProduceChecker) Check(client Client, version int16, body []byte) (check
 		}
 	}()
 	switch err := c.check(client, version, p); {
-	case errors.Is(err, ownership.ErrAtBroker): // the broker checks its own transactions
-		return &Produce{version: version, request: req}, nil
+	case errors.Is(err, ownership.ErrAtBroker):
+		return &Produce{version: version, request: req, ids: p.ids, answered: p.answered}, nil
 	case err != nil:
 		return nil, err
 	}
@@ -136,14 +143,18 @@ func (c *ProduceChecker) check(client Client, version int16, p *Produce) error {
 		if err != nil {
 			return err
 		}
-		codes, err := c.pass(client, version, req, producer, hidden)
+		order := c.checkOrder(client, version, p, producer)
+		codes, err := c.pass(client, version, req, producer, hidden, order)
 		if err == nil {
-			c.refuseWith(client, version, p, producer, codes)
+			c.refuseWith(version, p, codes, order)
 		}
 		return err
 	}
 	if err := p.refuseDeniedTopics(client.Rights, version); err != nil {
 		return err
+	}
+	if topics.Err != nil && hasProducer && c.Order != nil { // the batches are refused, although their leaders may exist
+		c.Order.Saw(writeOf(req, version, producer))
 	}
 	// The transaction must know every partition that is written to, because each one needs a marker at the end. So
 	// unknown partitions are refused, even if the broker has created them in the meantime.
@@ -214,24 +225,25 @@ func (c *ProduceChecker) askTransaction(client Client, version int16, p *Produce
 	if !hasProducer {
 		return nil
 	}
+	order := c.checkOrder(client, version, p, producer)
 	ask := c.add
 	if version < firstProduceOfTV2 {
 		ask = c.verify
 	}
 	codes, err := ask(client, p, *req.TransactionID, producer, written)
 	if errors.Is(err, ownership.ErrAtBroker) {
-		codes, err = c.pass(client, version, req, producer, nil)
+		codes, err = c.pass(client, version, req, producer, nil, order)
 	}
 	if err != nil {
 		return err
 	}
-	c.refuseWith(client, version, p, producer, codes)
+	c.refuseWith(version, p, codes, order)
 	return nil
 }
 
-func (c *ProduceChecker) refuseWith(client Client, version int16, p *Produce, producer txn.Producer, codes partitionCodes) {
+func (c *ProduceChecker) refuseWith(version int16, p *Produce, codes partitionCodes, order firstbatch.Codes) {
 	c.refuse(p, version, func(topic string, partition *kmsg.ProduceRequestTopicPartition) int16 {
-		return client.Retries.check(topic, partition, producer, codes(topic, partition.Partition))
+		return cmp.Or(codes(topic, partition.Partition), order[entity.TopicPartition{Topic: topic, Number: partition.Partition}])
 	})
 }
 
@@ -379,6 +391,7 @@ func (b *BrokerConn) relayProduce(r Response, client net.Conn, out *[]byte, size
 	if err := resp.ReadFrom(bytes.Clone(body)); err != nil {
 		return wire.ErrMismatch
 	}
+	p.noteResponse(resp)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if p.version >= firstWithTopicIDs {

@@ -1,13 +1,17 @@
 package proxy
 
 import (
+	"cmp"
 	"errors"
 	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -63,12 +67,16 @@ func (c *ProduceChecker) verify(client Client, p *Produce, id string, producer t
 	}, nil
 }
 
-// pass returns ownership.ErrAtBroker if a Produce of the broker's transaction may be forwarded. A move of its id can
-// refuse it.
-func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceRequest, producer txn.Producer, hidden []txn.HiddenTopic) (partitionCodes, error) {
+// pass returns ownership.ErrAtBroker if a Produce of the broker's transaction may be forwarded. Otherwise all its batches
+// are refused.
+func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceRequest, producer txn.Producer, hidden []txn.HiddenTopic, order firstbatch.Codes) (partitionCodes, error) {
 	pass := txn.Pass{TransactionalID: *req.TransactionID, Producer: producer, Action: txn.ActAddImplicit, Hidden: &hidden}
 	if version < firstProduceOfTV2 {
-		pass.Action = txn.ActWrite
+		var written []txn.Topic
+		for p := range writeOf(req, version, producer).Sequences {
+			written = append(written, txn.Topic{Name: p.Topic, Partitions: []int32{p.Number}})
+		}
+		pass.Action, pass.Topics = txn.ActWrite, new(state.TopicsOf(written...))
 	}
 	resp, err := c.ask(client, pass, func(txn.Response) {})
 	if err != nil {
@@ -79,8 +87,10 @@ func (c *ProduceChecker) pass(client Client, version int16, req *kmsg.ProduceReq
 		return allPartitions(resp.(txn.Result).Code), nil
 	case passage.IsAnswered:
 		return allPartitions(passage.Code), nil
-	case client.Retries.isOvertaking(req, producer):
-		return allPartitions(kerr.ConcurrentTransactions.Code), nil
+	case len(order) > 0:
+		return func(topic string, partition int32) int16 {
+			return cmp.Or(order[entity.TopicPartition{Topic: topic, Number: partition}], kerr.ConcurrentTransactions.Code)
+		}, nil
 	}
 	return nil, ownership.ErrAtBroker
 }

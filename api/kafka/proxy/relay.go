@@ -20,7 +20,7 @@ type Response struct {
 	Key, Version  int16
 	CorrelationID int32
 	Size          int           // size of its frame without the first four bytes
-	Produce       *Produce      // nil: the broker got the request as the client sent it
+	Produce       *Produce      // nil unless Produce.NeedsResponse
 	ExtraBrokers  []ExtraBroker // a gateway adds them to a Metadata response
 }
 

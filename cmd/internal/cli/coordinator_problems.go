@@ -68,3 +68,16 @@ func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember
 	}
 	return node.GetSilentMs() < 0 || node.GetSilentMs() >= longSilent.Milliseconds()
 }
+
+// longMarkerWait exceeds the time in which Kafka replaces a dead leader of a partition.
+const longMarkerWait = 10 * time.Second
+
+// WaitingMarkers returns "" unless the markers of a transaction need attention. The text follows its name in a sentence.
+func WaitingMarkers(t *adminpb.DescribedTransaction, now time.Time) string {
+	isDecided := t.GetState() == "PrepareCommit" || t.GetState() == "PrepareAbort"
+	waited := now.Sub(time.UnixMilli(t.GetUpdatedMs()))
+	if !isDecided || t.GetAtBroker() || t.GetPending() == "" || waited < longMarkerWait {
+		return ""
+	}
+	return fmt.Sprintf("ended %s ago, but consumers with read_committed wait for %s.", FormatLagTime(new(waited.Seconds())), t.GetPending())
+}

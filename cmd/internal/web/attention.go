@@ -119,9 +119,12 @@ func isOnlyUnjudged(g *adminpb.ListedGroup) bool {
 
 func (n *nowView) transactionFindings() (all []finding) {
 	for _, t := range oldestFirst(n.Open) {
-		if id, since := t.GetTransactionalId(), openSince(t); since > 0 && n.Now.Sub(time.UnixMilli(since)) >= cli.LongOpen && len(all) < maxExamples {
-			all = append(all, finding{Tone: "warn", Noun: "Transaction", Name: id, Link: txnLink(id), Text: fmt.Sprintf(
-				"has been open for %s. Consumers with read_committed wait for it.", n.Ago(since))})
+		text := cli.WaitingMarkers(t, n.Now)
+		if since := openSince(t); text == "" && since > 0 && n.Now.Sub(time.UnixMilli(since)) >= cli.LongOpen {
+			text = fmt.Sprintf("has been open for %s. Consumers with read_committed wait for it.", n.Ago(since))
+		}
+		if id := t.GetTransactionalId(); text != "" && len(all) < maxExamples {
+			all = append(all, finding{Tone: "warn", Noun: "Transaction", Name: id, Link: txnLink(id), Text: text})
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package marker
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -57,6 +58,7 @@ func (s *Sender) handleResponse(b *batch, resp *kmsg.WriteTxnMarkersResponse, er
 		for _, at := range one.targets {
 			p := &one.j.targets[at]
 			code, answered := codes[place{txn.NameAtBroker(p.topic), p.index}]
+			p.failure = failureOf(b.node, code, err)
 			if code == kerr.TransactionCoordinatorFenced.Code && s.o.RaiseEpochAbove != nil {
 				p.leap = min(max(2*p.leap, 1), maxLeap)
 				b.leap = max(b.leap, p.leap)
@@ -76,6 +78,16 @@ func (s *Sender) handleResponse(b *batch, resp *kmsg.WriteTxnMarkersResponse, er
 			s.handleResult(b.node, one.j, p, what, code, err, now)
 		}
 	}
+}
+
+func failureOf(node int32, code int16, err error) string {
+	switch {
+	case err != nil:
+		return fmt.Sprintf("the request to broker %d failed (%v)", node, err)
+	case code != 0:
+		return fmt.Sprintf("broker %d answers %s", node, kerr.TypedErrorForCode(code).Message)
+	}
+	return ""
 }
 
 func (s *Sender) handleResult(node int32, j *job, p *target, what outcome, code int16, err error, now time.Time) {

@@ -139,7 +139,7 @@ func (s *Sender) handleRoutes(asked map[string]bool, now time.Time) {
 			case answered && (k.Absent || (!exists && len(k.Leaders) > 0)):
 				s.countAbsence(j, p, now)
 			case !exists || leader < 0:
-				p.absences = 0
+				p.absences, p.failure = 0, "no broker names a leader for the partition"
 				p.retryLater(now)
 			default:
 				p.absences = 0

@@ -3,6 +3,7 @@ package marker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -107,6 +108,7 @@ type target struct {
 	leap       int32         // by how much the next refusal of the coordinator epoch raises it
 	reported   bool          // it was reported as written or deleted
 	logged     bool          // a warning about a failure was logged
+	failure    string        // why the latest attempt failed, for Obstacle
 }
 
 type targetState uint8
@@ -190,6 +192,7 @@ func (s *Sender) writeGroups(j *job, groups []int) {
 		s.o.Group(j.targets[i].index, m, func(err error) {
 			s.mu.Lock()
 			if err != nil {
+				j.targets[i].failure = fmt.Sprintf("kcoord cannot store it (%v)", err)
 				j.targets[i].retryLater(time.Now())
 				s.counts.Retried++
 				s.mu.Unlock()

@@ -81,6 +81,9 @@ func TestDiagnose(t *testing.T) {
 		"blocked at the broker": {func(f *Facts) {
 			f.Blocker = &Blocker{TransactionalID: "x", ProducerID: 7, IsAtBroker: true, Started: ago(hour)}
 		}, "stuck 10m0s", "times out. kcoord txns list --producer-id 7"},
+		"blocked by a marker": {func(f *Facts) {
+			f.Blocker = &Blocker{TransactionalID: "x", Started: ago(8 * minute), Obstacle: "t-0 lacks its marker"}
+		}, "stuck 8m0s", "It has ended, but t-0 lacks its marker."},
 		"blocked by a stranger":  {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7}; f.lastCommit(3 * minute) }, "stuck 3m0s", "producer 7. kcoord txns find-hanging"},
 		"a new transaction":      {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
 		"an unknown start":       {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "", ""},

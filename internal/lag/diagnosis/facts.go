@@ -95,6 +95,7 @@ type Blocker struct {
 	ProducerID      int64  // -1: unknown
 	IsAtBroker      bool
 	Started         time.Time // zero: unknown
+	Obstacle        string    // see txn.Explanation
 }
 
 // Retention says when records or offsets are deleted.

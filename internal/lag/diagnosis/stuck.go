@@ -69,6 +69,9 @@ func (b *Blocker) explain(start string) (text, command string) {
 	case b.IsAtBroker:
 		text = fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
 		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse the broker's ids
+	case b.Obstacle != "":
+		text = fmt.Sprintf("the transaction %q. It has ended, but %s.", b.TransactionalID, b.Obstacle)
+		return start + text, shell.Command("kcoord txns describe %s", b.TransactionalID)
 	case b.TransactionalID != "":
 		return start + fmt.Sprintf("the open transaction %q.", b.TransactionalID), shell.Command("kcoord txns describe %s", b.TransactionalID)
 	case b.ProducerID >= 0:

@@ -150,7 +150,7 @@ func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicP
 		b := &Blocking{Blocker: diagnosis.Blocker{ProducerID: d.ProducerID}, since: time.UnixMilli(d.LastTimestamp)}
 		if x := own[d.ProducerID]; inspect.HasPartition(x.Topics, p) {
 			b.TransactionalID, b.Client = x.TransactionalID, x.Owner
-			b.Started, b.since = x.Started, x.Started
+			b.Started, b.since, b.Obstacle = x.Started, x.Started, x.Obstacle
 		}
 		first[p] = b
 	}

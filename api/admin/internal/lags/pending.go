@@ -94,7 +94,7 @@ func (f blockerFinder) txnsOf(ctx context.Context, groups []silentGroup) map[int
 	}
 	own, _ := f.ownTxns(ctx, slices.Collect(maps.Keys(txns)))
 	for id, b := range txns {
-		b.TransactionalID, b.Started = own[id].TransactionalID, own[id].Started
+		b.TransactionalID, b.Started, b.Obstacle = own[id].TransactionalID, own[id].Started, own[id].Obstacle
 	}
 	_ = f.nameAtBroker(ctx, slices.Collect(maps.Values(txns)))
 	return txns

@@ -91,7 +91,7 @@ func (a *answers) askForParts(ctx context.Context, api cli.API) {
 		a.txns.set(api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Broker: hasBroker, Bypasses: hasBroker}))
 	})
 	calls.Go(func() {
-		a.open.set(api.ListOpenTransactions(ctx, &adminpb.ListOpenTransactionsRequest{Limit: 1, Broker: hasBroker}))
+		a.open.set(api.ListOpenTransactions(ctx, &adminpb.ListOpenTransactionsRequest{Broker: hasBroker}))
 	})
 	if a.node.GetWatchesOnly() {
 		return

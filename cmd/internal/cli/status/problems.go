@@ -49,7 +49,7 @@ func problemsOf(a *answers, now time.Time) []problem {
 	for _, p := range cli.CoordinatorProblems(a.quorum.resp, a.quarantined.resp, a.quarantinedTxns.resp, a.versions.resp) {
 		all = append(all, newProblem(p.Kind, p.Command, "%s", p.Text))
 	}
-	return slices.Concat(all, refusalProblems(a), txnIDProblems(a.txns.resp), longTransactions(a.open.resp, now),
+	return slices.Concat(all, refusalProblems(a), txnIDProblems(a.txns.resp), waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
 		sharedAccidents(a.survey.resp), groupProblems(a.survey.resp))
 }
 
@@ -108,11 +108,23 @@ func txnIDProblems(list *adminpb.ListTransactionsResponse) (all []problem) {
 	return all
 }
 
+// waitingMarkers names one transaction, because the others usually wait for the same reason.
+func waitingMarkers(open *adminpb.ListOpenTransactionsResponse, now time.Time) []problem {
+	for _, t := range open.GetTransactions() {
+		if id, text := t.GetTransactionalId(), cli.WaitingMarkers(t, now); text != "" {
+			return []problem{newProblem("waiting-markers", shell.Command("kcoord txns describe %s", id), "Transaction %s %s", shortName(id), text)}
+		}
+	}
+	return nil
+}
+
+// longTransactions names the oldest transaction of each owner.
 func longTransactions(open *adminpb.ListOpenTransactionsResponse, now time.Time) (all []problem) {
-	for _, t := range slices.Concat(open.GetTransactions(), open.GetBrokerTransactions()) {
+	own, atBroker := open.GetTransactions(), open.GetBrokerTransactions()
+	for _, t := range slices.Concat(own[:min(len(own), 1)], atBroker[:min(len(atBroker), 1)]) {
 		since := cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())
 		age := now.Sub(time.UnixMilli(since))
-		if since <= 0 || age < cli.LongOpen {
+		if since <= 0 || age < cli.LongOpen || cli.WaitingMarkers(t, now) != "" {
 			continue
 		}
 		command := shell.Command("kcoord txns describe %s", t.GetTransactionalId())

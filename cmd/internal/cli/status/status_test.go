@@ -111,6 +111,7 @@ func TestEachFaultShows(t *testing.T) {
 		{"ListTransactions", `transactions {bypass: "open"}`, "directly at the broker"},
 		{"ListTransactions", `broker_transactions {move_problem: "no"}`, "1 transactional id could not move"},
 		{"ListOpenTransactions", `transactions {transactional_id: "a b" started_ms: 1}`, "kcoord txns describe 'a b'"},
+		{"ListOpenTransactions", `transactions {started_ms: 970000} transactions {state: "PrepareCommit" updated_ms: 980000 pending: "t-0"}`, "t-0."},
 		{"ListQuarantined", `groups {}`, "kcoord groups quarantined"},
 		{"ListQuarantinedTransactions", `transactions {}`, "kcoord txns quarantined"},
 		{"ListMemberChecks", `checks {group: "g"}`, `without a member in group "g"`},

@@ -1,0 +1,197 @@
+// Package firstbatch keeps a producer's first batch for a partition from being overtaken.
+//
+// A partition that does not know a producer accepts any sequence number. If it accepted the second batch first, it would
+// refuse the first one forever. Kafka's verification prevents that with two rules:
+//
+//   - In transaction version 2, the first batch must have the sequence number 0.
+//   - In both versions, it must have the lowest sequence number that the partition's leader has seen in the epoch.
+//
+// A Guard usually sees the broker accept the first batch. From then on, the broker checks the order itself. But the first
+// batch may have passed through another node, or before a restart, and its response may be lost. So the Guard asks the
+// partition's leader before it refuses a batch. If it gets no answer, it only delays the batch for a short time.
+package firstbatch
+
+import (
+	"context"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+const (
+	// awaitFor is how long a batch that was not written is expected again. Its retry may have taken another way.
+	awaitFor = time.Minute
+	// delayFor replaces awaitFor if the partition's leader cannot be asked.
+	delayFor = 5 * time.Second
+	// trustFor is how long a written batch of version 1 counts. Its epoch can outlast the partition's memory of the producer.
+	trustFor = 5 * time.Second
+	// generationSize limits the memory to about 12 MiB.
+	generationSize = 50_000
+	askTimeout     = 2 * time.Second
+)
+
+// Write has the transactional batches of one Produce.
+type Write struct {
+	TransactionalID string
+	Producer        txn.Producer
+	IsVersion2      bool
+	Sequences       map[entity.TopicPartition]int32 // of each batch's first record
+}
+
+// Codes has an error code for some partitions.
+type Codes = map[entity.TopicPartition]int16
+
+// Ask is cluster.FindProducer for one cluster.
+type Ask func(ctx context.Context, producerID int64, partitions []entity.TopicPartition) Codes
+
+// Guard serves all connections of a node. It is safe for concurrent use.
+type Guard struct {
+	ask  Ask
+	seed maphash.Seed
+
+	mu            sync.Mutex
+	recent, older map[uint64]first // by hash, because clients choose the lengths of names
+}
+
+// first is the lowest batch that a producer has sent to a partition in its latest epoch.
+type first struct {
+	at        time.Time
+	sequence  int32
+	epoch     txn.Epoch
+	isWritten bool // the partition knows the producer
+}
+
+// New returns a Guard that has seen no batch.
+func New(ask Ask) *Guard {
+	return &Guard{ask: ask, seed: maphash.MakeSeed(), recent: map[uint64]first{}}
+}
+
+// Check returns the codes of the batches that must not be forwarded now. The function awaitEarlier returns when the earlier
+// requests of the connection were answered.
+func (g *Guard) Check(ctx context.Context, w Write, awaitEarlier func()) Codes {
+	if len(g.doubtful(w)) == 0 {
+		return nil
+	}
+	awaitEarlier() // costs little, because a broker handles a connection's requests one at a time
+	doubtful := g.doubtful(w)
+	if len(doubtful) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers := g.ask(ctx, int64(w.Producer.ID), doubtful)
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	codes := Codes{}
+	for _, p := range doubtful {
+		f, isSeen := g.find(w, p)
+		switch answer, isAnswered := answers[p]; {
+		case isSeen && f.isWritten: // through another connection
+		case !isAnswered:
+			if isSeen && f.sequence < w.Sequences[p] && time.Since(f.at) < delayFor {
+				codes[p] = kerr.CoordinatorNotAvailable.Code
+			}
+		case answer == 0:
+			g.put(w, p, true)
+		case answer == kerr.UnknownProducerID.Code:
+			codes[p] = kerr.OutOfOrderSequenceNumber.Code
+		default:
+			codes[p] = answer
+		}
+	}
+	return codes
+}
+
+// doubtful returns the partitions whose batch may overtake the first one.
+func (g *Guard) doubtful(w Write) (partitions []entity.TopicPartition) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for p, sequence := range w.Sequences {
+		f, isSeen := g.find(w, p)
+		if isSeen && f.isWritten {
+			continue
+		}
+		if (w.IsVersion2 && sequence != 0) || (isSeen && sequence > f.sequence) {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
+
+// Saw notes the batches of a Produce, whether or not they are forwarded. It reports whether Answered needs the response.
+func (g *Guard) Saw(w Write) (needsResponse bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for p, sequence := range w.Sequences {
+		f, isSeen := g.find(w, p)
+		if isSeen && f.isWritten {
+			continue
+		}
+		needsResponse = true
+		if !isSeen || sequence <= f.sequence {
+			g.put(w, p, false)
+		}
+	}
+	return needsResponse
+}
+
+// Answered notes the broker's error code for a partition.
+func (g *Guard) Answered(w Write, p entity.TopicPartition, code int16) {
+	if _, isTransactional := w.Sequences[p]; !isTransactional {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch code {
+	case 0:
+		g.put(w, p, true)
+	case kerr.UnknownTopicOrPartition.Code, kerr.NotLeaderForPartition.Code: // the leader has not seen the batch
+		if _, isSeen := g.find(w, p); isSeen && !w.IsVersion2 {
+			delete(g.recent, g.keyOf(w, p))
+			delete(g.older, g.keyOf(w, p))
+		}
+	}
+}
+
+// keyOf includes the transactional id, because the client has proved its right only on that.
+func (g *Guard) keyOf(w Write, p entity.TopicPartition) uint64 {
+	type key struct {
+		id        string
+		producer  txn.ProducerID
+		partition entity.TopicPartition
+	}
+	return maphash.Comparable(g.seed, key{w.TransactionalID, w.Producer.ID, p})
+}
+
+// find returns the latest entry, and whether it applies to the write. REQUIRES mu.
+func (g *Guard) find(w Write, p entity.TopicPartition) (_ first, isSeen bool) {
+	key := g.keyOf(w, p)
+	f, exists := g.recent[key]
+	if !exists {
+		f, exists = g.older[key]
+	}
+	switch {
+	case !exists || f.epoch != w.Producer.Epoch:
+		return f, false
+	case f.isWritten:
+		return f, w.IsVersion2 || time.Since(f.at) < trustFor
+	}
+	return f, time.Since(f.at) < awaitFor
+}
+
+// put ignores the late batch of an earlier epoch. REQUIRES mu.
+func (g *Guard) put(w Write, p entity.TopicPartition, isWritten bool) {
+	if f, _ := g.find(w, p); f.epoch > w.Producer.Epoch && time.Since(f.at) < awaitFor {
+		return
+	}
+	if len(g.recent) >= generationSize {
+		g.recent, g.older = map[uint64]first{}, g.recent
+	}
+	g.recent[g.keyOf(w, p)] = first{time.Now(), w.Sequences[p], w.Producer.Epoch, isWritten}
+}

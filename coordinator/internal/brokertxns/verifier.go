@@ -1,0 +1,179 @@
+// Package brokertxns verifies the writes of transaction version 1 whose id the broker owns. With
+// transaction.partition.verification.enable=false, a late write would open a transaction that nobody ends.
+//
+// The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds, and
+// when it ends its transaction. It asks the broker's coordinator only about other writes, with the request that a broker
+// would send. Only that coordinator's answer refuses a write: Kafka, too, continues an open transaction without it.
+package brokertxns
+
+import (
+	"context"
+	"hash/maphash"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+const (
+	// maxSize limits the sum of all ids and their targets. Beyond it, the Verifier starts again, as after an election.
+	maxSize    = 200_000
+	askTimeout = 2 * time.Second
+)
+
+// Options are the parts of the node that a Verifier uses.
+type Options struct {
+	Coordinator       func(context.Context, entity.Name, kmsg.Request) (kmsg.Response, error)
+	OffsetsPartitions func() (int, error) // of the broker's __consumer_offsets
+}
+
+// Verifier is safe for concurrent use. It keeps hashes, because clients choose the lengths of names.
+type Verifier struct {
+	o    Options
+	seed maphash.Seed
+
+	mu   sync.Mutex
+	byID map[uint64]*transaction
+	size int
+}
+
+// transaction is the latest transaction of an id.
+type transaction struct {
+	targets map[uint64]bool // nil: the producer has asked for its end
+}
+
+// target is a partition or a group to which a producer writes.
+type target struct {
+	producer     txn.Producer
+	topic, group string
+	partition    int32
+}
+
+// New returns a Verifier that knows no transaction.
+func New(o Options) *Verifier {
+	return &Verifier{o: o, seed: maphash.MakeSeed(), byID: map[uint64]*transaction{}}
+}
+
+// Check takes each request that is about to reach the broker, and calls reply with its error code. It does not block.
+func (v *Verifier) Check(ctx context.Context, r txn.Pass, reply func(code int16)) {
+	id, targets := maphash.String(v.seed, r.TransactionalID), v.targetsOf(r)
+	t, isInDoubt := v.follow(id, r.Action, targets)
+	if !isInDoubt {
+		reply(0)
+		return
+	}
+	go func() {
+		code := v.ask(ctx, r)
+		v.mu.Lock()
+		if code == 0 && v.byID[id] == t && t.targets != nil {
+			v.add(t, targets)
+		}
+		v.mu.Unlock()
+		reply(code)
+	}()
+}
+
+func (v *Verifier) targetsOf(r txn.Pass) (all []uint64) {
+	if r.Group != "" {
+		all = append(all, maphash.Comparable(v.seed, target{producer: r.Producer, group: r.Group}))
+	}
+	if r.Topics != nil {
+		for topic, partition := range r.Topics.All() {
+			all = append(all, maphash.Comparable(v.seed, target{producer: r.Producer, topic: topic, partition: partition}))
+		}
+	}
+	return all
+}
+
+// follow notes a request. A write is in doubt if its transaction may lack one of its targets.
+func (v *Verifier) follow(id uint64, action txn.Action, targets []uint64) (t *transaction, isInDoubt bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.size > maxSize {
+		v.byID, v.size = map[uint64]*transaction{}, 0
+	}
+	t = v.byID[id]
+	switch action {
+	case txn.ActInit, txn.ActCommit, txn.ActAbort:
+		t = v.replace(id, nil)
+	case txn.ActAddPartitions, txn.ActAddOffsets:
+		if t == nil || t.targets == nil {
+			t = v.replace(id, map[uint64]bool{})
+		}
+		v.add(t, targets)
+	case txn.ActWrite, txn.ActCommitOffsets:
+		if t == nil {
+			t = v.replace(id, map[uint64]bool{})
+		}
+		isInDoubt = slices.ContainsFunc(targets, func(one uint64) bool { return !t.targets[one] })
+	default:
+	}
+	return t, isInDoubt
+}
+
+// REQUIRES mu.
+func (v *Verifier) replace(id uint64, targets map[uint64]bool) *transaction {
+	if old := v.byID[id]; old != nil {
+		v.size -= 1 + len(old.targets)
+	}
+	v.size++
+	v.byID[id] = &transaction{targets}
+	return v.byID[id]
+}
+
+// REQUIRES mu.
+func (v *Verifier) add(t *transaction, targets []uint64) {
+	v.size -= len(t.targets)
+	for _, one := range targets {
+		t.targets[one] = true
+	}
+	v.size += len(t.targets)
+}
+
+// ask returns the coordinator's refusal, or 0. A broker before Kafka 3.6 gets a request without an id, which changes nothing.
+func (v *Verifier) ask(ctx context.Context, r txn.Pass) int16 {
+	question := kmsg.AddPartitionsToTxnRequestTransaction{
+		TransactionalID: r.TransactionalID, ProducerID: int64(r.Producer.ID), ProducerEpoch: int16(r.Producer.Epoch), VerifyOnly: true,
+	}
+	for _, t := range v.topicsOf(r) {
+		question.Topics = append(question.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: t.Name, Partitions: t.Partitions})
+	}
+	req := kmsg.NewPtrAddPartitionsToTxnRequest()
+	req.Transactions = append(req.Transactions, question)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	resp, err := v.o.Coordinator(ctx, entity.Name{Kind: entity.Txn, ID: r.TransactionalID}, req)
+	if answer, is := resp.(*kmsg.AddPartitionsToTxnResponse); is && err == nil && len(answer.Transactions) == 1 {
+		return refusalIn(answer.Transactions[0])
+	}
+	return 0
+}
+
+func (v *Verifier) topicsOf(r txn.Pass) txn.Topics {
+	if r.Topics != nil {
+		return *r.Topics
+	}
+	count, err := v.o.OffsetsPartitions()
+	if err != nil {
+		return nil
+	}
+	return txn.Topics{{Name: txn.OffsetsTopic, Partitions: []int32{entity.Partition(r.Group, count)}}}
+}
+
+func refusalIn(answer kmsg.AddPartitionsToTxnResponseTransaction) int16 {
+	for _, t := range answer.Topics {
+		for _, p := range t.Partitions {
+			switch p.ErrorCode {
+			case kerr.TransactionAbortable.Code, kerr.InvalidTxnState.Code, kerr.ProducerFenced.Code, kerr.InvalidProducerIDMapping.Code,
+				kerr.ConcurrentTransactions.Code:
+				return p.ErrorCode
+			}
+		}
+	}
+	return 0
+}

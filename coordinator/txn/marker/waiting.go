@@ -1,0 +1,31 @@
+package marker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// Obstacle names a partition that lacks the marker of a transactional id, and the reason. It returns "" if there is none.
+func (s *Sender) Obstacle(id string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j := s.jobs[id]
+	if j == nil {
+		return ""
+	}
+	i := slices.IndexFunc(j.targets, func(p target) bool { return (p.state == pending || p.state == sent) && !j.mustWait(&p) })
+	if i < 0 {
+		return ""
+	}
+	p := j.targets[i]
+	silence := "no broker has responded"
+	if p.topic == txn.OffsetsTopic {
+		silence = "kcoord has not stored it yet"
+	} else if leader, isKnown := s.routes[p.topic].Leaders[p.index]; isKnown && leader >= 0 {
+		silence = fmt.Sprintf("broker %d has not responded", leader)
+	}
+	return fmt.Sprintf("%s-%d lacks its marker, because %s", txn.NameAtBroker(p.topic), p.index, cmp.Or(p.failure, silence))
+}
