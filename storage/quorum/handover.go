@@ -49,6 +49,8 @@ func (r *Replica) Retire(ctx context.Context) error {
 
 // transfer holds back proposals until a successor has the whole log. If none gets that far, the term continues.
 func (r *Replica) transfer(ctx context.Context, l *leadership, node int32, reason string) error {
+	resume := r.drain(ctx, node)
+	defer resume()
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
 	if err := r.await(ctx, func() bool { return !l.isHandingOver }); err != nil {

@@ -49,6 +49,9 @@ type Options struct {
 	// storage.ErrDeposed when the term ends, even if Lead has not returned yet. Then stop is called. The calls of Lead
 	// and stop never overlap. If Lead returns an error, this node gives up the leadership.
 	Lead func(term storage.Term, backend *raftlog.Term) (stop func(), err error)
+	// Drain is called before an orderly handover, while the backend of Lead still works. It must return soon after the context
+	// ends. The function resume is called after the attempt, and must not block. Drain is optional.
+	Drain func(context.Context) (resume func())
 	// Finalized returns the finalized metadata version, or 0 if it is unknown. AddVoter refuses nodes that do not
 	// support it. The function is optional.
 	Finalized func() int16

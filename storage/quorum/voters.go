@@ -76,6 +76,10 @@ func (r *Replica) RemoveVoter(ctx context.Context, node int32, directory [16]byt
 	defer r.unlock()
 	m := Member{Node: node, Directory: directory}
 	id := raftID(m, false)
+	if id == r.id {
+		resume := r.drain(ctx, anyNode)
+		defer resume()
+	}
 	l, err := r.admitChange(ctx, checkVoter("Remove", m))
 	switch {
 	case err != nil:

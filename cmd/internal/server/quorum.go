@@ -94,6 +94,7 @@ func (q *quorumNode) join() error {
 	o.ServeService = func(service byte, c net.Conn) error { return q.port.Deliver(controller.Service(service), c) }
 	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
 	o.Log, o.Space, o.Lead, o.Fatal, o.Logger = q.store, s.space, q.lead, q.fail, s.log
+	o.Drain = q.drain
 	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
 	o.Levels = quorum.Levels{
 		Of:     func(m quorum.Member) int { return int(infoOf(m).Level) },

@@ -127,6 +127,12 @@ func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err e
 	}, nil
 }
 
+// drain prepares a handover. A new leader first opens its coordinator, which has the result of the previous drain.
+func (q *quorumNode) drain(ctx context.Context) (resume func()) {
+	q.roles.await(ctx, func(r *role) bool { return r.node != nil })
+	return q.s.nodes.drainWrites(ctx)
+}
+
 // serveFollowers serves the sessions of followers until the listener is closed.
 func (q *quorumNode) serveFollowers(l net.Listener) {
 	for {

@@ -1,0 +1,26 @@
+package quorum
+
+import (
+	"context"
+	"time"
+)
+
+// drain calls Options.Drain if a handover to a node is possible. It unlocks r.mu meanwhile, and leaves at least half of the
+// context's time for the handover.
+func (r *Replica) drain(ctx context.Context, node int32) (resume func()) {
+	if r.o.Drain == nil || r.leading == nil {
+		return func() {}
+	}
+	if _, isPossible := r.successor(r.leading, node); !isPossible {
+		return func() {}
+	}
+	limit := r.o.RequestTimeout
+	if deadline, has := ctx.Deadline(); has {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r.unlock()
+	defer r.mu.Lock()
+	return r.o.Drain(ctx)
+}
