@@ -17,10 +17,12 @@ func TestFirstBatchIsNotOvertaken(t *testing.T) {
 			t.Fatal("the batch for an unknown topic is accepted")
 		}
 		id := s.topic("t")
-		s.fakeBroker(t)
 		c = s.client()
 		var codes []int16
 		for _, sequence := range []int32{5, 0, 5} {
+			if sequence == 0 { // until now, the broker must describe its producers
+				s.fakeBroker(t)
+			}
 			got := do[*kmsg.ProduceResponse](c, version, produce(&x, numbered(records(p, true), sequence), to("t", id, 0)))
 			codes = append(codes, got.Topics[0].Partitions[0].ErrorCode)
 		}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 	"sync/atomic"
@@ -9,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 func asKafka(o *Options, _ *coordinator.Options) { o.Embedded = false }
@@ -213,6 +216,9 @@ func TestRetriedProduceStaysInOrder(t *testing.T) {
 	s := newNodeServer(t, asKafka)
 	node := &slowTransactions{Transactions: s.srv.o.Transactions}
 	s.srv.produce.Transactions = node
+	s.srv.produce.Order = firstbatch.New(func(_ context.Context, _ int64, asked []entity.TopicPartition) firstbatch.Codes {
+		return firstbatch.Codes{asked[0]: kerr.UnknownProducerID.Code}
+	})
 	id, c, x := s.topic("t"), s.client(), "x"
 	p := begin(c, x)
 	b := s.fakeBroker(t)

@@ -17,7 +17,7 @@ func (c *Client) FindProducer(ctx context.Context, id int64, partitions []entity
 	for _, t := range entity.ByTopic(partitions) {
 		topic, numbers := t.Topic, t.Partitions
 		v, err := c.newestView(ctx, topic, numbers[0], lenient)
-		if err != nil || v.err() != nil {
+		if isNew := v.topic.ErrorCode == kerr.UnknownTopicOrPartition.Code; err != nil || (v.err() != nil && !isNew) {
 			continue
 		}
 		byLeader := map[int32][]int32{}
