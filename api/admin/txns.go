@@ -263,6 +263,9 @@ func (t *transactions) groups(ctx context.Context, x txn.Explanation) ([]string,
 	return all, nil
 }
 
+// usualMarkerTime is how long a missing marker needs no explanation.
+const usualMarkerTime = 5 * time.Second
+
 // waitsFor describes what a transaction waits for.
 func waitsFor(x txn.Explanation) string {
 	switch x.Status {
@@ -273,7 +276,7 @@ func waitsFor(x txn.Explanation) string {
 		return fmt.Sprintf("its producer until %s, and is aborted then", x.Deadline.UTC().Format(time.RFC3339))
 	case "PrepareCommit", "PrepareAbort":
 		text := "the markers of " + table.Count(int64(x.Topics.Len()), "partition")
-		if x.Obstacle != "" {
+		if x.Obstacle != "" && time.Since(x.Updated) > usualMarkerTime {
 			text += ": " + validText(x.Obstacle)
 		}
 		return text

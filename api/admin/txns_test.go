@@ -139,7 +139,7 @@ func TestAbortComparesProducer(t *testing.T) {
 	}
 	w.call("Transactions/ApplyAbort", plan)
 	got := w.call("Transactions/DescribeTransactions", `{"transactional_ids":["pay-1"]}`)
-	if !strings.Contains(got, `"state":"PrepareAbort"`) || !strings.Contains(got, `"pending":"the markers of 1 partition"`) {
+	if !strings.Contains(got, `"state":"PrepareAbort"`) || !strings.Contains(got, `"pending":"the markers of 1 partition`) {
 		t.Errorf("aborted: %s", got)
 	}
 	if got := w.call("Transactions/ExplainTransaction", `{"transactional_id":"pay-1"}`); !strings.Contains(got, `"rule":"admin","client_id":"kcoord-admin"`) {

@@ -56,7 +56,7 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if release != nil {
 		defer release()
 	}
-	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, AwaitEarlier: c.flushed, Rights: c.authorizer(), Owners: c}
+	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Earlier: c, Rights: c.authorizer(), Owners: c}
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
@@ -99,6 +99,9 @@ func (s *Server) newOrderGuard() *firstbatch.Guard {
 		return brokers.FindProducer(ctx, producerID, partitions)
 	})
 }
+
+// AwaitResponses is for proxy.Client.
+func (c *conn) AwaitResponses() { c.flushed() }
 
 // IsTxnAtBroker is for proxy.Client.
 func (c *conn) IsTxnAtBroker(id string) bool {

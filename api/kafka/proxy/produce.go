@@ -71,8 +71,8 @@ type Client struct {
 	Rights  access.Authorizer // nil: authorization is off
 	// Owners reports whether the broker owns a transactional id. It may be slow. If it is nil, kcoord owns all.
 	Owners interface{ IsTxnAtBroker(id string) bool }
-	// AwaitEarlier returns when the responses to all earlier requests were relayed. Only ProduceChecker.Order needs it.
-	AwaitEarlier func()
+	// Earlier waits until the responses to all earlier requests were relayed. Only ProduceChecker.Order needs it.
+	Earlier interface{ AwaitResponses() }
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.
