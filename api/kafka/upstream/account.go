@@ -71,7 +71,7 @@ func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
 // broker behind a sidecar, or any broker in gateway mode.
 func (b *Broker) DialClient(ctx context.Context, node int32, tls Handshake) (net.Conn, error) {
 	if node < 0 {
-		if err := b.awaitCluster(ctx); err != nil {
+		if err := b.awaitClusterID(ctx); err != nil {
 			return nil, err
 		}
 		return b.dial(ctx, tls)
@@ -89,7 +89,7 @@ func (b *Broker) DialClient(ctx context.Context, node int32, tls Handshake) (net
 
 // DialClientAt is like DialClient, but connects to one of the listeners of the broker behind a sidecar.
 func (b *Broker) DialClientAt(ctx context.Context, addr string, tls Handshake) (net.Conn, error) {
-	if err := b.awaitCluster(ctx); err != nil {
+	if err := b.awaitClusterID(ctx); err != nil {
 		return nil, err
 	}
 	return b.dialTo(ctx, addr, tls)

@@ -58,6 +58,27 @@ func (b *Broker) checkCluster(resp *kmsg.MetadataResponse) error {
 	return err
 }
 
+// checkStartingBroker checks and stores the cluster of a sidecar's broker that lists no brokers yet. With ZooKeeper, it learns
+// them from the controller, whose requests may have to pass through this sidecar.
+func (b *Broker) checkStartingBroker(resp *kmsg.MetadataResponse) error {
+	if _, known := b.Cluster(); known || b.gateway() || resp.ClusterID == nil || *resp.ClusterID == "" {
+		return nil
+	}
+	if err := b.checkCluster(resp); err != nil {
+		return err
+	}
+	b.cluster.Store(&Cluster{ID: *resp.ClusterID, NodeID: -1})
+	return nil
+}
+
+// awaitClusterID is like awaitCluster, but accepts a sidecar's broker that has only named its cluster.
+func (b *Broker) awaitClusterID(ctx context.Context) error {
+	if _, known := b.Cluster(); known && !b.gateway() {
+		return nil
+	}
+	return b.awaitCluster(ctx)
+}
+
 // setCluster stores the cluster and its brokers from a response.
 func (b *Broker) setCluster(ctx context.Context, resp *kmsg.MetadataResponse) {
 	c := &Cluster{NodeID: -1}

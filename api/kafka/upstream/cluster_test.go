@@ -140,3 +140,31 @@ func TestOnConnect(t *testing.T) {
 		}
 	})
 }
+
+// With ZooKeeper, a broker lists no brokers until the controller has reached it through its sidecar.
+func TestControllerReachesStartingBroker(t *testing.T) {
+	for cluster, want := range map[string]bool{"own": true, "stray": false, "": false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBroker()
+			b.cluster = cluster
+			b.odd = func(_ *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
+				resp.Brokers = nil
+				return true
+			}
+			up := b.open(t, Options{Log: zerolog.Nop(), CheckCluster: func(id string) error {
+				if id != "own" {
+					return ErrOtherCluster
+				}
+				return nil
+			}})
+			synctest.Wait()
+			nc, err := up.DialClient(t.Context(), -1, nil)
+			if err == nil {
+				nc.Close()
+			}
+			if (err == nil) != want || up.Down() == nil {
+				t.Errorf("cluster %q: the dial returns %v, and the broker is down with %v", cluster, err, up.Down())
+			}
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -24,7 +25,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	switch {
 	case err != nil:
 	case len(resp.Brokers) == 0:
-		err = errNoBrokers
+		err = cmp.Or(b.checkStartingBroker(resp), errNoBrokers)
 	default:
 		if err = b.checkCluster(resp); err == nil {
 			err = b.confirmReplaced(ctx, l, resp)
