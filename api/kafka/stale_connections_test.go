@@ -68,7 +68,8 @@ func TestGuardInMixedQuorum(t *testing.T) {
 		older.Close()
 	}
 	var r relay.Request
-	if r.SetUnguarded(); r.KafkaJSSigns < 3 {
+	r.SetUnguarded()
+	if r.KafkaJSSigns < 3 {
 		t.Error("a leader of 0.5.0 would close the connections of kafkajs")
 	}
 }

@@ -45,7 +45,8 @@ func TestRecognition(t *testing.T) {
 		if c.IsGuarded() != tc.isGuarded || c.MayBeLibrdkafka() != tc.isWoken || c.ShouldReset() != tc.getsAReset {
 			t.Errorf("%s: guarded: %t, woken: %t, reset: %t", name, c.IsGuarded(), c.MayBeLibrdkafka(), c.ShouldReset())
 		}
-		if c.NoteResponse(kmsg.FindCoordinator); c.ShouldReset() {
+		c.NoteResponse(kmsg.FindCoordinator)
+		if c.ShouldReset() {
 			t.Errorf("%s gets a reset after a response", name)
 		}
 	}
