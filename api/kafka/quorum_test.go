@@ -109,7 +109,7 @@ func TestProduceEndsInItsTerm(t *testing.T) {
 // TestFollowingGatewayListsNothing acts like a tool that adds up the lists of all brokers, with or without ApiVersions.
 func TestFollowingGatewayListsNothing(t *testing.T) {
 	q := &fakeQuorum{}
-	q.role.Store(&Role{Leader: relayingLeader{to: newTestServer(t, replyOK), wasAsked: new(atomic.Bool)}})
+	q.role.Store(&Role{Leader: relayingLeader{to: newTestServer(t, replyOK, leading), wasAsked: new(atomic.Bool)}})
 	gateway := newClusterWith(t, q, nil, 1)
 	for _, c := range []*client{gateway.client(-1), greetedAs(gateway.client(-1), "sarama"), gateway.client(1)} {
 		if r := do[*kmsg.ListGroupsResponse](c, 0, &kmsg.ListGroupsRequest{}); r.ErrorCode != 0 || len(r.Groups) != 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/storage/recordbatch"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 // TransactionVersion selects a producer's protocol.
@@ -126,7 +127,7 @@ func (p *Producer) SendOffsetOnce(a Address, m Member, topic string, offset int6
 	if m.ID == "" {
 		version = 2
 	}
-	resp, err := Ask[*kmsg.TxnOffsetCommitResponse](a, &kmsg.TxnOffsetCommitRequest{
+	resp, err := askAsLibrary[*kmsg.TxnOffsetCommitResponse](a, &kmsg.TxnOffsetCommitRequest{
 		Version: version, TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch,
 		Group: m.Group, MemberID: m.ID, Generation: m.Generation,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{
@@ -137,6 +138,21 @@ func (p *Producer) SendOffsetOnce(a Address, m Member, topic string, offset int6
 		return err
 	}
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// askAsLibrary is like Ask, under the name of a library that gets the guard against late requests.
+func askAsLibrary[T kmsg.Response](a Address, req kmsg.Request) (T, error) {
+	resp := req.ResponseKind().(T)
+	conn, err := rawclient.Dial(string(a))
+	if err != nil {
+		return resp, err
+	}
+	defer conn.Close()
+	greeting := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "1"}
+	if _, err := rawclient.Do(conn, greeting, greeting.ResponseKind()); err != nil {
+		return resp, err
+	}
+	return rawclient.Do(conn, req, resp)
 }
 
 // Commit returns when kcoord has acknowledged the commit. The markers follow later.
