@@ -55,12 +55,14 @@ func (c *conn) peekChangedTopics(k *slot) (names []string, isKnown bool) {
 	return changedTopics(resp, c.srv.o.Upstream.Topics()), true
 }
 
-// changedTopics returns the topics that a response shows as changed. It adds those topics of the view whose outcome is
-// unknown, as after a timeout.
+// changedTopics returns the topics that a response shows as changed, or whose outcome is unknown, as after a timeout.
+// A missing topic counts if the view still has it, because the client may have lost the response to its first deletion.
 func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
 	add := func(name string, code int16) {
 		isRefused := slices.Contains(topicRefusals, kerr.TypedErrorForCode(code))
-		if code == 0 || (!isRefused && view.Asked(name) != nil) {
+		isMissing := code == kerr.UnknownTopicOrPartition.Code || code == kerr.UnknownTopicID.Code
+		isKnownAsMissing := isMissing && view.Asked(name) == nil
+		if !isRefused && !isKnownAsMissing {
 			names = append(names, name)
 		}
 	}

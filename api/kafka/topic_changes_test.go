@@ -84,3 +84,11 @@ func TestFailedDeletions(t *testing.T) {
 		}
 	}
 }
+
+// The leader's view may have a topic that a follower's view lacks.
+func TestTimedOutDeletionOfTopicOutsideTheView(t *testing.T) {
+	resp := &kmsg.DeleteTopicsResponse{Topics: []kmsg.DeleteTopicsResponseTopic{{Topic: new("t"), ErrorCode: kerr.RequestTimedOut.Code}}}
+	if got := fmt.Sprint(changedTopics(resp, newTestServer(t, replyOK).srv.o.Upstream.Topics())); got != "[t]" {
+		t.Errorf("got %s, want [t]", got)
+	}
+}
