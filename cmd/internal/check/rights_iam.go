@@ -13,7 +13,6 @@ var iamActions = []struct {
 	{"Describe", onCluster, []string{"DescribeCluster"}},
 	{"DescribeConfigs", onCluster, []string{"DescribeClusterDynamicConfiguration"}},
 	{"IdempotentWrite", onCluster, []string{"WriteDataIdempotently"}},
-	{"ClusterAction", onCluster, []string{"AlterCluster", "DescribeCluster"}}, // since Kafka 3.8, Alter allows markers too
 	{"Describe", "--topic", []string{"DescribeTopic"}},
 	{"DescribeConfigs", "--topic", []string{"DescribeTopicDynamicConfiguration"}},
 	{"Read", "--topic", []string{"ReadData", "DescribeTopic"}},
@@ -24,18 +23,19 @@ var iamActions = []struct {
 	{"Write", "--transactional-id", []string{"AlterTransactionalId", "DescribeTransactionalId"}},
 }
 
+const noIAMAction = "kcoord knows no IAM action for this right."
+
 // iamAdvice says how an account of Amazon MSK gets a right. MSK ignores ACLs for it. The arguments are those of addGrant.
 func iamAdvice(operation, resource string) string {
+	if operation == "ClusterAction" { // see KIP-1037
+		return noIAMAction + " Kafka 3.8 and later also accept Alter, so kafka-cluster:AlterCluster with kafka-cluster:DescribeCluster may work. " +
+			"That is not tested with MSK."
+	}
 	words := strings.Fields(strings.ReplaceAll(resource, "=", " "))
 	for _, a := range iamActions {
-		if a.operation != operation || !slices.Contains(words, a.flag) {
-			continue
+		if a.operation == operation && slices.Contains(words, a.flag) {
+			return "Allow kafka-cluster:" + strings.Join(a.actions, " and kafka-cluster:") + " in the account's IAM policy."
 		}
-		advice := "Allow kafka-cluster:" + strings.Join(a.actions, " and kafka-cluster:") + " in the account's IAM policy."
-		if operation == "ClusterAction" {
-			advice += " This needs Kafka 3.8 or later."
-		}
-		return advice
 	}
-	return "kcoord knows no IAM action for this right."
+	return noIAMAction
 }

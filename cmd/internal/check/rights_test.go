@@ -23,7 +23,7 @@ func TestGrantWithIAMNamesTheAction(t *testing.T) {
 		{"Describe", "--group '*'", "kafka-cluster:DescribeGroup in"},
 		{"Read", "--group '*'", "kafka-cluster:AlterGroup and kafka-cluster:DescribeGroup"},
 		{"Read", "--resource-pattern-type prefixed --topic=a", "kafka-cluster:ReadData"},
-		{upstream.WriteMarkers.Operation, onCluster, "kafka-cluster:AlterCluster"},
+		{upstream.WriteMarkers.Operation, onCluster, "may work. That is not tested"},
 		{upstream.GetProducerIDs.Operation, onCluster, "kafka-cluster:WriteDataIdempotently"},
 		{"DescribeConfigs", "--group '*'", "no IAM action"},
 	} {
