@@ -3,7 +3,7 @@
 // It gets a connection's requests, the changes of the cluster and the time as arguments, and returns decisions. It has no socket,
 // clock or goroutine. No workaround weakens a guard: each one does what a broker may do too, such as closing an idle connection.
 //
-// To see whether a library still needs a workaround, build kcoord without it, and run the row's test with KCOORD_BIN:
+// To see whether a library still needs a workaround, build kcoord without it, and run test/survival with KCOORD_BIN:
 //
 //	go build -ldflags '-X github.com/kcoord/kcoord/api/kafka/internal/workarounds.Off=NAME' ./cmd/kcoord
 //
@@ -40,7 +40,7 @@ var Table = []Row{
 		Library: "librdkafka 2.16",
 		Fault:   "A producer hangs after AddOffsetsToTxn if its group's coordinator has left Metadata (librdkafka's issue 5511).",
 		Action:  "Close the silent producer's connection, once for each change of the cluster.",
-		Test:    "test/survival TestLibrdkafka",
+		Test:    "api/kafka TestWorkarounds",
 	},
 	{
 		Name:    WakeUnused,
