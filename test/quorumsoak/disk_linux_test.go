@@ -4,6 +4,7 @@ package quorumsoak
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -32,7 +33,7 @@ func (h *hosts) diskFaults() map[string]fault {
 }
 
 // mountPoint is in the test's private tmpfs, like the image of the file system.
-func mountPoint(n *rig.Node) string { return "/run/" + hostName(n) }
+func mountPoint(n *rig.Node) string { return fmt.Sprint("/run/node", n.ID) }
 
 func image(n *rig.Node) string { return mountPoint(n) + ".ext4" }
 

@@ -9,84 +9,46 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-var (
-	replace    = flag.Bool("replace", true, "TestAllFaults also replaces every node")
-	isIsolated = flag.Bool("isolated", false, "TestAllFaults sets this when it restarts itself in new namespaces")
-)
+var replace = flag.Bool("replace", true, "TestAllFaults also replaces every node")
 
 func TestAllFaults(t *testing.T) {
-	h := &hosts{disks: map[*rig.Node]*os.File{}}
+	h := &hosts{hostOf: map[*rig.Node]rig.Host{}, disks: map[*rig.Node]*os.File{}}
 	faults := maps.Clone(processFaults)
 	maps.Copy(faults, h.diskFaults())
 	maps.Copy(faults, h.networkFaults())
 	names := chooseFaults(t, faults)
-	if !*isIsolated {
-		runInNamespaces(t)
-		return
-	}
-	enterNamespaces(t)
-	brokers := rig.NewBrokers(t, 1, nil)
-	broker := brokers[0]
-	broker.Client.Address = router + ":9092"
-	broker.Client.Advertised = broker.Client.Address
-	broker.Start()
-	h.soak = newSoak(t, *seed, brokers, 2*voterCount, withSharedAddress)
-	h.createNetwork()
-	h.createCertificate()
-	h.createDisks()
-	h.start()
-	if *replace {
-		h.replaceNodes()
-	}
-	h.injectFaults(faults, names, cmp.Or(*duration, 10*time.Minute))
-	h.finish()
+	rig.Isolate(t, func(network *rig.Network) {
+		h.network = network
+		brokers := rig.NewBrokers(t, 1, nil)
+		broker := brokers[0]
+		broker.Client.Address = rig.Router + ":9092"
+		broker.Client.Advertised = broker.Client.Address
+		broker.Start()
+		h.soak = newSoak(t, *seed, brokers, 2*voterCount, withSharedAddress)
+		h.createHosts()
+		rig.SecureQuorum(t, h.nodes)
+		h.createDisks()
+		h.start()
+		if *replace {
+			h.replaceNodes()
+		}
+		h.injectFaults(faults, names, cmp.Or(*duration, 10*time.Minute))
+		h.finish()
+	})
 }
 
 // hosts is a soak in which each node has a network namespace and a file system of its own.
 type hosts struct {
 	*soak
-	disks map[*rig.Node]*os.File // the root of each file system
-}
-
-// runInNamespaces runs the test again in a child process, with its own network, mounts and process ids.
-func runInNamespaces(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("this test needs root, because it creates namespaces and loop devices")
-	}
-	rig.Jars(t, rig.KafkaVersion) // the child cannot download anything
-	self, err := os.Executable()
-	rig.Check(t, err)
-	args := []string{
-		"--net", "--mount", "--pid", "--fork", "--kill-child=TERM", "--mount-proc",
-		self, "-isolated", "-test.v", "-test.run=^" + t.Name() + "$",
-	}
-	flag.Visit(func(f *flag.Flag) {
-		if !strings.HasPrefix(f.Name, "test.") {
-			args = append(args, "-"+f.Name+"="+f.Value.String())
-		}
-	})
-	child := exec.Command("unshare", args...)
-	child.Env = append(os.Environ(), "KCOORD_BIN="+rig.Executable(t))
-	child.Stdout, child.Stderr = t.Output(), t.Output()
-	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	rig.Check(t, child.Run())
-}
-
-// enterNamespaces prepares the child's namespaces. It refuses to change those of the machine.
-func enterNamespaces(t *testing.T) {
-	if os.Getpid() != 1 || run(t, "ip", "route") != "" {
-		t.Fatal("these namespaces are in use: run the test without -isolated")
-	}
-	run(t, "mount", "-t", "tmpfs", "tmpfs", "/run")
-	ip(t, "link set lo up")
-	ip(t, "address add %s/32 dev lo", router)
+	network *rig.Network
+	hostOf  map[*rig.Node]rig.Host
+	disks   map[*rig.Node]*os.File // the root of each file system
 }
 
 // run runs a program that must succeed, and returns its output.

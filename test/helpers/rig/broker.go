@@ -28,6 +28,7 @@ type Broker struct {
 	JVM         []string // options
 	ClusterID   string   // optional
 	FormatFlags []string // for kafka-storage format, such as --add-scram
+	Wrapper     []string // a command such as nsenter that executes the broker in its own process
 
 	t         T
 	cluster   Brokers

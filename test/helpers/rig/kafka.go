@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -128,7 +129,8 @@ func (b *Broker) Launch() {
 		b.format(file)
 	}
 	// The test's context ends before its cleanups, which may need the broker.
-	b.Process = Background(b.t, b.String(), java(context.Background(), b.JVM, b.ClassPath, "kafka.Kafka", file))
+	args := slices.Concat(b.Wrapper, java(context.Background(), b.JVM, b.ClassPath, "kafka.Kafka", file).Args)
+	b.Process = Background(b.t, b.String(), exec.Command(args[0], args[1:]...))
 }
 
 // Stop shuts the broker down cleanly.
