@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -24,12 +25,19 @@ var appNames = []string{
 	"java.classic", "java.consumer", "java.copy", "librdkafka.classic", "librdkafka.consumer", "librdkafka.copy",
 	"franz-go.classic", "franz-go.consumer", "franz-go.copy", "sarama.classic", "sarama.copy",
 	"aiokafka.classic", "aiokafka.copy", "kafkajs.classic", "kafkajs.copy",
+	"kafka-go.copy", "kafka-python.classic", "kafka-python.copy", "renamed-librdkafka.classic", "renamed-librdkafka.copy",
+}
+
+func selectApps(pattern string) []string {
+	selected := regexp.MustCompile(pattern)
+	return slices.DeleteFunc(slices.Clone(appNames), func(name string) bool { return !selected.MatchString(name) })
 }
 
 // failsWithKafka ends for good if its coordinator changes during an EndTxn, also with Kafka alone. That is a matter of chance,
 // so the table checks only its output: see TestOpenTransactionsOfKafkaJS. With Kafka alone, it can also repeat records.
 const failsWithKafka = "kafkajs.copy"
 
+// libraryCommand installs a library if it is missing, and returns the command of its applications.
 func libraryCommand(t *testing.T, library string) *exec.Cmd {
 	python := func(pkg string) *exec.Cmd {
 		interpreter, err := rig.Python(pkg)
@@ -41,6 +49,10 @@ func libraryCommand(t *testing.T, library string) *exec.Cmd {
 		return rig.Java(context.Background(), rig.Jars(t, rig.KafkaVersion), "testdata/App.java")
 	case "librdkafka":
 		return python(rig.ConfluentKafka)
+	case "renamed-librdkafka":
+		return libraryCommand(t, "librdkafka")
+	case "kafka-python":
+		return python("kafka-python==3.0.13")
 	case "aiokafka":
 		return python("aiokafka==0.14.0")
 	case "kafkajs":
@@ -104,19 +116,18 @@ func (a *app) parse(now time.Time) {
 		a.parsed += len(line)
 		var p int
 		var offset int64
-		_, err := fmt.Sscanf(line, "read %d %d", &p, &offset)
 		switch {
-		case err == nil:
+		case scan(line, "read %d %d", &p, &offset):
 			if offset > a.next[p] {
 				a.t.Errorf("%s has skipped from %d to %d in partition %d", a.name, a.next[p], offset, p)
 			}
 			a.next[p], a.uncommitted[p] = max(a.next[p], offset+1), offset+1
 		case line == "committed\n":
-			for p, offset := range a.uncommitted {
-				a.pause = max(a.pause, now.Sub(a.committedAt[p]))
-				a.committed[p], a.committedAt[p] = offset, now
+			for p := range a.uncommitted {
+				a.commit(p, now)
 			}
-			clear(a.uncommitted)
+		case scan(line, "committed %d", &p):
+			a.commit(p, now)
 		default:
 			if a.isCopy() && strings.HasPrefix(line, "error:") { // the records may be aborted
 				clear(a.uncommitted)
@@ -124,6 +135,17 @@ func (a *app) parse(now time.Time) {
 			a.notes = append(a.notes, fmt.Sprintf("%s %.300s", now.Format(clock), strings.TrimSpace(line)))
 		}
 	}
+}
+
+func scan(line, format string, values ...any) bool {
+	_, err := fmt.Sscanf(line, format, values...)
+	return err == nil
+}
+
+func (a *app) commit(partition int, now time.Time) {
+	a.pause = max(a.pause, now.Sub(a.committedAt[partition]))
+	a.committed[partition], a.committedAt[partition] = a.uncommitted[partition], now
+	delete(a.uncommitted, partition)
 }
 
 const clock = "15:04:05.0"

@@ -1,8 +1,8 @@
-// Package survival runs applications of all client libraries through routine operations, with Kafka alone as the control.
-// It needs Java 17, Maven, Python with venv, and Node with npm.
+// Package survival runs applications of eight client libraries through routine operations, with Kafka alone as the control.
+// It needs Java 17, Maven, Python with venv, and Node with npm. The table also needs root on Linux, ip, unshare and nsenter.
 //
 //	go test -tags kafka ./test/survival                          librdkafka, while gateways change their leader
-//	go test -tags kafka,full -v -timeout 90m ./test/survival     also the whole table; it needs an idle machine
+//	go test -tags kafka,full -v -timeout 90m ./test/survival     also the whole table and an upgrade; the table needs an idle machine
 //
 // Flags select a part of the table. RAPID_SEED chooses the order of the operations, and the broker that they hit:
 //
@@ -14,9 +14,17 @@
 // timeouts and retries. They handle errors as its documentation says, and no better: none creates a new client or limits
 // the time of a call. Such workarounds would hide the faults that this package looks for.
 //
+// librdkafka also runs under a software name that kcoord cannot know. kafka-go has only an exactly-once loop, whose
+// producers share their connections.
+//
 // An application's arguments are its kind (classic, consumer or copy), the bootstrap servers, a name, and a user or "". The name
 // is its group, its transactional id and its output topic. It prints "read PARTITION OFFSET" for each record of the topic
-// "input", and "committed" after each commit.
+// "input", and "committed" after each commit. A commit for only one partition prints "committed PARTITION".
+//
+// # Network
+//
+// In the table, each broker has a network namespace, which it shares with at most one node. The operations cut-off and vanish
+// drop the packets of open connections. The namespaces have no route to the outside, and end with the test.
 //
 // # Results
 //

@@ -3,13 +3,13 @@
 package survival
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,30 +20,40 @@ var layouts = map[string]layout{
 	"gateways": gateways, "shared-address": sharedAddress, "sidecars": sidecars, "coordinator-brokers": coordinatorBrokers, "sasl": securedGateways,
 }
 
+func (start layout) on(network *rig.Network) layout {
+	return func(s *workload) {
+		s.network = network
+		start(s)
+	}
+}
+
 func kafkaAlone(s *workload) {
 	settings := brokerSettings()
 	settings["transaction.partition.verification.enable"] = "true"
-	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, settings), nil)
+	s.prepare(rig.NewSite(rig.NewBrokers(s.t, 3, settings), nil))
+	s.Brokers.Start()
 }
 
 // passingGateways leave the applications' groups and transactional ids to the brokers.
 func passingGateways(s *workload) {
-	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, brokerSettings()), nil)
 	const apps = ".*[.](classic|consumer|copy)"
-	s.form(rig.NewQuorum(s.Broker(), rig.Settings{"broker.groups": apps, "broker.transactional.ids": apps, "offsets.topic.num.partitions": "1"}))
+	settings := rig.Settings{"broker.groups": apps, "broker.transactional.ids": apps, "offsets.topic.num.partitions": "1"}
+	s.prepareGateways(rig.NewBrokers(s.t, 3, brokerSettings()), settings)
+	s.Brokers.Start()
+	s.Kcoord.Form()
 }
 
 func sidecars(s *workload) {
-	s.Site = rig.NewSite(rig.NewBrokers(s.t, 3, brokerSettings()), nil)
-	quorum := rig.NewSidecars(s.Brokers, kcoordSettings())
+	brokers := rig.NewBrokers(s.t, 3, brokerSettings())
+	s.prepare(rig.NewSite(brokers, rig.NewSidecars(brokers, kcoordSettings())))
 	s.Brokers.Start()
-	s.form(quorum)
+	s.Kcoord.Form()
 	s.hasSidecars = true
 }
 
 // coordinatorBrokers sets no cordon, because Kafka would then refuse a new order of the replicas.
 func coordinatorBrokers(s *workload) {
-	s.Site = rig.NewSplit(s.t, 1, 3, brokerSettings(), kcoordSettings())
+	s.prepare(rig.NewSplit(s.t, 1, 3, brokerSettings(), kcoordSettings()))
 	s.Brokers.Start()
 	s.PlaceTopics()
 	s.StartKcoord()
@@ -56,32 +66,27 @@ func securedGateways(s *workload) {
 	for _, b := range secured.Brokers {
 		b.Client = b.Listeners()["CLIENT"]
 	}
+	s.prepareGateways(secured.Brokers, kcoordSettings())
 	secured.Start()
 	secured.GrantDefaults(s.t)
 	secured.Grant(s.t, "kcoord", rig.OnGroup("*", kmsg.ACLOperationAll), rig.OnTransaction("*", kmsg.ACLOperationAll),
 		rig.OnCluster(kmsg.ACLOperationDescribeConfigs))
-	s.Site = rig.NewSite(secured.Brokers, nil)
-	certificate, err := tls.LoadX509KeyPair(rig.SecuredFile("kcoord.pem"), rig.SecuredFile("kcoord.pem"))
-	rig.Check(s.t, err)
-	quorum := rig.NewQuorum(s.Broker(), kcoordSettings())
-	for _, n := range quorum.Nodes {
+	for _, n := range s.Kcoord.Nodes {
 		delete(n.Settings, "listen")
 		maps.Copy(n.Settings, rig.Settings{
 			"listeners": "SASL_PLAINTEXT://" + string(n.Address), "upstream.security.protocol": "SASL_PLAINTEXT",
 			"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
-			"quorum.ssl.keystore.location": rig.SecuredFile("kcoord.pem"), "quorum.ssl.truststore.location": rig.SecuredFile("ca.crt"),
 		})
-		n.QuorumTLS = &tls.Config{Certificates: []tls.Certificate{certificate}, InsecureSkipVerify: true}
 	}
-	s.form(quorum)
+	s.Kcoord.Form()
 	s.user = "alice"
 }
 
 func sharedAddress(s *workload) {
-	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, brokerSettings()), nil)
-	quorum := rig.NewQuorum(s.Broker(), kcoordSettings())
+	s.prepareGateways(rig.NewBrokers(s.t, 3, brokerSettings()), kcoordSettings())
+	s.Brokers.Start()
 	ports := map[string][]string{} // by broker
-	for _, n := range quorum.Nodes {
+	for _, n := range s.Kcoord.Nodes {
 		for entry := range strings.SplitSeq(n.Settings["gateway.listen"], ",") {
 			broker, address, _ := strings.Cut(entry, "=")
 			ports[broker] = append(ports[broker], address)
@@ -91,16 +96,16 @@ func sharedAddress(s *workload) {
 	for broker, addresses := range ports {
 		shared = append(shared, fmt.Sprint(broker, "=", s.balance(addresses)))
 	}
-	for _, n := range quorum.Nodes {
+	for _, n := range s.Kcoord.Nodes {
 		n.Settings["gateway.advertise"] = strings.Join(shared, ",")
 	}
-	s.form(quorum)
-	s.Proxies = []string{s.balance(quorum.Seeds())}
+	s.Kcoord.Form()
+	s.Proxies = []string{s.balance(s.Kcoord.Seeds())}
 }
 
-// balance starts a TCP load balancer without health checks, and returns its address.
+// balance starts a TCP load balancer without health checks on the router, and returns its address.
 func (s *workload) balance(targets []string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", rig.Router+":0")
 	rig.Check(s.t, err)
 	s.t.Cleanup(func() { l.Close() })
 	go func() {
@@ -115,11 +120,11 @@ func (s *workload) balance(targets []string) string {
 	return l.Addr().String()
 }
 
-// forward connects a client to any target that accepts. Otherwise it resets the connection.
+// forward connects a client to any target that accepts within a second. Otherwise it resets the connection.
 func forward(client *net.TCPConn, targets []string) {
 	defer client.Close()
 	for _, i := range rand.Perm(len(targets)) {
-		target, err := net.Dial("tcp", targets[i])
+		target, err := net.DialTimeout("tcp", targets[i], time.Second)
 		if err != nil {
 			continue
 		}

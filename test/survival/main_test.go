@@ -24,11 +24,13 @@ type arguments struct {
 	name, user string
 }
 
+// appsInGo has the applications by library. The tag "full" adds kafka-go.
+var appsInGo = map[string]func(context.Context, arguments) error{"franz-go": runFranz, "sarama": runSarama}
+
 // TestMain makes the test binary an application if the first argument names a library for Go.
 func TestMain(m *testing.M) {
-	inGo := map[string]func(context.Context, arguments) error{"franz-go": runFranz, "sarama": runSarama}
-	if a := os.Args; len(a) == 6 && inGo[a[1]] != nil {
-		err := inGo[a[1]](context.Background(), arguments{a[2], strings.Split(a[3], ","), a[4], a[5]})
+	if a := os.Args; len(a) == 6 && appsInGo[a[1]] != nil {
+		err := appsInGo[a[1]](context.Background(), arguments{a[2], strings.Split(a[3], ","), a[4], a[5]})
 		fmt.Println("fatal:", err)
 		os.Exit(1)
 	}

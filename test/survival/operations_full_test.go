@@ -3,11 +3,8 @@
 package survival
 
 import (
-	"fmt"
-	"maps"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -22,7 +19,8 @@ var operations = []operation{
 	restartKcoord,
 	{"restart-brokers", (*workload).restartBrokers, "restart-brokers"},
 	{"election", (*workload).electOthers, "election"},
-	{"cut-off", (*workload).cutOff, "kill"},
+	{"cut-off", (*workload).cutOff, "cut-off"},
+	{"vanish", (*workload).vanish, "vanish"},
 	{"replace", (*workload).replaceVoter, "restart-brokers"},
 	{"give-back-and-take", (*workload).giveBackAndTake, "election"},
 }
@@ -81,31 +79,6 @@ func (s *workload) electOthers() {
 	s.prefer(0)
 	s.awaitApps(outageLimit)
 	s.prefer(s.victim)
-}
-
-// cutOffLimit is how long clients may wait for a node that is cut off from its quorum.
-const cutOffLimit = 45 * time.Second
-
-// cutOff restarts a node with settings for TLS that trust no other node. Clients still reach it.
-func (s *workload) cutOff() {
-	n := s.victimNode()
-	before := maps.Clone(n.Settings)
-	n.Settings["quorum.ssl.keystore.location"] = rig.SecuredFile("server.pem")
-	n.Settings["quorum.ssl.truststore.location"] = rig.SecuredFile("issuer.crt")
-	n.Stop()
-	n.Start()
-	if s.hasSidecars {
-		rig.Await(s.t, "the sidecar to make room", func() bool { return strings.Contains(fmt.Sprint(n.Probe("/livez")), "cut off") })
-		s.logf("  stop %s", s.victimBroker())
-		s.victimBroker().Stop()
-	}
-	s.awaitApps(cutOffLimit)
-	s.awaitApps(cutOffLimit)
-	if n.Runs() {
-		n.Stop()
-	}
-	n.Settings = before
-	s.repair()
 }
 
 // replaceVoter gives the leader an empty folder.

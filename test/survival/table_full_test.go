@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	appPattern       = flag.String("apps", "", "regular expression that selects the applications of TestTable")
+	appPattern       = flag.String("apps", "", "regular expression that selects the applications of TestTable and TestUpgrade")
 	operationPattern = flag.String("operations", "", "regular expression that selects the operations of TestTable")
 )
 
@@ -39,6 +39,14 @@ const (
 type table map[string]map[string]result
 
 func TestTable(t *testing.T) {
+	for _, name := range selectApps(*appPattern) {
+		library, _, _ := strings.Cut(name, ".")
+		libraryCommand(t, library) // nothing can be installed in the namespaces
+	}
+	rig.Isolate(t, func(network *rig.Network) { compareLayouts(t, network) })
+}
+
+func compareLayouts(t *testing.T, network *rig.Network) {
 	seed := testseed.Of(t)
 	pattern, err := regexp.Compile(*operationPattern)
 	rig.Check(t, err)
@@ -46,17 +54,19 @@ func TestTable(t *testing.T) {
 	matching := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool {
 		return !slices.ContainsFunc(selected, func(s operation) bool { return s.like == op.name })
 	})
-	if len(selected) == 0 || !slices.ContainsFunc(appNames, regexp.MustCompile(*appPattern).MatchString) {
+	if len(selected) == 0 || len(selectApps(*appPattern)) == 0 {
 		t.Fatal("-operations or -apps selects nothing")
 	}
 	var alone table
-	t.Run("kafka", func(t *testing.T) { alone = measure(t, kafkaAlone, seed, matching, (*workload).runAndLog) })
+	t.Run("kafka", func(t *testing.T) {
+		alone = measure(t, layout(kafkaAlone).on(network), seed, matching, (*workload).runAndLog)
+	})
 	for _, name := range slices.Sorted(maps.Keys(layouts)) {
 		t.Run(name, func(t *testing.T) {
 			if alone == nil {
 				t.Fatalf("there is no control to compare with: use -run 'Table/(kafka|%s)'", name)
 			}
-			measure(t, layouts[name], seed, selected, control(alone).runAndCompare)
+			measure(t, layouts[name].on(network), seed, selected, control(alone).runAndCompare)
 		})
 	}
 }
@@ -64,6 +74,7 @@ func TestTable(t *testing.T) {
 func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(*workload, operation) map[string]result) table {
 	s, results := startWorkload(t, start, seed, *appPattern), table{}
 	defer func() { t.Logf("the longest pauses:\n%s", results) }()
+	s.checkSharedConnections()
 	for _, i := range s.random.Perm(len(ops)) {
 		results[ops[i].name] = run(s, ops[i])
 	}
@@ -96,11 +107,12 @@ func (c control) runAndCompare(s *workload, op operation) (first map[string]resu
 		for _, name := range slices.Sorted(maps.Keys(latest)) {
 			got, alone := latest[name], c[op.like][name]
 			comparison := fmt.Sprintf("%s, %s: %s, but %s with Kafka alone", op.name, name, got, alone)
+			hasLimit := alone.fate == survived || op.name == "cut-off" // cutOffLimit needs no control
 			switch {
 			case name == failsWithKafka:
 			case got.fate != survived:
 				s.t.Error(comparison)
-			case alone.fate != survived || got.pause <= c.limit(op, name):
+			case !hasLimit || got.pause <= c.limit(op, name):
 				hasKeptLimit[name] = true
 			case !hasKeptLimit[name]:
 				slow = append(slow, comparison)

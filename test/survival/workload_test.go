@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,8 +24,12 @@ type workload struct {
 	t      *testing.T
 	random *rand.Rand
 
+	network    *rig.Network // nil on loopback
+	executable string       // of the nodes' first start; empty for the current build
+
 	// A layout sets these fields.
 	*rig.Site
+	hosts       map[*rig.Broker]rig.Host
 	hasSidecars bool
 	user        string
 
@@ -47,21 +50,40 @@ func brokerSettings() rig.Settings {
 	}
 }
 
-// kcoordSettings exempts the libraries that cannot name their member in a transaction, as docs/clients.md advises.
+// kcoordSettings exempts the applications that name no member in a transaction, as docs/clients.md advises.
 func kcoordSettings() rig.Settings {
 	return rig.Settings{
-		"transaction.offset.commit.legacy.groups": "aiokafka.copy=allow,kafkajs.copy=allow", "offsets.topic.num.partitions": "1",
+		"transaction.offset.commit.legacy.groups": "aiokafka.copy=allow,kafkajs.copy=allow,kafka-go.copy=allow",
+		"offsets.topic.num.partitions":            "1",
 	}
 }
 
 func gateways(s *workload) {
-	s.Site = rig.NewSite(rig.StartBrokers(s.t, 3, brokerSettings()), nil)
-	s.form(rig.NewQuorum(s.Broker(), kcoordSettings()))
+	s.prepareGateways(rig.NewBrokers(s.t, 3, brokerSettings()), kcoordSettings())
+	s.Brokers.Start()
+	s.Kcoord.Form()
 }
 
-func (s *workload) form(quorum *rig.Cluster) {
-	s.Kcoord = quorum
-	quorum.Form()
+func (s *workload) prepareGateways(brokers rig.Brokers, settings rig.Settings) {
+	s.prepare(rig.NewSite(brokers, rig.NewQuorum(brokers[0], settings)))
+}
+
+// prepare takes a site that has not started, and gives it its final addresses.
+func (s *workload) prepare(site *rig.Site) {
+	s.Site = site
+	for _, n := range s.nodes() {
+		n.Executable = s.executable
+	}
+	if s.network != nil {
+		s.moveToHosts()
+	}
+}
+
+func (s *workload) nodes() []*rig.Node {
+	if s.Kcoord == nil {
+		return nil
+	}
+	return s.Kcoord.Nodes
 }
 
 // startWorkload starts the applications whose names match a pattern.
@@ -71,10 +93,8 @@ func startWorkload(t *testing.T, start layout, seed uint64, pattern string) *wor
 	start(s)
 	s.direct = s.Broker().Direct.Franz(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	s.CreateTopic(t, inputTopic, partitions)
-	for _, name := range appNames {
-		if regexp.MustCompile(pattern).MatchString(name) {
-			s.apps = append(s.apps, &app{t: t, name: name})
-		}
+	for _, name := range selectApps(pattern) {
+		s.apps = append(s.apps, &app{t: t, name: name})
 	}
 	for _, a := range s.apps {
 		if a.isCopy() {
@@ -131,11 +151,16 @@ func (s *workload) logf(format string, args ...any) {
 	s.t.Log(time.Now().Format(clock), fmt.Sprintf(format, args...))
 }
 
-// awaitApps waits for a limited time until the running applications have committed new records. It returns their offset.
-func (s *workload) awaitApps(limit time.Duration) (offset int64) {
+// awaitApps is the wait between the steps of an operation. It leaves out the application whose pauses do not count.
+func (s *workload) awaitApps(limit time.Duration) {
+	s.awaitCommits(slices.DeleteFunc(slices.Clone(s.apps), func(a *app) bool { return a.name == failsWithKafka }), limit)
+}
+
+// awaitCommits waits for a limited time until the applications have exited or committed new records. It returns their offset.
+func (s *workload) awaitCommits(apps []*app, limit time.Duration) (offset int64) {
 	offset = s.fed.Load() + 3
 	isBehind := func(a *app) bool { return a.process.Runs() && !a.hasReached(offset) }
-	for end := time.Now().Add(limit); slices.ContainsFunc(s.apps, isBehind) && time.Now().Before(end); {
+	for end := time.Now().Add(limit); slices.ContainsFunc(apps, isBehind) && time.Now().Before(end); {
 		time.Sleep(100 * time.Millisecond)
 	}
 	return offset
@@ -143,6 +168,7 @@ func (s *workload) awaitApps(limit time.Duration) (offset int64) {
 
 // revive starts the applications that do not run, and waits until all have reached an offset.
 func (s *workload) revive(offset int64) {
+	began, slowest := time.Now(), ""
 	rig.Retry(s.t, "all applications to work", func() (err error) {
 		for _, a := range s.apps {
 			if !a.process.Runs() {
@@ -150,11 +176,15 @@ func (s *workload) revive(offset int64) {
 				a.start(s.Bootstrap(), s.user)
 			}
 			if !a.hasReached(offset) {
+				slowest = a.name
 				err = fmt.Errorf("%s has not reached offset %d", a.name, offset)
 			}
 		}
 		return err
 	})
+	if waited := time.Since(began); waited > 10*time.Second {
+		s.logf("  waited %.0f s for %s", waited.Seconds(), slowest)
+	}
 }
 
 // hangLimit is how long an application may need to continue after an operation has ended.
@@ -172,13 +202,13 @@ func (s *workload) run(op operation) map[string]result {
 // observe returns how each application fares from the start of an action until it has continued afterwards.
 func (s *workload) observe(action func()) map[string]result {
 	s.revive(s.fed.Load() + 1)
-	s.revive(s.fed.Load() + 3) // the first call may have waited for a restart, and left a backlog
+	s.revive(s.fed.Load() + 1) // the first call may have waited for a restart, and left a backlog
 	for _, a := range s.apps {
 		a.takeResult(0)
 	}
 	time.Sleep(time.Duration(s.random.IntN(1000)) * time.Millisecond)
 	action()
-	offset := s.awaitApps(hangLimit)
+	offset := s.awaitCommits(s.apps, hangLimit)
 	results := map[string]result{}
 	for _, a := range s.apps {
 		results[a.name] = a.takeResult(offset)

@@ -6,7 +6,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListen
 from aiokafka.errors import CommitFailedError
 
 kind, bootstrap, name, user = sys.argv[1:]
-common = {"bootstrap_servers": bootstrap, "client_id": name}
+common = {"bootstrap_servers": bootstrap, "client_id": f"aiokafka-{kind}"}  # kcoord guards ids that begin like the default one
 if user:
     common |= {"security_protocol": "SASL_PLAINTEXT", "sasl_plain_username": user, "sasl_plain_password": user}
 in_transaction = asyncio.Lock()

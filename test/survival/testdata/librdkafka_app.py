@@ -5,6 +5,8 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 kind, bootstrap, name, user = sys.argv[1:]
 common = {"bootstrap.servers": bootstrap, "client.id": name}
+if name.startswith("renamed"):
+    common |= {"client.software.name": "billing", "client.software.version": "1.0"}
 if user:
     common |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": user, "sasl.password": user}
 consumer = Consumer(common | {

@@ -1,0 +1,59 @@
+//go:build kafka && full
+
+package survival
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/testseed"
+)
+
+const oldRelease = "69387ceb" // 0.5.0
+
+// failWithOldRelease can hang when a node of 0.5.0 stops, because that release helps librdkafka only under its own name.
+// No later release can prevent that. Their output must still be exact, and they must survive once all nodes are upgraded.
+var failWithOldRelease = []string{"renamed-librdkafka.classic", "renamed-librdkafka.copy"}
+
+// TestUpgrade follows docs/upgrade.md: one node at a time, and the leader last. It asserts no times, so it needs no control.
+func TestUpgrade(t *testing.T) {
+	release, seed := rig.BuildRelease(t, oldRelease), testseed.Of(t)
+	for _, name := range []string{"gateways", "sidecars", "coordinator-brokers"} {
+		t.Run(name, func(t *testing.T) {
+			s := startWorkload(t, layouts[name].withRelease(release), seed, *appPattern)
+			leader := s.victimNode()
+			for _, n := range append(s.Kcoord.Others(leader), leader) {
+				s.checkSurvival("the upgrade of "+n.String(), s.observe(func() { s.upgrade(n) }), failWithOldRelease...)
+			}
+			s.lead(s.victim)
+			s.checkSurvival("a restart of the upgraded leader", s.observe(func() { s.upgrade(leader) }))
+			s.checkOutputs()
+		})
+	}
+}
+
+func (start layout) withRelease(executable string) layout {
+	return func(s *workload) {
+		s.executable = executable
+		start(s)
+	}
+}
+
+// upgrade restarts a node with the current build.
+func (s *workload) upgrade(n *rig.Node) {
+	s.logf("stop %s; %s leads", n, s.Kcoord.Leader())
+	n.Stop()
+	n.Executable = ""
+	s.repair()
+}
+
+// checkSurvival logs the results of a step, and fails the test for each application that has ended without an excuse.
+func (s *workload) checkSurvival(step string, results map[string]result, excused ...string) {
+	s.t.Logf("the longest pauses:\n%s", table{step: results})
+	for name, r := range results {
+		if r.fate != survived && name != failsWithKafka && !slices.Contains(excused, name) {
+			s.t.Errorf("%s: %s has %s:\n%s", step, name, r, r.log)
+		}
+	}
+}
