@@ -68,7 +68,7 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 // leavesListToLeader reports whether a follower answers the current ListGroups or ListTransactions without kcoord's names.
 // The follower omits them if the client's Metadata lists the leader as another broker, because clients ask every broker.
 func (c *conn) leavesListToLeader() bool {
-	leader, ok := c.srv.o.Quorum.Leader()
+	leader, ok := c.leader()
 	if c.port.listener.Gateway != nil {
 		return ok
 	}

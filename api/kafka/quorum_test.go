@@ -121,6 +121,22 @@ func TestFollowingGatewayListsNothing(t *testing.T) {
 	}
 }
 
+// hiddenLeader has a leader that lacks the clients' listener, so Metadata omits it.
+type hiddenLeader struct{ fakeQuorum }
+
+func (*hiddenLeader) Leader() (Peer, bool) {
+	return Peer{Node: 2, Broker: -1, Listeners: map[string]proxy.Address{"OTHER": {Host: "leader", Port: 9}}}, true
+}
+
+func TestFollowerListsForHiddenLeader(t *testing.T) {
+	q := &hiddenLeader{}
+	q.role.Store(&Role{Leader: relayingLeader{to: newTestServer(t, replyOK, leading), wasAsked: new(atomic.Bool)}})
+	c := newClusterWith(t, q, nil, 1).client(1)
+	if r := do[*kmsg.ListTransactionsResponse](c, 0, &kmsg.ListTransactionsRequest{}); len(r.TransactionStates) == 0 {
+		t.Errorf("ListTransactions: %+v", r)
+	}
+}
+
 func TestSidecarFollows(t *testing.T) {
 	s, q := newQuorumServer(t)
 	leader, c := q.follow(), s.client()
