@@ -2,7 +2,7 @@
 const readline = require('node:readline')
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
 
-const kafka = new Kafka({ brokers: process.argv[2].split(','), clientId: 'open', logLevel: logLevel.NOTHING })
+const kafka = new Kafka({ brokers: process.argv[2].split(','), clientId: 'open', connectionTimeout: 30000, logLevel: logLevel.NOTHING })
 
 // begin returns a function that commits. Half of the producers add offsets first.
 async function begin(producer, index) {
