@@ -214,9 +214,10 @@ func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defec
 }
 
 // remeasureDisks writes an empty entry while a handover depends on the times of earlier writes. An idle quorum would
-// never update them.
+// never update them, and neither would one whose requests all wait for a stalled leader.
 func (r *Replica) remeasureDisks(l *leadership) {
-	if !r.appends.isIdle() || l.isHandingOver || !r.members.isVoter(r.id) {
+	isWriting := !r.appends.isIdle() && !r.isStalled()
+	if isWriting || l.isHandingOver || !r.members.isVoter(r.id) {
 		return
 	}
 	own := r.ownFitness(l)
@@ -225,7 +226,8 @@ func (r *Replica) remeasureDisks(l *leadership) {
 		wasStalled := recovered.isStalled
 		recovered.isStalled = false
 		d := own.defectBeside(recovered)
-		dependsOnDisks := d == slowDisk || (d != nil && wasStalled)
+		mayBeFitter := d != nil || own.isStalled
+		dependsOnDisks := d == slowDisk || (mayBeFitter && wasStalled)
 		if dependsOnDisks && f.match == r.log.last && r.canTakeOver(l, id) {
 			_ = r.raft.Propose(nil)
 			return

@@ -118,6 +118,23 @@ func TestEarlierStallPreventsNoHandover(t *testing.T) {
 	})
 }
 
+func TestLeaderHandsOverIfOnlyItsStallContinues(t *testing.T) {
+	const sharedStall = 10 * time.Second
+	withFitness(t, func(c *cluster, l, a, b *node) {
+		l.syncDelay.Store(int64(time.Hour))
+		a.syncDelay.Store(int64(sharedStall))
+		b.syncDelay.Store(int64(sharedStall))
+		go l.registers.Load().swap(0, "a")
+		time.Sleep(sharedStall / 2)
+		a.syncDelay.Store(0)
+		b.syncDelay.Store(0)
+		time.Sleep(sharedStall)
+		if c.leader() == l {
+			t.Error("the stalled node still leads")
+		}
+	})
+}
+
 func TestNodesThatAreSlowAsLeadersDoNotTakeTurns(t *testing.T) {
 	withFitness(t, func(c *cluster, first, _, _ *node) {
 		before := first.Status().LeaderChanges
