@@ -249,9 +249,13 @@ func (q *quorumNode) updateStandbys() (silent []int32) {
 // reachOf returns the reach of each voter. A leader cannot end transactions at a broker that it misses, and many clients
 // cannot find a sidecar whose broker is missing in Metadata. While this node's broker stops, staying has those that do not.
 func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
-	byNode := map[int32]quorum.Reach{}
+	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters
 		i := infoOf(m)
+		// A sidecar reaches its broker even if nobody reaches that sidecar. This must not make it the coordinator.
+		if i.Missed != nil && slices.Contains(own.Missed, i.Broker) && !slices.Contains(i.Missed, i.Broker) {
+			i.Missed = append(i.Missed, i.Broker)
+		}
 		byNode[m.Node] = quorum.Reach{HasBroker: i.HasBroker, Missed: i.Missed, IsStopping: staying != nil && !slices.Contains(staying, i.Broker)}
 	}
 	return byNode

@@ -32,3 +32,13 @@ func TestReachOfVoters(t *testing.T) {
 		t.Errorf("got %#v, want %#v", got, want)
 	}
 }
+
+func TestUnreachableSidecarHasNoAdvantage(t *testing.T) {
+	sidecar := func(id int32, missed ...int32) quorum.Member {
+		return quorum.Member{Node: id, Info: info{Broker: id, HasBroker: true, Missed: append([]int32{}, missed...)}.encode()}
+	}
+	got := reachOf(quorum.Status{Self: sidecar(1, 2), Voters: []quorum.Member{sidecar(2), sidecar(3)}}, nil)
+	if !reflect.DeepEqual(got[2], got[1]) || len(got[3].Missed) != 0 {
+		t.Errorf("only node 3 is fitter than node 1, but got %+v", got)
+	}
+}
