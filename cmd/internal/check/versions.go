@@ -61,6 +61,6 @@ func (c *checker) protocolVersion(settings map[string]string) {
 		return
 	}
 	if major < 2 || (major == 2 && minor < 8) {
-		c.add(Fail, "The broker has %s=%s, so its topics have no ids, and a new topic could get the offsets of a deleted one. Raise this setting to 2.8 or later on all brokers.", key, settings[key])
+		c.add(Warn, "The broker has %s=%s, so its topics have no ids, and a new topic could get the offsets of a deleted one. Raise this setting to 2.8 or later on all brokers.", key, settings[key])
 	}
 }

@@ -20,7 +20,6 @@ func TestClustersThatCannotWork(t *testing.T) {
 	}{
 		"Kafka 2.7":          {versions: kversion.V2_7_0(), failure: "Kafka 2.8 or later"},
 		"Kafka 2.8":          {versions: kversion.V2_8_0(), broker: "inter.broker.protocol.version=2.8-IV1"},
-		"old protocol":       {versions: kversion.V2_8_0(), broker: "inter.broker.protocol.version=2.7-IV2", failure: "topics have no ids"},
 		"no markers":         {versions: withoutMarkers, failure: "does not serve WriteTxnMarkers"},
 		"authorizer and 3.2": {versions: kversion.V3_2_0(), broker: "authorizer.class.name=a", failure: "Kafka 3.3 or later"},
 		"rights and 2.8":     {versions: kversion.V2_8_0(), kcoord: "authorization.enable=true", failure: "Kafka 3.3 or later"},
@@ -40,6 +39,11 @@ func TestClustersThatCannotWork(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOldProtocolOnlyWarns(t *testing.T) {
+	b := startBroker(t, kfake.MaxVersions(kversion.V2_8_0()), kfake.BrokerConfigs(map[string]string{"inter.broker.protocol.version": "2.7-IV2"}))
+	expect(t, run(t, "upstream="+b.ListenAddrs()[0], "listen=127.0.0.1:0"), Warn, "topics have no ids")
 }
 
 func TestOneBrokerIsTooOld(t *testing.T) {
