@@ -15,7 +15,8 @@
 // the time of a call. Such workarounds would hide the faults that this package looks for.
 //
 // librdkafka also runs under a software name that kcoord cannot know. kafka-go has only an exactly-once loop, whose
-// producers share their connections.
+// producers share their connections. The loop of kafka-python patches one fault of its library. Without the patch it hangs
+// once its coordinator refuses a connection, also with Kafka alone.
 //
 // An application's arguments are its kind (classic, consumer or copy), the bootstrap servers, a name, and a user or "". The name
 // is its group, its transactional id and its output topic. It prints "read PARTITION OFFSET" for each record of the topic

@@ -2,7 +2,8 @@
 import sys
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata
-from kafka.errors import CommitFailedError, KafkaError, ProducerFencedError
+from kafka.errors import CommitFailedError, KafkaConnectionError, KafkaError, ProducerFencedError
+from kafka.net.compat import KafkaNetClient
 
 kind, bootstrap, name, user = sys.argv[1:]
 common = {"bootstrap_servers": bootstrap.split(","), "client_id": name}
@@ -32,7 +33,16 @@ def read():
             print("error:", repr(e))
 
 
+def await_ready(client, node, timeout_ms, original=KafkaNetClient.await_ready):
+    """Returns False for a failed connection, as the producer expects. After an exception it drops its request, and hangs forever."""
+    try:
+        return original(client, node, timeout_ms)
+    except KafkaConnectionError:
+        return False
+
+
 def copy():
+    KafkaNetClient.await_ready = await_ready
     producer = KafkaProducer(**common, transactional_id=name)
     producer.init_transactions()
     while True:
