@@ -105,6 +105,19 @@ func TestNoWriteWhileTheProofIsStored(t *testing.T) {
 	})
 }
 
+func TestStalledDiskHardlyDelaysADrain(t *testing.T) {
+	inWorld(t, "a stop", func(w *world) {
+		w.client("p", 1).write(0)
+		w.settle()
+		w.store.Hold()
+		began := time.Now()
+		if w.drain(); time.Since(began) != time.Second {
+			w.fatalf("the drain takes %s", time.Since(began))
+		}
+		w.restart()
+	})
+}
+
 func TestShutdownEndsTheWaitForAMissingMarker(t *testing.T) {
 	inWorld(t, "AddPartitionsToTxn", func(w *world) {
 		p := w.client("p", 1)

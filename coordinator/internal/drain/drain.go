@@ -95,11 +95,11 @@ func (d *Drainer) Check(req txn.Request) error {
 // Drain implements coordinator.Node.DrainWrites.
 func (d *Drainer) Drain(ctx context.Context) (resume func()) {
 	holding, resume := context.WithCancel(d.closing)
-	stored := make(chan struct{})
-	go d.run(ctx, holding, stored)
+	drained, stored := make(chan struct{}), make(chan struct{})
+	go d.run(ctx, holding, drained, stored)
 	select {
 	case <-stored:
-		return resume
+	case <-drained:
 	case <-ctx.Done():
 	}
 	select {
@@ -109,8 +109,8 @@ func (d *Drainer) Drain(ctx context.Context) (resume func()) {
 	return resume
 }
 
-// run is one drain. It closes the channel when the proof is stored, or cannot be.
-func (d *Drainer) run(waiting, holding context.Context, stored chan<- struct{}) {
+// run is one drain. It closes drained when its wait for the writes ends, and stored when the proof is stored, or cannot be.
+func (d *Drainer) run(waiting, holding context.Context, drained, stored chan<- struct{}) {
 	d.draining.Lock()
 	defer d.draining.Unlock()
 	if holding.Err() != nil || room.CheckReserve(d.o.Space) != nil {
@@ -119,6 +119,7 @@ func (d *Drainer) run(waiting, holding context.Context, stored chan<- struct{}) 
 	}
 	d.isHolding.Store(true)
 	unanswered, err := d.awaitWrites(waiting)
+	close(drained)
 	if err == nil {
 		err = d.store(proof{d.o.Epoch(), unanswered}.encode())
 	}
