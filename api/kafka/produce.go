@@ -56,7 +56,9 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if release != nil {
 		defer release()
 	}
-	from := proxy.Client{Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Earlier: c, Rights: c.authorizer(), Owners: c}
+	from := proxy.Client{
+		Client: c.TxnClient(), Context: c.Context(), Closed: c.done, Broker: c.port.node, Earlier: c, Rights: c.authorizer(), Owners: c,
+	}
 	p, err := c.srv.produceChecker().Check(from, h.Version, body)
 	if err != nil {
 		return err
@@ -91,12 +93,12 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 
 // newOrderGuard returns a guard that asks the brokers with kcoord's account, because producers need no right to read.
 func (s *Server) newOrderGuard() *firstbatch.Guard {
-	return firstbatch.New(func(ctx context.Context, producerID int64, partitions []entity.TopicPartition) firstbatch.Codes {
+	return firstbatch.New(func(ctx context.Context, broker int32, producerID int64, partitions []entity.TopicPartition) firstbatch.Codes {
 		brokers, err := s.followerWitnesses()
 		if err != nil {
 			return nil
 		}
-		return brokers.FindProducer(ctx, producerID, partitions)
+		return brokers.FindProducer(ctx, broker, producerID, partitions)
 	})
 }
 

@@ -1,10 +1,15 @@
 package kafka
 
 import (
+	"net"
 	"slices"
+	"strconv"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
 // The first batch comes before its topic exists, and the others on a new connection.
@@ -28,6 +33,31 @@ func TestFirstBatchIsNotOvertaken(t *testing.T) {
 		}
 		if want := []int16{45, 0, 0}; !slices.Equal(codes, want) {
 			t.Errorf("v%d: %d, want %d", version, codes, want)
+		}
+	}
+}
+
+// willingTransactions adds each partition.
+type willingTransactions struct{ threeTransactions }
+
+func (willingTransactions) Txn(_ txn.Request, reply func(txn.Response, error)) {
+	reply(txn.Result{}, nil)
+}
+
+// From a former leader, the refusal could reach the producer after the new leader has acknowledged the first batch.
+func TestOnlyTheLeadersPortRefusesASequence(t *testing.T) {
+	s := newPassServer(t, passOptions{isGateway: true, change: func(o *Options) { o.Transactions = willingTransactions{} }})
+	second := numbered(records(&kmsg.InitProducerIDResponse{ProducerID: 7}, true), 5)
+	for node := range int32(3) {
+		want := kerr.NotLeaderForPartition.Code
+		if node == s.fake.LeaderFor("t", 0) {
+			want = kerr.OutOfOrderSequenceNumber.Code
+		}
+		at, _ := s.gateway.Address(node, "127.0.0.1")
+		c := s.clientAt(net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))
+		got := do[*kmsg.ProduceResponse](c, 12, produce(new("x"), second, to("t", s.topicID, 0)))
+		if code := got.Topics[0].Partitions[0].ErrorCode; code != want {
+			t.Errorf("broker %d: code %d, want %d", node, code, want)
 		}
 	}
 }

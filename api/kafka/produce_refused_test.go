@@ -216,7 +216,7 @@ func TestRetriedProduceStaysInOrder(t *testing.T) {
 	s := newNodeServer(t, asKafka)
 	node := &slowTransactions{Transactions: s.srv.o.Transactions}
 	s.srv.produce.Transactions = node
-	s.srv.produce.Order = firstbatch.New(func(_ context.Context, _ int64, asked []entity.TopicPartition) firstbatch.Codes {
+	s.srv.produce.Order = firstbatch.New(func(_ context.Context, _ int32, _ int64, asked []entity.TopicPartition) firstbatch.Codes {
 		return firstbatch.Codes{asked[0]: kerr.UnknownProducerID.Code}
 	})
 	id, c, x := s.topic("t"), s.client(), "x"

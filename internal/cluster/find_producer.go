@@ -10,35 +10,22 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// FindProducer asks the leaders of partitions once whether they remember a producer. Each code is 0, UNKNOWN_PRODUCER_ID or
+// FindProducer asks a broker once whether its partitions remember a producer. Each code is 0, UNKNOWN_PRODUCER_ID or
 // NOT_LEADER_OR_FOLLOWER. A partition is missing in the result if it cannot be asked.
-func (c *Client) FindProducer(ctx context.Context, id int64, partitions []entity.TopicPartition) map[entity.TopicPartition]int16 {
-	codes := map[entity.TopicPartition]int16{}
+func (c *Client) FindProducer(ctx context.Context, broker int32, id int64, partitions []entity.TopicPartition) map[entity.TopicPartition]int16 {
+	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, t := range entity.ByTopic(partitions) {
-		topic, numbers := t.Topic, t.Partitions
-		v, err := c.newestView(ctx, topic, numbers[0], lenient)
-		if isNew := v.topic.ErrorCode == kerr.UnknownTopicOrPartition.Code; err != nil || (v.err() != nil && !isNew) {
-			continue
-		}
-		byLeader := map[int32][]int32{}
-		for _, n := range numbers {
-			if leader := v.partition(n).Leader; leader >= 0 {
-				byLeader[leader] = append(byLeader[leader], n)
-			} else {
-				codes[entity.TopicPartition{Topic: topic, Number: n}] = kerr.NotLeaderForPartition.Code
-			}
-		}
-		for leader, led := range byLeader {
-			req := kmsg.NewPtrDescribeProducersRequest()
-			req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: led}}
-			resp, err := req.RequestWith(ctx, Broker(c, leader))
-			if err != nil || len(resp.Topics) != 1 {
-				continue
-			}
-			for _, p := range resp.Topics[0].Partitions {
-				if code, isAnswered := producerCode(p, id); isAnswered {
-					codes[entity.TopicPartition{Topic: topic, Number: p.Partition}] = code
-				}
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	resp, err := req.RequestWith(ctx, Broker(c, broker))
+	if err != nil {
+		return nil
+	}
+	codes := map[entity.TopicPartition]int16{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if code, isAnswered := producerCode(p, id); isAnswered {
+				codes[entity.TopicPartition{Topic: t.Topic, Number: p.Partition}] = code
 			}
 		}
 	}

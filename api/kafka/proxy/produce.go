@@ -73,6 +73,8 @@ type Client struct {
 	Owners interface{ IsTxnAtBroker(id string) bool }
 	// Earlier waits until the responses to all earlier requests were relayed. Only ProduceChecker.Order needs it.
 	Earlier interface{ AwaitResponses() }
+	// Broker is the node id of a gateway's port, or -1 for the upstream address. Only ProduceChecker.Order needs it.
+	Broker int32
 }
 
 // Produce is a Produce request of a transaction. The client gets the response in the version of its request.

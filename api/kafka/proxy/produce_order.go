@@ -23,7 +23,7 @@ func (c *ProduceChecker) checkOrder(client Client, version int16, p *Produce, pr
 		return nil
 	}
 	w := writeOf(p.request, version, producer)
-	codes := c.Order.Check(client.Context, w, client.Earlier.AwaitResponses)
+	codes := c.Order.Check(client.Context, client.Broker, w, client.Earlier.AwaitResponses)
 	if c.Order.Saw(w) {
 		p.answered = func(at entity.TopicPartition, code int16) { c.Order.Answered(w, at, code) }
 	}

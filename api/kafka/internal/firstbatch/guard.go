@@ -8,7 +8,10 @@
 //
 // A Guard usually sees the broker accept the first batch. From then on, the broker checks the order itself. But the first
 // batch may have passed through another node, or before a restart, and its response may be lost. So the Guard asks the
-// partition's leader before it refuses a batch. If it gets no answer, it only delays the batch for a short time.
+// broker before it refuses a batch. If it gets no answer, it only delays the batch for a short time.
+//
+// It asks the broker to which the batch was sent, even if another one leads now. The producer repeats its first batch at the
+// new leader. Once that is acknowledged, an OUT_OF_ORDER_SEQUENCE_NUMBER on the old connection would fail the transaction.
 package firstbatch
 
 import (
@@ -26,7 +29,7 @@ import (
 const (
 	// awaitFor is how long a batch that was not written is expected again. Its retry may have taken another way.
 	awaitFor = time.Minute
-	// delayFor replaces awaitFor if the partition's leader cannot be asked.
+	// delayFor replaces awaitFor if the broker cannot be asked.
 	delayFor = 5 * time.Second
 	// trustFor is how long a written batch of version 1 counts. Its epoch can outlast the partition's memory of the producer.
 	trustFor = 5 * time.Second
@@ -47,7 +50,7 @@ type Write struct {
 type Codes = map[entity.TopicPartition]int16
 
 // Ask is cluster.FindProducer for one cluster.
-type Ask func(ctx context.Context, producerID int64, partitions []entity.TopicPartition) Codes
+type Ask func(ctx context.Context, broker int32, producerID int64, partitions []entity.TopicPartition) Codes
 
 // Guard serves all connections of a node. It is safe for concurrent use.
 type Guard struct {
@@ -71,9 +74,9 @@ func New(ask Ask) *Guard {
 	return &Guard{ask: ask, seed: maphash.MakeSeed(), recent: map[uint64]first{}}
 }
 
-// Check returns the codes of the batches that must not be forwarded now. The function awaitEarlier returns when the earlier
-// requests of the connection were answered.
-func (g *Guard) Check(ctx context.Context, w Write, awaitEarlier func()) Codes {
+// Check returns the codes of the batches that must not be forwarded to a broker now. The function awaitEarlier returns when
+// the earlier requests of the connection were answered.
+func (g *Guard) Check(ctx context.Context, broker int32, w Write, awaitEarlier func()) Codes {
 	if len(g.doubtful(w)) == 0 {
 		return nil
 	}
@@ -84,7 +87,7 @@ func (g *Guard) Check(ctx context.Context, w Write, awaitEarlier func()) Codes {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers := g.ask(ctx, int64(w.Producer.ID), doubtful)
+	answers := g.ask(ctx, broker, int64(w.Producer.ID), doubtful)
 
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -58,7 +58,7 @@ func play(t *testing.T, isVersion2 bool, steps []step) {
 	g := New(nil)
 	for i, s := range steps {
 		time.Sleep(s.after)
-		g.ask = func(context.Context, int64, []entity.TopicPartition) Codes {
+		g.ask = func(context.Context, int32, int64, []entity.TopicPartition) Codes {
 			if s.leader == notAsked {
 				t.Errorf("step %d asks the leader", i)
 			}
@@ -68,7 +68,7 @@ func play(t *testing.T, isVersion2 bool, steps []step) {
 			return Codes{p: s.leader}
 		}
 		w := Write{"x", txn.Producer{ID: 1, Epoch: s.epoch}, isVersion2, map[entity.TopicPartition]int32{p: s.sequence}}
-		got := g.Check(t.Context(), w, func() {})[p]
+		got := g.Check(t.Context(), 1, w, func() {})[p]
 		if got != s.want {
 			t.Errorf("step %d: code %d, want %d", i, got, s.want)
 		}
