@@ -62,7 +62,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		switch p, isPassed := passed[key]; {
 		case isPassed && p.Err == nil:
 			found = *p.Resp.(*foundCoordinator)
-			if c.mayUseOldAddress(found) {
+			if c.mayUseOldAddress(found, req.CoordinatorType == groupCoordinator) {
 				found = unavailable(k, key)
 			}
 		case isPassed:

@@ -71,11 +71,11 @@ func (c *conn) noteResponse(k *slot) {
 
 // mayUseOldAddress reports whether the client seems unable to reach the broker that coordinates its key. Only a quorum of
 // gateways changes the addresses of brokers.
-func (c *conn) mayUseOldAddress(f foundCoordinator) bool {
+func (c *conn) mayUseOldAddress(f foundCoordinator, isOfGroup bool) bool {
 	if c.srv.o.Quorum == nil || c.port.listener.Gateway == nil || f.ErrorCode != 0 {
 		return false
 	}
-	return c.workarounds.ShouldRefuseLookup(time.Now(), workarounds.Lookup{Key: strings.Clone(f.Key), Node: f.NodeID, Host: f.Host, Port: f.Port})
+	return c.workarounds.ShouldRefuseLookup(time.Now(), workarounds.Lookup{Key: strings.Clone(f.Key), Node: f.NodeID, Host: f.Host, Port: f.Port, IsOfGroup: isOfGroup})
 }
 
 // checkRefusals fails if the client should try another node. A follower closes only connections to a gateway's own port,

@@ -1,6 +1,9 @@
 package workarounds
 
-import "time"
+import (
+	"hash/maphash"
+	"time"
+)
 
 const (
 	// stuckDelay is how long a client must repeat its lookup. A healthy consumer also repeats it while it connects.
@@ -16,6 +19,8 @@ type Lookup struct {
 	Node int32
 	Host string
 	Port int32
+
+	IsOfGroup bool
 }
 
 // lookupSeries is a connection's latest lookups with the same key and the same answer.
@@ -29,6 +34,10 @@ type lookupSeries struct {
 func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
 	if !c.MayBeLibrdkafka() {
 		return false
+	}
+	// A producer asks too seldom for a series, and at different gateways.
+	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markWoken(maphash.Comparable(idSeed, l)) {
+		return c.server.use(RefuseLookup)
 	}
 	s := &c.lookups
 	if l != s.lookup || now.Sub(s.latest) > maxLookupGap {

@@ -53,7 +53,7 @@ var Table = []Row{
 		Name:    RefuseLookup,
 		Library: "librdkafka 2.16",
 		Fault:   "It ignores a coordinator's new address if the id stays the same, as it does when a gateway stops.",
-		Action:  "Answer a repeated FindCoordinator with COORDINATOR_NOT_AVAILABLE, so that it forgets the address.",
+		Action:  "Refuse a repeated FindCoordinator, and a producer's first one after a node has left. It then forgets the address.",
 		Test:    "test/survival TestNamesOfTheBroker",
 	},
 	{

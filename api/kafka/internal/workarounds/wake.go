@@ -37,8 +37,9 @@ type changes struct {
 	mu        sync.Mutex
 	cluster   Cluster
 	changedAt time.Time
-	leftAt    time.Time       // when an id has left Metadata; zero after the round for it
-	woken     map[uint64]bool // the producers since changedAt
+	leftAt    time.Time       // when an id has last left Metadata
+	owesRound bool            // no round has woken the unused connections since leftAt
+	woken     map[uint64]bool // the producers and their refused lookups since changedAt
 }
 
 // producer is a producer that has added offsets to its transaction.
@@ -64,17 +65,24 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if slices.ContainsFunc(ch.cluster.Brokers, func(id int32) bool { return !slices.Contains(cluster.Brokers, id) }) {
-		ch.leftAt = now
+		ch.leftAt, ch.owesRound = now, true
 	}
 	if ch.woken == nil || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
 		ch.cluster, ch.changedAt, ch.woken = cluster, now, map[uint64]bool{}
 	}
 	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
-	isDepartureDue := !ch.leftAt.IsZero() && now.Sub(ch.leftAt) >= 2*WakeDelay
+	isDepartureDue := ch.owesRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
-		ch.leftAt = time.Time{}
+		ch.owesRound = false
 	}
 	return Round{now: now, wakesProducers: now.Sub(ch.changedAt) <= wakePeriod, wakesUnused: isDepartureDue || cluster.LacksLeader}
+}
+
+// followsDeparture reports whether a client may still use the address of a node that has left.
+func (ch *changes) followsDeparture(now time.Time) bool {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	return now.Sub(ch.leftAt) <= maxLookupGap
 }
 
 // markWoken returns false if the producer must not be woken before the next change.

@@ -62,7 +62,7 @@ func TestOnlyRepeatedLookupsAreRefused(t *testing.T) {
 		c := librdkafka(newServer(), start)
 		var refused []int64
 		for _, second := range tc.seconds {
-			if c.ShouldRefuseLookup(time.Unix(second, 0), Lookup{"g", 1, "gateway", 9092}) {
+			if c.ShouldRefuseLookup(time.Unix(second, 0), Lookup{"g", 1, "gateway", 9092, true}) {
 				refused = append(refused, second)
 			}
 		}
@@ -70,6 +70,22 @@ func TestOnlyRepeatedLookupsAreRefused(t *testing.T) {
 			t.Errorf("%s: refused at %v, want %v", name, refused, tc.refused)
 		}
 	}
+}
+
+func TestFirstLookupOfAProducerAfterADeparture(t *testing.T) {
+	s := newServer()
+	expect := func(step string, l Lookup, want bool) {
+		if got := librdkafka(s, start).ShouldRefuseLookup(start, l); got != want {
+			t.Errorf("%s: refused is %t", step, got)
+		}
+	}
+	s.NoteCluster(start, Cluster{Brokers: []int32{1, 2}})
+	expect("before the departure", Lookup{Key: "a", Host: "old"}, false)
+	s.NoteCluster(start, Cluster{Brokers: []int32{1}})
+	expect("a group", Lookup{Key: "a", Host: "new", IsOfGroup: true}, false)
+	expect("the first lookup", Lookup{Key: "a", Host: "new"}, true)
+	expect("its retry on another connection", Lookup{Key: "a", Host: "new"}, false)
+	expect("another address", Lookup{Key: "a", Host: "newer"}, true)
 }
 
 func TestProducerIsWokenOnceForEachChange(t *testing.T) {
