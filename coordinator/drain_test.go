@@ -111,7 +111,8 @@ func TestStalledDiskHardlyDelaysADrain(t *testing.T) {
 		w.settle()
 		w.store.Hold()
 		began := time.Now()
-		if w.drain(); time.Since(began) != time.Second {
+		w.drain()
+		if time.Since(began) != time.Second {
 			w.fatalf("the drain takes %s", time.Since(began))
 		}
 		w.restart()
@@ -127,7 +128,8 @@ func TestShutdownEndsTheWaitForAMissingMarker(t *testing.T) {
 		w.wait(time.Minute)
 		began := time.Now()
 		time.AfterFunc(time.Second, w.node.BeginShutdown)
-		if p.add(0); p.code != kerr.ConcurrentTransactions.Code || time.Since(began) != time.Second {
+		p.add(0)
+		if p.code != kerr.ConcurrentTransactions.Code || time.Since(began) != time.Second {
 			w.fatalf("code %d after %s", p.code, time.Since(began))
 		}
 	})

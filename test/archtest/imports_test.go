@@ -75,7 +75,7 @@ var rules = []rule{
 	{of: []string{"api/kafka/internal/workarounds"}, only: []string{}, never: []string{"net/...", "os/...", "context"}, why: "workarounds only decide, and the connection acts"},
 	{of: []string{"api/kafka/wire"}, only: []string{"internal/recordbin", "internal/shortio", "internal/splice"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
-		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "coordinator/txn", "storage/recordbatch", "internal/entity", "internal/heldsocket", "internal/ownership"},
+		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "api/kafka/internal/firstbatch", "coordinator/txn", "coordinator/txn/state", "storage/recordbatch", "internal/entity", "internal/heldsocket", "internal/ownership"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/internal/liveness", "api/kafka/access", "api/kafka/wire", "api/ssl", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},

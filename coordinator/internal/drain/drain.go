@@ -151,8 +151,13 @@ func (d *Drainer) awaitWrites(ctx context.Context) (map[txn.ProducerID]bool, err
 				inFlight += count
 			}
 		}
-		if inFlight == 0 || wait.Sleep(ctx, pause) != nil {
+		if inFlight == 0 {
 			return unanswered, nil
+		}
+		select {
+		case <-ctx.Done():
+			return unanswered, nil
+		case <-time.After(pause):
 		}
 	}
 }
