@@ -13,7 +13,7 @@ import (
 const (
 	// silence exceeds a broker's session, and the 10 s after which kcoord gives up a silent peer. It ends before TCP's
 	// retransmission at 13 s, because the next one comes at about 30 s.
-	// A transactional producer of kafka-python ends for good if a request takes that long, whoever its coordinator is.
+	// A transactional producer of kafka-python ends for good if a request takes that long, also with Kafka alone.
 	silence = 11500 * time.Millisecond
 	// cutOffLimit is how long clients may wait for a node that is cut off from its quorum.
 	cutOffLimit = 45 * time.Second

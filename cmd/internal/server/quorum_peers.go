@@ -252,7 +252,7 @@ func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters
 		i := infoOf(m)
-		// A sidecar reaches its broker even if nobody reaches that sidecar. This must not make it the coordinator.
+		// A sidecar reaches its broker even if the sidecar itself is cut off. This must not make it the coordinator.
 		if i.Missed != nil && slices.Contains(own.Missed, i.Broker) && !slices.Contains(i.Missed, i.Broker) {
 			i.Missed = append(i.Missed, i.Broker)
 		}

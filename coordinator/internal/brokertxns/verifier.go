@@ -1,5 +1,5 @@
 // Package brokertxns verifies the writes of transaction version 1 whose id the broker owns. With
-// transaction.partition.verification.enable=false, a late write would open a transaction that nobody ends.
+// transaction.partition.verification.enable=false, a late write would open a transaction that never ends.
 //
 // The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds, and
 // when it ends its transaction. It asks the broker's coordinator only about other writes, with the request that a broker
