@@ -117,7 +117,7 @@ func repeatedLookup(t *testing.T) (*Server, bool) {
 	c, req := greetedAs(s.client(), "karafka"), &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"}
 	found := do[*kmsg.FindCoordinatorResponse](s.client(), 2, req)
 	withEachConn(s.srv, func(w *workarounds.Conn) {
-		w.ShouldRefuseLookup(time.Now().Add(-time.Minute), workarounds.Lookup{Key: "broker", Node: found.NodeID, Host: found.Host, Port: found.Port})
+		w.ShouldRefuseLookup(time.Now().Add(-time.Minute), workarounds.Lookup{Key: "broker", Node: found.NodeID, Host: found.Host, Port: found.Port, IsOfGroup: true})
 	})
 	return s.srv, do[*kmsg.FindCoordinatorResponse](c, 2, req).ErrorCode == kerr.CoordinatorNotAvailable.Code
 }
