@@ -67,7 +67,7 @@ type Backend struct {
 
 	// A checkpoint locks walCopy while it copies pebble's WAL. Writes lock it for reading.
 	walCopy sync.RWMutex
-	// flushing keeps compactRange from ending the WAL while a checkpoint copies it. It is locked before walCopy.
+	// flushing keeps a manual flush from ending the WAL while a checkpoint copies it. It is locked before walCopy.
 	flushing sync.Mutex
 
 	mu     sync.Mutex

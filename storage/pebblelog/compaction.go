@@ -2,6 +2,7 @@ package pebblelog
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -41,10 +42,36 @@ func (s *shard) compact() error {
 	return nil
 }
 
+// compactRange returns spacefs.ErrPostponed if this compaction or another one finds no room.
 func (b *Backend) compactRange(from, to []byte) error {
 	b.flushing.Lock()
 	defer b.flushing.Unlock()
-	return b.db.Compact(b.untilClose, from, to, false)
+	ctx, cancel := b.compactions.UntilPostponed(b.untilClose, spacefs.ErrPostponed)
+	defer cancel()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	err := b.db.Compact(ctx, from, to, false)
+	if errors.Is(err, context.Canceled) {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// flushMemTable writes the latest changes to a table, where compactions see them.
+func (b *Backend) flushMemTable() error {
+	b.flushing.Lock()
+	defer b.flushing.Unlock()
+	flushed, err := b.db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-b.untilClose.Done():
+		return b.untilClose.Err()
+	}
 }
 
 const (
@@ -56,10 +83,11 @@ const (
 // compactions otherwise wait for further writes, and tombstones stay for a day.
 type reclaimer struct {
 	*Backend
-	disk    *diskspace.Disk
-	cleaned map[storage.ShardID]int64 // the end of each log at its latest cleaning
-	written int64                     // Disk.Written after the latest compaction
-	isDue   bool                      // a compaction must follow a cleaning
+	disk         *diskspace.Disk
+	cleaned      map[storage.ShardID]int64 // the end of each log at its latest cleaning
+	written      int64                     // Disk.Written after the latest compaction
+	isDue        bool                      // a compaction must follow a cleaning
+	hasDeletions bool                      // a cleaning has found tombstones since the latest flush
 
 	ended  time.Time // of the latest pass
 	rest   time.Duration
@@ -129,7 +157,7 @@ func (r *reclaimer) reclaim() error {
 		if !s.loaded.Load() || r.cleaned[s.id] == end {
 			continue
 		}
-		if err := r.Purge(s.id, func([]byte) bool { return true }); err != nil {
+		if err := r.Purge(s.id, r.forgetTombstone); err != nil {
 			return err
 		}
 		r.cleaned[s.id], r.isDue = end, true
@@ -145,15 +173,33 @@ func (r *reclaimer) reclaim() error {
 	return nil
 }
 
+func (r *reclaimer) forgetTombstone([]byte) bool {
+	r.hasDeletions = true
+	return true
+}
+
+// mayFlush reports whether L0 has room for another sublevel. Pebble stops all writes if there are too many. Some are kept
+// for deletions, because these can shrink a compaction until it fits.
+func (r *reclaimer) mayFlush() bool {
+	sublevels := r.db.Metrics().Levels[0].Sublevels
+	if r.hasDeletions {
+		return sublevels < stopWrites*3/4
+	}
+	return sublevels < stopWrites/2
+}
+
 // compactAll compacts all levels into the last one, in ranges that fit into the reserve.
 func (r *reclaimer) compactAll() error {
+	if !r.mayFlush() {
+		return nil
+	}
+	if err := r.flushMemTable(); err != nil {
+		return err
+	}
+	r.hasDeletions = false
 	levels, err := r.db.SSTables()
 	if err != nil {
 		return err
-	}
-	// Each attempt adds a sublevel, and pebble stops all writes if there are too many.
-	if r.db.Metrics().Levels[0].Sublevels >= stopWrites/2 {
-		return nil
 	}
 	bounds, size := [][]byte{{0}}, int64(0)
 	for _, table := range levels[len(levels)-1] {

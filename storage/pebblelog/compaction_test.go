@@ -2,12 +2,15 @@ package pebblelog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/spacefs"
 )
 
 // TestNoCompactionAtOpen opens a folder that needs compactions, after a crash. The compactions must wait until the
@@ -108,5 +111,28 @@ func TestStalledWritesStartCompactions(t *testing.T) {
 	}
 	if m := b.db.Metrics(); m.Compact.Count+m.Compact.NumInProgress == 0 {
 		t.Fatalf("%d levels in L0, and nothing was compacted", m.Levels[0].Sublevels)
+	}
+}
+
+// Pebble repeats its own compaction until it fits, and runs no manual one before. If the reclaimer waited for that, it would
+// never flush the deletions that make room.
+func TestManualCompactionEndsIfPebblesOwnDoesNotFit(t *testing.T) {
+	space := diskspacetest.New(t.Context(), 1<<30)
+	opts := noFoldOptions(vfs.NewMem())
+	opts.Space, opts.MemTableBytes = space.Disk, 4<<20
+	b := mustOpen(t, "data", opts)
+	defer b.Close()
+	b.compactionTimer.Stop()
+	log, d := openShard(t, b, 0)
+	for i := range 8 {
+		succeed(t, log.Append(many(i)))
+		d.Wait(t, log.End())
+		succeed(t, b.shards[0].fold(), b.db.Flush())
+	}
+	space.Leave(space.Unit() / 2) // the reclaimer then starts the compactions
+	for range 2 {                 // the second call begins during the pause
+		if err := b.compactRange([]byte{0}, []byte{0xff}); !errors.Is(err, spacefs.ErrPostponed) {
+			t.Fatalf("the compaction has ended with %v", err)
+		}
 	}
 }

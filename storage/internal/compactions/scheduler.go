@@ -2,6 +2,7 @@
 package compactions
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ type Scheduler struct {
 	running     bool
 	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
 	granting    sync.WaitGroup // calls of db in the method grant; Unregister waits for them
+	endManual   func()         // ends the latest context of UntilPostponed
 }
 
 var (
@@ -43,9 +45,25 @@ func (c *Scheduler) Postpone() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.isPostponed = isPostponed
+		if isPostponed && c.endManual != nil {
+			c.endManual()
+		}
 	}
 	set(true)
 	time.AfterFunc(Pause, func() { set(false); c.grant() })
+}
+
+// UntilPostponed returns the context for a manual compaction, of which only one may wait at a time. It ends with a cause if
+// compactions are postponed. Pebble prefers its own compactions, so a manual one would wait forever behind one that never fits.
+func (c *Scheduler) UntilPostponed(parent context.Context, cause error) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endManual = func() { cancel(cause) }
+	if c.isPostponed {
+		c.endManual()
+	}
+	return ctx, func() { cancel(nil) }
 }
 
 // grant runs a waiting compaction if possible.
