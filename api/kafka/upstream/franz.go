@@ -41,17 +41,28 @@ func (b *Broker) ClientOptions() []kgo.Opt {
 		if err := b.awaitCluster(ctx); err != nil {
 			return nil, err
 		}
-		l := b.linkTo(addr)
-		if local := b.localAddr.Load(); addr == seed || local != nil && addr == *local {
-			l.dial = b.dialUpstream
+		local := b.localAddr.Load()
+		if addr == seed || (local != nil && addr == *local) {
+			return dialChecked(ctx, b.upstreamLink())
 		}
-		err := l.open(ctx) // checks the cluster; franz-go needs a new connection for its own login
-		l.close()
-		if err != nil {
-			return nil, err
+		nc, err := dialChecked(ctx, b.linkTo(addr))
+		if errors.Is(err, errOwnAddress) && !b.gateway() { // the broker has begun to advertise its sidecar since the last refresh
+			return dialChecked(ctx, b.upstreamLink())
 		}
-		return l.dial(ctx)
+		return nc, err
 	})
+}
+
+func (b *Broker) upstreamLink() *link { return b.expecting(-1, b.newLink(b.dialUpstream)) }
+
+// dialChecked checks the cluster of a link's broker. It returns a new connection, because franz-go logs in by itself.
+func dialChecked(ctx context.Context, l *link) (net.Conn, error) {
+	err := l.open(ctx)
+	l.close()
+	if err != nil {
+		return nil, err
+	}
+	return l.dial(ctx)
 }
 
 // redirectedLogin logs in with the address that was dialed, which may differ from the one that franz-go asked for.

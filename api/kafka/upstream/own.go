@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 )
@@ -18,6 +19,8 @@ func LeadsTo(nc net.Conn, l net.Addr) bool {
 	return to.IP.Equal(at.IP) || at.IP.IsUnspecified() && (to.IP.Equal(from.IP) || to.IP.IsLoopback())
 }
 
+var errOwnAddress = errors.New("kcoord's own address")
+
 // refuseSelf returns a dial function that closes connections which lead back to kcoord. Otherwise kcoord would forward
 // a request to itself until it has no file descriptors left.
 func refuseSelf(dial func(context.Context, string) (net.Conn, error), isSelf func(net.Conn) bool) func(context.Context, string) (net.Conn, error) {
@@ -27,6 +30,6 @@ func refuseSelf(dial func(context.Context, string) (net.Conn, error), isSelf fun
 			return nc, err
 		}
 		nc.Close()
-		return nil, fmt.Errorf("%s is kcoord's own address, not a broker's: set upstream to the address where the broker itself listens; in gateway mode, brokers must advertise their own addresses", addr)
+		return nil, fmt.Errorf("%s is %w, not a broker's: set upstream to the address where the broker itself listens; in gateway mode, brokers must advertise their own addresses", addr, errOwnAddress)
 	}
 }
