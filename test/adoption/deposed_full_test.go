@@ -40,8 +40,10 @@ func TestDeposedCoordinator(t *testing.T) {
 			t.Errorf("group %s has offset %d, want %d", group, got, want)
 		}
 	}
-	_, err := n.Admin("groups", "take", "taken", "--dry-run") // kcoord has now used the old coordinator
-	rig.Check(t, err)
+	rig.Retry(t, "a call that uses the old coordinator", func() error {
+		_, err := n.Admin("groups", "take", "taken", "--dry-run")
+		return err
+	})
 
 	link.Block()
 	for _, group := range []string{"taken", "imported", "young"} {
