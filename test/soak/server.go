@@ -27,6 +27,7 @@ func start(t rig.T, upstream string) *server {
 		"shutdown.timeout.ms":  fmt.Sprint(drainFor.Milliseconds()),
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 	}.WithSessions(session))
+	n.Env = append(n.Env, fmt.Sprint("GODEBUG=memprofilerate=", sampleBytes))
 	n.Start()
 	n.AwaitReady()
 	return &server{n}
@@ -58,13 +59,12 @@ type state struct {
 	cpu                            float64 // CPU seconds so far
 }
 
-// readState reads the metrics. If collect is true, it runs the garbage collector first.
+// readState reads the metrics. If collect is true, it also runs the garbage collector and measures the heap.
 func (s *server) readState(ctx context.Context, collect bool) (st state, err error) {
-	if collect { // pools release their memory only after the second collection
-		for range 2 {
-			if _, err := s.get(ctx, "/debug/pprof/heap?gc=1"); err != nil {
-				return st, err
-			}
+	var heap float64
+	if collect {
+		if heap, err = s.readHeap(ctx); err != nil {
+			return st, err
 		}
 	}
 	b, err := s.get(ctx, "/metrics")
@@ -83,7 +83,7 @@ func (s *server) readState(ctx context.Context, collect bool) (st state, err err
 	return state{
 		connections: int(all["kafka_server_socketserver_connections"]), goroutines: int(all["go_goroutines"]),
 		files: int(all["process_open_fds"]) - s.openTables(), idle: int(all["kcoord_idle_memory_bytes"]) / 1024, waiting: int(all["kcoord_group_waiting_requests"]),
-		heap: all["go_memstats_heap_alloc_bytes"] / mb, rss: all["process_resident_memory_bytes"] / mb, disk: all["kafka_log_size_bytes"] / mb,
+		heap: heap / mb, rss: all["process_resident_memory_bytes"] / mb, disk: all["kafka_log_size_bytes"] / mb,
 		cpu: all["process_cpu_seconds_total"],
 	}, nil
 }
