@@ -61,10 +61,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		found := noCoordinator(key, code, message)
 		switch p, isPassed := passed[key]; {
 		case isPassed && p.Err == nil:
-			found = *p.Resp.(*foundCoordinator)
-			if c.mayUseOldAddress(found, req.CoordinatorType == groupCoordinator) {
-				found = unavailable(k, key)
-			}
+			found = c.helpWithNewAddress(k, *p.Resp.(*foundCoordinator), req.CoordinatorType == groupCoordinator)
 		case isPassed:
 			found = unavailable(k, key)
 		case denied[key]:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
@@ -67,6 +68,22 @@ func (c *conn) noteResponse(k *slot) {
 	if k.API.Key == kmsg.AddOffsetsToTxn {
 		c.workarounds.NoteOffsetsAdded(time.Now())
 	}
+}
+
+// unlistedID is a node id that no Metadata response has.
+const unlistedID = firstGatewayID - 1
+
+// helpWithNewAddress returns the broker's answer to a lookup, or one that makes the client forget its coordinator's old address.
+func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
+	if !c.mayUseOldAddress(f, isOfGroup) {
+		return f
+	}
+	if isOfGroup {
+		return unavailable(k, f.Key)
+	}
+	// A producer takes the address from its Metadata. It refreshes that for an unknown id, but not after an error.
+	f.NodeID = unlistedID
+	return f
 }
 
 // mayUseOldAddress reports whether the client seems unable to reach the broker that coordinates its key. Only a quorum of

@@ -122,6 +122,18 @@ func repeatedLookup(t *testing.T) (*Server, bool) {
 	return s.srv, do[*kmsg.FindCoordinatorResponse](c, 2, req).ErrorCode == kerr.CoordinatorNotAvailable.Code
 }
 
+func TestStuckProducerGetsAnUnknownNodeID(t *testing.T) {
+	s := newPassServer(t, passOptions{isGateway: true, isFollower: true})
+	c, req := greetedAs(s.client(), "karafka"), &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker", CoordinatorType: transactionCoordinator}
+	found := do[*kmsg.FindCoordinatorResponse](s.client(), 2, req)
+	withEachConn(s.srv, func(w *workarounds.Conn) {
+		w.ShouldRefuseLookup(time.Now().Add(-time.Minute), workarounds.Lookup{Key: "broker", Node: found.NodeID, Host: found.Host, Port: found.Port})
+	})
+	if got := do[*kmsg.FindCoordinatorResponse](c, 2, req); got.ErrorCode != 0 || got.NodeID != unlistedID || got.Port != found.Port {
+		t.Errorf("the producer gets %+v, and other clients get %+v", got, found)
+	}
+}
+
 // onConnect is a hook of franz-go. It runs after the response to ApiVersions.
 type onConnect func()
 

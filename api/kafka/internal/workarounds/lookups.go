@@ -36,7 +36,7 @@ func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
 		return false
 	}
 	// A producer asks too seldom for a series, and at different gateways.
-	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markWoken(maphash.Comparable(idSeed, l)) {
+	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markHelped(maphash.Comparable(idSeed, l)) {
 		return c.server.use(RefuseLookup)
 	}
 	s := &c.lookups

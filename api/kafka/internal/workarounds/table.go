@@ -53,7 +53,7 @@ var Table = []Row{
 		Name:    RefuseLookup,
 		Library: "librdkafka 2.16",
 		Fault:   "It ignores a coordinator's new address if the id stays the same, as it does when a gateway stops.",
-		Action:  "Refuse a repeated FindCoordinator, and a producer's first one after a node has left. It then forgets the address.",
+		Action:  "Refuse a consumer's repeated FindCoordinator. Give a producer an unknown node id, so that it refreshes its Metadata.",
 		Test:    "test/survival TestNamesOfTheBroker",
 	},
 	{

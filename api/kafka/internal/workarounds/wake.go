@@ -21,8 +21,8 @@ const (
 	wakePeriod = 15 * time.Minute
 	// maxUnusedAge tells the connections that a change has caused from those of idle clients.
 	maxUnusedAge = 15 * time.Second
-	// maxWoken limits the memory for transactional ids.
-	maxWoken = 100_000
+	// maxHelped limits the memory for transactional ids.
+	maxHelped = 100_000
 )
 
 // Cluster is a node's view of its cluster.
@@ -39,7 +39,7 @@ type changes struct {
 	changedAt time.Time
 	leftAt    time.Time       // when an id has last left Metadata
 	owesRound bool            // no round has woken the unused connections since leftAt
-	woken     map[uint64]bool // the producers and their refused lookups since changedAt
+	helped    map[uint64]bool // the woken producers and the refused lookups since changedAt
 }
 
 // producer is a producer that has added offsets to its transaction.
@@ -67,8 +67,8 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	if slices.ContainsFunc(ch.cluster.Brokers, func(id int32) bool { return !slices.Contains(cluster.Brokers, id) }) {
 		ch.leftAt, ch.owesRound = now, true
 	}
-	if ch.woken == nil || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
-		ch.cluster, ch.changedAt, ch.woken = cluster, now, map[uint64]bool{}
+	if ch.helped == nil || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
+		ch.cluster, ch.changedAt, ch.helped = cluster, now, map[uint64]bool{}
 	}
 	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
 	isDepartureDue := ch.owesRound && now.Sub(ch.leftAt) >= 2*WakeDelay
@@ -85,14 +85,14 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 	return now.Sub(ch.leftAt) <= maxLookupGap
 }
 
-// markWoken returns false if the producer must not be woken before the next change.
-func (ch *changes) markWoken(id uint64) bool {
+// markHelped returns true only once for a producer or a lookup, until the cluster changes again.
+func (ch *changes) markHelped(id uint64) bool {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	if ch.woken[id] || len(ch.woken) >= maxWoken {
+	if ch.helped[id] || len(ch.helped) >= maxHelped {
 		return false
 	}
-	ch.woken[id] = true
+	ch.helped[id] = true
 	return true
 }
 
@@ -127,7 +127,7 @@ func (c *Conn) ShouldWake(r Round) bool {
 	}
 	if p := c.producer.Load(); p != nil && r.wakesProducers {
 		isSilent := !p.silentSince.IsZero() && r.now.Sub(p.silentSince) >= WakeDelay
-		return isSilent && c.server.changes.markWoken(p.id) && c.server.use(WakeProducer)
+		return isSilent && c.server.changes.markHelped(p.id) && c.server.use(WakeProducer)
 	}
 	if since := c.unusedSince.Load(); since != nil && r.wakesUnused {
 		age := r.now.Sub(*since)
