@@ -152,12 +152,13 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	return b
 }
 
-// gatewayLinger is how long a gateway keeps serving after it has handed over its brokers and the leadership.
-const gatewayLinger = time.Second
+// linger is how long a node keeps serving after it has handed over its brokers or the leadership. In a controlled shutdown,
+// a broker does that until its next heartbeat, which comes every two seconds.
+const linger = 2 * time.Second
 
-// handOver passes the leadership to another voter. A gateway then gives its clients time to find that voter, as a broker
-// does in a controlled shutdown.
+// handOver passes the leadership to another voter, and gives the clients time to find that voter.
 func (q *quorumNode) handOver(ctx context.Context) {
+	mustClientsMove := q.s.isGateway() || q.replica.Status().Role == quorum.Leader
 	if q.s.isGateway() {
 		q.announceLeaving(ctx)
 	}
@@ -165,8 +166,8 @@ func (q *quorumNode) handOver(ctx context.Context) {
 		q.s.log.Warn().Err(err).Msg("could not hand over the leadership: the other voters must elect a leader")
 		return
 	}
-	if q.s.isGateway() && len(q.s.kafka.Clients()) > 0 && q.replica.Status().Role != quorum.Leader {
-		_ = wait.Sleep(ctx, min(gatewayLinger, q.s.currentConfig().ShutdownTimeout/2))
+	if mustClientsMove && len(q.s.kafka.Clients()) > 0 && q.replica.Status().Role != quorum.Leader {
+		_ = wait.Sleep(ctx, min(linger, q.s.currentConfig().ShutdownTimeout/2))
 	}
 }
 
