@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/spacefs"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
@@ -51,11 +52,11 @@ func (b *Backend) cleanLoop() {
 			if !wants || b.stopping.Load() {
 				continue
 			}
-			err := s.clean(b.opts.Now(), nil)
+			err := s.cleanIfRoom(nil)
 			if err == nil && hasShrunk {
 				err = s.compact()
 			}
-			if err != nil {
+			if err != nil && !errors.Is(err, spacefs.ErrPostponed) { // the reclaimer finishes a postponed one
 				b.fail(fmt.Errorf("clean: %w", err))
 				return
 			}
@@ -72,6 +73,16 @@ func (b *Backend) cleanLoop() {
 // before the records that it deletes, even after a crash. In the same way, an abort marker never disappears before the
 // aborted records.
 func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) bool) error {
+	return s.cleanUntil(now, forget, func() bool { return false })
+}
+
+// cleanIfRoom is like clean. But while compactions do not fit, it ends with spacefs.ErrPostponed at the first batch that it would
+// have to rewrite. Only a compaction removes the old copy, so the new ones would use up the reserve.
+func (s *shard) cleanIfRoom(forget func(at storage.Offset, key []byte) bool) error {
+	return s.cleanUntil(s.b.opts.Now(), forget, s.b.lacksRoom.Load)
+}
+
+func (s *shard) cleanUntil(now time.Time, forget func(at storage.Offset, key []byte) bool, lacksRoom func() bool) error {
 	began := time.Now()
 	s.cleaning.Lock()
 	defer s.cleaning.Unlock()
@@ -85,7 +96,7 @@ func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) 
 	if err := s.dropRows(expired); err != nil {
 		return fmt.Errorf("shard %d: %w", s.id, err)
 	}
-	c := cleaning{shard: s, folded: folded, live: live}
+	c := cleaning{shard: s, folded: folded, live: live, lacksRoom: lacksRoom}
 	if err := c.run(); err != nil {
 		return fmt.Errorf("shard %d: %w", s.id, err)
 	}
@@ -189,7 +200,8 @@ type cleaning struct {
 	// Buffers for one record batch: all of its records, its live records, and the live records in compressed form.
 	plain, buf, compressed []byte
 
-	kept int64 // bytes that stay in the log
+	lacksRoom func() bool
+	kept      int64 // bytes that stay in the log
 }
 
 // run visits the batches with live records, and deletes the others.
@@ -270,6 +282,12 @@ func (c *cleaning) cleanBatch(stored recordbatch.Batch) (err error) {
 	if len(live) == int(batch.Count) {
 		c.kept += int64(len(batch.Bytes()))
 		return nil
+	}
+	if c.lacksRoom() {
+		if err := c.apply(); err != nil {
+			return err
+		}
+		return spacefs.ErrPostponed
 	}
 	if stored.Compressed() {
 		if batch, c.plain, err = stored.AppendUncompressed(c.plain[:0]); err != nil {

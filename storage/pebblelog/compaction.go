@@ -35,7 +35,7 @@ func (b *Backend) compactionDelay() time.Duration {
 func (s *shard) compact() error {
 	b := s.b
 	for _, prefix := range [][]byte{regionKey(nil, s.id, regionOrphans), shardKey(nil, spaceLog, s.id)} {
-		if err := b.compactRange(prefix, prefixEnd(bytes.Clone(prefix))); err != nil && !b.stopping.Load() && !errors.Is(err, spacefs.ErrPostponed) {
+		if err := b.compactRange(prefix, prefixEnd(bytes.Clone(prefix))); err != nil && !b.stopping.Load() {
 			return fmt.Errorf("compact shard %d: %w", s.id, err)
 		}
 	}
@@ -106,6 +106,7 @@ func (b *Backend) reclaimLoop() {
 		pause = reclaimPoll
 		if level < diskspace.Short {
 			r.disk.SetBacklog(0)
+			r.lacksRoom.Store(false)
 			continue
 		}
 		r.measureBacklog()
@@ -154,13 +155,19 @@ func (r *reclaimer) reclaim() error {
 	r.written = r.disk.Written()
 	for _, s := range r.allShards() {
 		end := s.durable.Load()
-		if !s.loaded.Load() || r.cleaned[s.id] == end {
+		if r.stopping.Load() || !s.loaded.Load() || r.cleaned[s.id] == end {
 			continue
 		}
-		if err := r.Purge(s.id, r.forgetTombstone); err != nil {
+		if err := s.fold(); err != nil {
 			return err
 		}
-		r.cleaned[s.id], r.isDue = end, true
+		switch err := s.cleanIfRoom(r.forgetTombstone); {
+		case err == nil:
+			r.cleaned[s.id] = end
+		case !errors.Is(err, spacefs.ErrPostponed):
+			return err
+		}
+		r.isDue = true
 		if r.hasWrittenMuch() && r.disk.Usage().Level >= diskspace.Full {
 			if err := r.compactAll(); err != nil {
 				return err
@@ -173,7 +180,7 @@ func (r *reclaimer) reclaim() error {
 	return nil
 }
 
-func (r *reclaimer) forgetTombstone([]byte) bool {
+func (r *reclaimer) forgetTombstone(storage.Offset, []byte) bool {
 	r.hasDeletions = true
 	return true
 }
@@ -215,5 +222,6 @@ func (r *reclaimer) compactAll() error {
 		r.measureBacklog()
 	}
 	r.written, r.isDue = r.disk.Written(), false
+	r.lacksRoom.Store(false)
 	return nil
 }

@@ -136,3 +136,31 @@ func TestManualCompactionEndsIfPebblesOwnDoesNotFit(t *testing.T) {
 		}
 	}
 }
+
+// Without room, a cleaning deletes the dead batches before the first one that is partly live. It must keep the later tombstone,
+// because that batch still has the deleted record.
+func TestCleaningWithoutRoomRewritesNothing(t *testing.T) {
+	b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
+	defer b.Close()
+	log, durable := openShard(t, b, 0)
+	deletion := body("e", "b", "")
+	deletion.Value = nil
+	for _, step := range [][]storage.Record{{body("e", "a", "old")}, {body("e", "a", "new"), body("e", "b", "deleted")}, {deletion}} {
+		succeed(t, log.Append(step))
+		durable.Wait(t, log.End())
+		succeed(t, b.shards[0].fold())
+	}
+	expect := func(wantErr error, wantLeft string) {
+		t.Helper()
+		err := b.shards[0].cleanIfRoom(func(storage.Offset, []byte) bool { return true })
+		var left []storage.Offset
+		succeed(t, log.Read(0, func(at storage.Offset, _ storage.Record) error { left = append(left, at); return nil }))
+		if !errors.Is(err, wantErr) || fmt.Sprint(left) != wantLeft {
+			t.Errorf("the records at %v are left, want %s; the error is %v", left, wantLeft, err)
+		}
+	}
+	b.lacksRoom.Store(true)
+	expect(spacefs.ErrPostponed, "[1 2 3]")
+	b.lacksRoom.Store(false)
+	expect(nil, "[1]")
+}

@@ -104,6 +104,7 @@ func (b *Backend) events() *pebble.EventListener {
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { go b.compactions.Start() },
 		BackgroundError: func(err error) {
 			if errors.Is(err, spacefs.ErrPostponed) {
+				b.lacksRoom.Store(true)
 				b.compactions.Postpone()
 			} else if !errors.Is(err, pebble.ErrCancelledCompaction) && !b.closing.Load() {
 				b.fail(fmt.Errorf("in the background: %w", err))

@@ -5,6 +5,7 @@ package fulldisk
 import (
 	"cmp"
 	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"flag"
 	"fmt"
@@ -69,9 +70,24 @@ func (s *smallDisks) name(suffix any) string { return fmt.Sprint(s.topic, "-", s
 
 // addGroup commits 100 KB for a new group, unless the disk is full.
 func (s *smallDisks) addGroup() (isAdded bool) {
-	group, metadata := s.name(len(s.groups)), strings.Repeat("m", 4000)
+	metadata := strings.Repeat("m", 4000)
+	return s.add(rawclient.CommitRequest(s.name(len(s.groups)), "", -1, s.topic, 0, partitions, 7, &metadata))
+}
+
+// randomCommit returns 100 KB for a new group, which the log cannot compress.
+func (s *smallDisks) randomCommit() *kmsg.OffsetCommitRequest {
+	req := rawclient.CommitRequest(s.name(len(s.groups)), "", -1, s.topic, 0, partitions, 7, nil)
+	for p := range req.Topics[0].Partitions {
+		random := make([]byte, 3000)
+		rand.Read(random)
+		req.Topics[0].Partitions[p].Metadata = new(base64.StdEncoding.EncodeToString(random))
+	}
+	return req
+}
+
+func (s *smallDisks) add(req *kmsg.OffsetCommitRequest) (isAdded bool) {
 	s.Kcoord.Do("a large commit", func(leader *rig.Node) error {
-		resp, err := rig.Ask[*kmsg.OffsetCommitResponse](leader.Address, rawclient.CommitRequest(group, "", -1, s.topic, 0, partitions, 7, &metadata))
+		resp, err := rig.Ask[*kmsg.OffsetCommitResponse](leader.Address, req)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}
@@ -82,7 +98,7 @@ func (s *smallDisks) addGroup() (isAdded bool) {
 		return err
 	})
 	if isAdded {
-		s.groups = append(s.groups, group)
+		s.groups = append(s.groups, req.Group)
 	}
 	return isAdded
 }

@@ -3,8 +3,6 @@
 package fulldisk
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,12 +10,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/helpers/rawclient"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -113,17 +111,12 @@ func TestOwnDataFillsTheDisk(t *testing.T) {
 }
 
 func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
-	const disk, groups, groupSize = 256 << 20, 800, partitions * 4000
+	const disk, groups = 256 << 20, 800
 	s := newSmallDisks(t)
 	_, err := rig.Ask[*kmsg.FindCoordinatorResponse](s.Broker().Direct, &kmsg.FindCoordinatorRequest{CoordinatorKey: s.topic}) // creates __consumer_offsets
 	rig.Check(t, err)
 	for i := range groups {
-		req := rawclient.CommitRequest(s.name(i), "", -1, s.topic, 0, partitions, 7, nil)
-		for p := range req.Topics[0].Partitions {
-			random := make([]byte, groupSize/partitions/4*3)
-			rand.Read(random)
-			req.Topics[0].Partitions[p].Metadata = new(base64.StdEncoding.EncodeToString(random))
-		}
+		req := s.randomCommit()
 		rig.Retry(t, "a large commit", func() error {
 			resp, err := rig.Ask[*kmsg.OffsetCommitResponse](s.Broker().Direct, req)
 			if err != nil {
@@ -170,6 +163,18 @@ func TestDeleteToMakeRoom(t *testing.T) {
 		s.Kcoord.Admin("groups", "restore", "--yes", s.groups[0])
 		s.expectOffset(s.groups[0], 7)
 	})
+}
+
+// A sudden shortage leaves tables that no compaction can handle. The attempts to free space must not use up the reserve.
+func TestDeleteAfterALongShortage(t *testing.T) {
+	s := start(t, false)
+	for range 300 {
+		rig.Await(t, "a large group", func() bool { return s.add(s.randomCommit()) })
+	}
+	s.Node().FillDisk(1)
+	time.Sleep(30 * time.Second) // there is an attempt every five seconds
+	s.Kcoord.Admin(append([]string{"groups", "delete", "--yes"}, s.groups...)...)
+	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 }
 
 func TestGiveBackAndBackup(t *testing.T) {
