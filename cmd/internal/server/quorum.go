@@ -158,7 +158,8 @@ const linger = 2 * time.Second
 
 // handOver passes the leadership to another voter, and gives the clients time to find that voter.
 func (q *quorumNode) handOver(ctx context.Context) {
-	mustClientsMove := q.s.isGateway() || q.replica.Status().Role == quorum.Leader
+	// The clients of coordinator brokers follow the partitions of the internal topics, and not the leader.
+	mustClientsMove := q.s.isGateway() || (q.replica.Status().Role == quorum.Leader && !q.s.layout.HasDataBrokers())
 	if q.s.isGateway() {
 		q.announceLeaving(ctx)
 	}
