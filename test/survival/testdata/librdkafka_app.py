@@ -1,7 +1,7 @@
 """The applications of librdkafka. doc.go describes their arguments and output."""
 import sys
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 kind, bootstrap, name, user = sys.argv[1:]
 common = {"bootstrap.servers": bootstrap, "client.id": name}
@@ -41,6 +41,17 @@ def retry(call, *args):
             print("error:", e)
 
 
+def committed():
+    """The library passes NOT_COORDINATOR on, so this call can fail whenever a coordinator moves."""
+    while True:
+        try:
+            return consumer.committed(consumer.assignment())
+        except KafkaException as e:
+            if e.args[0].code() != KafkaError.NOT_COORDINATOR:
+                raise
+            print("error:", e)
+
+
 def read():
     while True:
         poll()
@@ -69,7 +80,7 @@ def copy():
                 raise
             print("error:", e)
             retry(producer.abort_transaction)
-            for p in consumer.committed(consumer.assignment()):
+            for p in committed():
                 consumer.seek(TopicPartition(p.topic, p.partition, max(p.offset, 0)))
 
 
