@@ -56,7 +56,7 @@ func (b *Backend) cleanLoop() {
 			if err == nil && hasShrunk {
 				err = s.compact()
 			}
-			if err != nil && !errors.Is(err, spacefs.ErrPostponed) { // the reclaimer finishes a postponed one
+			if err != nil && !errors.Is(err, spacefs.ErrPostponed) { // a later cleaning finishes a postponed one
 				b.fail(fmt.Errorf("clean: %w", err))
 				return
 			}

@@ -185,8 +185,8 @@ func (r *reclaimer) forgetTombstone(storage.Offset, []byte) bool {
 	return true
 }
 
-// mayFlush reports whether L0 has room for another sublevel. Pebble stops all writes if there are too many. Some are kept
-// for deletions, because these can shrink a compaction until it fits.
+// mayFlush reports whether L0 has room for another sublevel. Pebble stops all writes if there are too many. A quarter is
+// reserved for deleted groups, because their tombstones can shrink a compaction until it fits.
 func (r *reclaimer) mayFlush() bool {
 	sublevels := r.db.Metrics().Levels[0].Sublevels
 	if r.hasDeletions {

@@ -53,8 +53,8 @@ func (c *Scheduler) Postpone() {
 	time.AfterFunc(Pause, func() { set(false); c.grant() })
 }
 
-// UntilPostponed returns the context for a manual compaction, of which only one may wait at a time. It ends with a cause if
-// compactions are postponed. Pebble prefers its own compactions, so a manual one would wait forever behind one that never fits.
+// UntilPostponed returns a context that ends with the cause when compactions are postponed. A manual compaction needs it: pebble
+// prefers its own compactions, and repeats them until they fit. Use only one such context at a time.
 func (c *Scheduler) UntilPostponed(parent context.Context, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	c.mu.Lock()
