@@ -31,7 +31,7 @@ const (
 	// are such brokers, and the control has none.
 	idleFetcherDelay = 5 * time.Second
 	// maxAttempts is how often an operation may run until each application has kept its limit once. Libraries back off in steps of up
-	// to 5 s, so a single pause can be longer by chance. An exit or a hang gets no second attempt.
+	// to 5 s, so a single pause can be longer by chance. An exit, a hang and the operation cut-off get no second attempt.
 	maxAttempts = 3
 )
 
@@ -121,7 +121,7 @@ func (c control) runAndCompare(s *workload, op operation) (first map[string]resu
 		if slow == nil {
 			return first
 		}
-		if attempt == maxAttempts {
+		if attempt == maxAttempts || op.name == "cut-off" {
 			s.t.Error(strings.Join(slow, "; "))
 			return first
 		}

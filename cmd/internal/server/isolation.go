@@ -80,37 +80,43 @@ func neededWitnesses(s quorum.Status) int {
 	return 1
 }
 
-// sidecarPort is a client port of another sidecar. All sidecars have the same listeners.
-type sidecarPort struct {
+// peerPort is a client port of another node. All nodes have the same listeners.
+type peerPort struct {
 	address  string
 	listener config.Listener
 }
 
-// witnesses returns the ports of each other voter. A node with an empty log knows none, and tries the other brokers.
-func (q *quorumNode) witnesses(status quorum.Status) map[int32][]sidecarPort {
-	all := map[int32][]sidecarPort{}
+// otherVoters returns the ports of each other voter.
+func (q *quorumNode) otherVoters(status quorum.Status) map[int32][]peerPort {
+	all := map[int32][]peerPort{}
 	for _, v := range status.Voters {
 		addresses := infoOf(v).Listeners
 		for _, l := range q.s.clientListeners {
 			if at, ok := addresses[l.Name]; ok && v.Node != status.Self.Node {
-				all[v.Node] = append(all[v.Node], sidecarPort{net.JoinHostPort(at.Host, strconv.Itoa(at.Port)), l.config})
+				all[v.Node] = append(all[v.Node], peerPort{net.JoinHostPort(at.Host, strconv.Itoa(at.Port)), l.config})
 			}
-		}
-	}
-	if len(all) > 0 {
-		return all
-	}
-	for _, l := range q.s.clientListeners {
-		for broker, address := range sidecars.OthersOnListener(q.s.brokerSettings.Latest().Values, l.address()) {
-			all[broker] = append(all[broker], sidecarPort{address, l.config})
 		}
 	}
 	return all
 }
 
-// reportsLeader reports whether a sidecar belongs to this quorum, and leads it or reaches its leader.
-func (q *quorumNode) reportsLeader(ctx context.Context, ports []sidecarPort) bool {
-	return slices.ContainsFunc(ports, func(p sidecarPort) bool {
+// witnesses returns the ports of the other sidecars. A node with an empty log knows no voters, and tries the other brokers.
+func (q *quorumNode) witnesses(status quorum.Status) map[int32][]peerPort {
+	all := q.otherVoters(status)
+	if len(all) > 0 {
+		return all
+	}
+	for _, l := range q.s.clientListeners {
+		for broker, address := range sidecars.OthersOnListener(q.s.brokerSettings.Latest().Values, l.address()) {
+			all[broker] = append(all[broker], peerPort{address, l.config})
+		}
+	}
+	return all
+}
+
+// reportsLeader reports whether a node belongs to this quorum, and leads it or reaches its leader.
+func (q *quorumNode) reportsLeader(ctx context.Context, ports []peerPort) bool {
+	return slices.ContainsFunc(ports, func(p peerPort) bool {
 		r, err := account.Probe(ctx, p.address, account.ThroughSidecar(p.listener.Upstream, p.listener))
 		return err == nil && r.Instance == q.s.instance && r.HasLeader
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
@@ -23,30 +24,31 @@ func TestVoterThatReplicatesNeedsAMajorityOfWitnesses(t *testing.T) {
 	}
 }
 
-// TestIsolatedSidecar restarts an observer with TLS on its quorum port, which the leader lacks.
+// cutOff lets an observer join, and stops it. The returned settings restart it with TLS on its quorum port, which the leader lacks.
+func cutOff(t *testing.T, leader *testNode, id int32, settings string) string {
+	dir := t.TempDir()
+	if err := datafolder.Format(dir, datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: id, DirectoryID: [16]byte{1, byte(id)}}); err != nil {
+		t.Fatal(err)
+	}
+	settings += " data=" + dir + " quorum.bootstrap.servers=" + leader.quorumAddress()
+	n := startNode(t, settings)
+	eventually(t, func() error { return errors.Join(n.serves("/readyz", "ok\n"), n.serves("/livez", "ok\n")) })
+	n.Kill()
+	ca := ssltest.NewCA(t, "ca")
+	return settings + " quorum.ssl.keystore.location=" + ca.Issue(t, "node").Keystore + " quorum.ssl.truststore.location=" + ca.Truststore
+}
+
 func TestIsolatedSidecar(t *testing.T) {
 	t.Parallel()
 	broker := must(kfake.NewCluster(kfake.NumBrokers(1)))
 	t.Cleanup(broker.Close)
 	upstream := "upstream=" + broker.ListenAddrs()[0]
 	leader := startQuorum(t, upstream)[0]
-	ca := ssltest.NewCA(t, "ca")
-	cutOff := func(id int32) (settings string) {
-		dir := t.TempDir()
-		if err := datafolder.Format(dir, datafolder.Membership{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: id, DirectoryID: [16]byte{1, byte(id)}}); err != nil {
-			t.Fatal(err)
-		}
-		settings = upstream + " data=" + dir + " quorum.bootstrap.servers=" + leader.quorumAddress()
-		n := startNode(t, settings)
-		eventually(t, func() error { return errors.Join(n.serves("/readyz", "ok\n"), n.serves("/livez", "ok\n")) })
-		n.Kill()
-		return settings + " quorum.ssl.keystore.location=" + ca.Issue(t, "node").Keystore + " quorum.ssl.truststore.location=" + ca.Truststore
-	}
 	socket := filepath.Join(t.TempDir(), "s")
 	systemd := must(net.ListenPacket("unixgram", socket))
 	defer systemd.Close()
-	probed := startNode(t, cutOff(1))
-	supervised := startCommand(t, nodeAfter("export BROKER_STOPS_WITH_KCOORD=true NOTIFY_SOCKET="+socket), cutOff(2))
+	probed := startNode(t, cutOff(t, leader, 1, upstream))
+	supervised := startCommand(t, nodeAfter("export BROKER_STOPS_WITH_KCOORD=true NOTIFY_SOCKET="+socket), cutOff(t, leader, 2, upstream))
 
 	const reason = "cut off from its quorum"
 	if err := errors.Join(probed.serves("/livez", reason), probed.serves("/readyz", reason), leader.serves("/livez", "ok\n")); err != nil {
@@ -62,4 +64,21 @@ func TestIsolatedSidecar(t *testing.T) {
 	}
 	leader.Kill()
 	eventually(t, func() error { return probed.serves("/livez", "ok\n") })
+}
+
+func TestCutOffGatewaySendsClientsAway(t *testing.T) {
+	t.Parallel()
+	broker := must(kfake.NewCluster(kfake.NumBrokers(1)))
+	t.Cleanup(broker.Close)
+	settings := "upstream=" + broker.ListenAddrs()[0] + " gateway.listen=0=127.0.0.1:0"
+	portOfBroker := func(n *testNode) int32 {
+		return ask[*kmsg.MetadataResponse](t, n, 9, kmsg.NewPtrMetadataRequest()).Brokers[0].Port
+	}
+	leader := startQuorum(t, settings)[0]
+	leadersPort := portOfBroker(leader)
+	n := startNode(t, cutOff(t, leader, 1, settings))
+	eventually(t, func() error { return expect("the broker's port", portOfBroker(n), leadersPort) })
+
+	leader.Kill()
+	eventually(t, func() error { return expect("a route to the dead leader", portOfBroker(n) == leadersPort, false) })
 }
