@@ -18,11 +18,28 @@ common = {"bootstrap.servers": bootstrap, "client.id": worker_id, "log_level": 0
 classic = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500, "partition.assignment.strategy": "range"}
 
 
+def start_offsets(consumer: Consumer, partitions: list[TopicPartition]) -> list[TopicPartition]:
+    committed = consumer.committed(partitions, timeout=15) if partitions else []
+    for p in committed:
+        if p.error:
+            raise KafkaException(p.error)
+    return [TopicPartition(p.topic, p.partition, p.offset if p.offset >= 0 else OFFSET_BEGINNING) for p in committed]
+
+
+def assign(consumer: Consumer, partitions: list[TopicPartition]) -> None:
+    """Fetches the offsets in place of librdkafka.
+
+    With the consumer protocol, librdkafka resets a partition if a rebalance comes while it waits for a pending offset.
+    That also happens with Kafka alone.
+    """
+    if protocol == "consumer":
+        consumer.incremental_assign(start_offsets(consumer, partitions))
+
+
 def abort(producer: Producer, consumer: Consumer) -> None:
     producer.abort_transaction(20)
-    if assignment := consumer.assignment():
-        for p in consumer.committed(assignment, timeout=15):
-            consumer.seek(TopicPartition(p.topic, p.partition, p.offset if p.offset >= 0 else OFFSET_BEGINNING))
+    for p in start_offsets(consumer, consumer.assignment()):
+        consumer.seek(p)
 
 
 def send_offsets(producer: Producer, consumer: Consumer, offsets: list[TopicPartition]) -> None:
@@ -73,7 +90,7 @@ def run_clients() -> None:
         "auto.offset.reset": "earliest", "group.protocol": protocol,
     } | (classic if protocol == "classic" else {}))
     try:
-        consumer.subscribe(["input"])
+        consumer.subscribe(["input"], on_assign=assign)
         end = time.monotonic() + random.uniform(8, 33)
         while time.monotonic() < end:
             if records := [r for r in consumer.consume(25, 0.2) if not r.error()]:
