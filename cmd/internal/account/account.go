@@ -46,7 +46,7 @@ func SharedListener(c config.Config) (config.Listener, bool) {
 	return config.Listener{}, false
 }
 
-// ThroughSidecar returns the settings with which an account connects to a listener of another sidecar. All sidecars
+// ThroughSidecar returns the settings with which an account connects to a listener of another sidecar or gateway. All nodes
 // have the same listeners. If the account has no key store or no trust store, it uses that of the listener, as Kafka's
 // brokers do among themselves.
 func ThroughSidecar(u config.Upstream, l config.Listener) config.Upstream {

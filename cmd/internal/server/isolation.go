@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/sidecars"
@@ -86,6 +87,10 @@ type peerPort struct {
 	listener config.Listener
 }
 
+func portAt(at proxy.Address, l *clientListener) peerPort {
+	return peerPort{net.JoinHostPort(at.Host, strconv.Itoa(at.Port)), l.config}
+}
+
 // otherVoters returns the ports of each other voter.
 func (q *quorumNode) otherVoters(status quorum.Status) map[int32][]peerPort {
 	all := map[int32][]peerPort{}
@@ -93,7 +98,7 @@ func (q *quorumNode) otherVoters(status quorum.Status) map[int32][]peerPort {
 		addresses := infoOf(v).Listeners
 		for _, l := range q.s.clientListeners {
 			if at, ok := addresses[l.Name]; ok && v.Node != status.Self.Node {
-				all[v.Node] = append(all[v.Node], peerPort{net.JoinHostPort(at.Host, strconv.Itoa(at.Port)), l.config})
+				all[v.Node] = append(all[v.Node], portAt(at, l))
 			}
 		}
 	}

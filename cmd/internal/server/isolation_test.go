@@ -68,17 +68,21 @@ func TestIsolatedSidecar(t *testing.T) {
 
 func TestCutOffGatewaySendsClientsAway(t *testing.T) {
 	t.Parallel()
-	broker := must(kfake.NewCluster(kfake.NumBrokers(1)))
-	t.Cleanup(broker.Close)
-	settings := "upstream=" + broker.ListenAddrs()[0] + " gateway.listen=0=127.0.0.1:0"
+	newBroker := func() (_ *kfake.Cluster, settings string) {
+		broker := must(kfake.NewCluster(kfake.NumBrokers(1)))
+		t.Cleanup(broker.Close)
+		return broker, "upstream=" + broker.ListenAddrs()[0] + " gateway.listen=0=127.0.0.1:0"
+	}
 	portOfBroker := func(n *testNode) int32 {
 		return ask[*kmsg.MetadataResponse](t, n, 9, kmsg.NewPtrMetadataRequest()).Brokers[0].Port
 	}
+	leadersBroker, settings := newBroker()
 	leader := startQuorum(t, settings)[0]
 	leadersPort := portOfBroker(leader)
+	_, settings = newBroker() // with the same ids
 	n := startNode(t, cutOff(t, leader, 1, settings))
 	eventually(t, func() error { return expect("the broker's port", portOfBroker(n), leadersPort) })
 
-	leader.Kill()
-	eventually(t, func() error { return expect("a route to the dead leader", portOfBroker(n) == leadersPort, false) })
+	leadersBroker.Close()
+	eventually(t, func() error { return expect("a route to a closed port", portOfBroker(n) == leadersPort, false) })
 }

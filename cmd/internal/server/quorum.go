@@ -43,9 +43,9 @@ type quorumNode struct {
 	standbys       atomic.Pointer[[]kafka.Peer]
 	reportedSilent []int32 // by the latest leader that this node has followed; only watch uses it
 
-	agreesOnAddresses, isLeaving atomic.Bool     // only for gateways
-	connected                    connectedVoters // only for gateways
-	wakeWatch                    chan struct{}   // has room for the single signal of a shutdown
+	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
+	workingPorts                 workingPorts  // only for gateways
+	wakeWatch                    chan struct{} // has room for the single signal of a shutdown
 }
 
 // openQuorumStorage opens the quorum port and the replicated log.
@@ -111,7 +111,7 @@ func (q *quorumNode) join() error {
 	running.Go(func() { q.followLeaders(ctx) })
 	running.Go(func() { q.watch(ctx) })
 	if s.isGateway() {
-		running.Go(func() { q.findConnectedVoters(ctx) })
+		running.Go(func() { q.watchOtherGateways(ctx) })
 	}
 	s.onClose(func(context.Context) error {
 		cancel()

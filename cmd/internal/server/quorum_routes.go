@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
@@ -54,9 +53,8 @@ func (r *rosterAge) update(s quorum.Status, now time.Time) time.Duration {
 	return now.Sub(r.currentAt)
 }
 
-// updateRoutes keeps the routes for the time of an election. With an older roster this gateway sends its clients to the voters
-// that report a leader. If there are none, it names its own ports, because it cannot tell which others run. It still lists the
-// other voters, or its clients could never find them.
+// updateRoutes keeps the routes for the time of an election. Later its roster may be out of date, so it names only those ports of
+// other gateways that report a leader. Brokers without such a port get this gateway's own.
 func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	if !q.s.isGateway() {
 		return
@@ -65,7 +63,7 @@ func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	voters, agrees := votersToRoute(s)
 	switch age := roster.update(s, time.Now()); {
 	case age >= maxElection+2*q.s.config.Quorum.FetchTimeout:
-		voters = q.connected.toRoute(s)
+		q.workingPorts.deleteOthers(voters)
 	case age > 0:
 		return
 	}
@@ -91,43 +89,6 @@ func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 		voters = append(voters, i)
 	}
 	return voters, true
-}
-
-// connectedVoters has the other voters that report a leader while this gateway has none.
-type connectedVoters struct {
-	nodes sync.Map // a set of node ids
-}
-
-// toRoute replaces votersToRoute while the roster is old. It clears the ports of all voters that are not connected.
-func (c *connectedVoters) toRoute(s quorum.Status) []info {
-	voters := make([]info, len(s.Voters))
-	for i, v := range s.Voters {
-		if _, isConnected := c.nodes.Load(v.Node); isConnected {
-			voters[i] = infoOf(v)
-		}
-	}
-	return voters
-}
-
-// findConnectedVoters asks the other gateways once a second while this one has no leader, until ctx ends.
-func (q *quorumNode) findConnectedVoters(ctx context.Context) {
-	for wait.Sleep(ctx, time.Second) == nil {
-		if q.roles.hasLeader() {
-			q.connected.nodes.Clear()
-			continue
-		}
-		var probes sync.WaitGroup
-		for node, ports := range q.otherVoters(q.replica.Status()) {
-			probes.Go(func() {
-				if q.reportsLeader(ctx, ports) {
-					q.connected.nodes.Store(node, true)
-				} else {
-					q.connected.nodes.Delete(node)
-				}
-			})
-		}
-		probes.Wait()
-	}
 }
 
 // routes returns the address of each broker on a listener. If a broker's usual voter has no port for it, the others take turns.

@@ -1,0 +1,90 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// A gateway that is cut off from its quorum must send its clients away. If it named its own ports for all brokers, they would
+// have all their connections there, and never find the coordinator.
+
+const (
+	probeInterval = time.Second
+	// lateProbeInterval follows the first earlyProbes rounds. Gateways that refuse this one's certificate log each probe.
+	lateProbeInterval = 5 * time.Second
+	earlyProbes       = 10
+)
+
+// workingPorts has the brokers' ports at other gateways that report a leader, while this gateway has none.
+type workingPorts struct {
+	mu        sync.Mutex
+	addresses map[proxy.Address]bool
+}
+
+func (w *workingPorts) set(addresses map[proxy.Address]bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.addresses = addresses
+}
+
+// deleteOthers deletes all other ports from the voters.
+func (w *workingPorts) deleteOthers(voters []info) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, v := range voters {
+		for _, ports := range v.Ports {
+			maps.DeleteFunc(ports, func(_ int32, at proxy.Address) bool { return !w.addresses[at] })
+		}
+	}
+}
+
+// watchOtherGateways keeps workingPorts up to date until ctx ends.
+func (q *quorumNode) watchOtherGateways(ctx context.Context) {
+	interval, rounds := probeInterval, 0
+	for wait.Sleep(ctx, interval) == nil {
+		if q.roles.hasLeader() {
+			q.workingPorts.set(nil)
+			interval, rounds = probeInterval, 0
+			continue
+		}
+		q.workingPorts.set(q.probeGateways(ctx))
+		rounds++
+		if rounds == earlyProbes {
+			interval = lateProbeInterval
+		}
+	}
+}
+
+// probeGateways tries each port of the voters that have a leader, because a gateway closes the port of a broker that it misses.
+func (q *quorumNode) probeGateways(ctx context.Context) map[proxy.Address]bool {
+	var mu sync.Mutex
+	var probes sync.WaitGroup
+	works := map[proxy.Address]bool{}
+	probePort := func(l *clientListener, at proxy.Address) {
+		isWorking := q.reportsLeader(ctx, []peerPort{portAt(at, l)})
+		mu.Lock()
+		defer mu.Unlock()
+		works[at] = isWorking
+	}
+	status := q.replica.Status()
+	ownPorts := q.otherVoters(status)
+	for _, v := range status.Voters {
+		probes.Go(func() {
+			if !q.reportsLeader(ctx, ownPorts[v.Node]) {
+				return
+			}
+			for _, l := range q.s.clientListeners {
+				for _, at := range infoOf(v).Ports[l.Name] {
+					probes.Go(func() { probePort(l, at) })
+				}
+			}
+		})
+	}
+	probes.Wait()
+	return works
+}
