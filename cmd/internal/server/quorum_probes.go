@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage/quorum"
 )
 
 // A gateway that is cut off from its quorum must send its clients away. If it named its own ports for all brokers, they would
@@ -32,15 +33,19 @@ func (w *workingPorts) set(addresses map[proxy.Address]bool) {
 	w.addresses = addresses
 }
 
-// deleteOthers deletes all other ports from the voters.
-func (w *workingPorts) deleteOthers(voters []info) {
+// votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent:
+// if that leader was cut off, it has heard from none.
+func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, v := range voters {
-		for _, ports := range v.Ports {
+	for _, v := range s.Voters {
+		i := infoOf(v)
+		for _, ports := range i.Ports {
 			maps.DeleteFunc(ports, func(_ int32, at proxy.Address) bool { return !w.addresses[at] })
 		}
+		voters = append(voters, i)
 	}
+	return voters
 }
 
 // watchOtherGateways keeps workingPorts up to date until ctx ends.

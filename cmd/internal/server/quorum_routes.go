@@ -63,7 +63,7 @@ func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	voters, agrees := votersToRoute(s)
 	switch age := roster.update(s, time.Now()); {
 	case age >= maxElection+2*q.s.config.Quorum.FetchTimeout:
-		q.workingPorts.deleteOthers(voters)
+		voters = q.workingPorts.votersToRoute(s)
 	case age > 0:
 		return
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"maps"
 	"testing"
 	"time"
 
@@ -44,6 +45,22 @@ func TestRoutes(t *testing.T) {
 		if got != tc.want || agrees == (name == "older release") {
 			t.Errorf("%s: got %s, want %s; the voters agree: %t", name, got, tc.want, agrees)
 		}
+	}
+}
+
+func TestRoutesOfACutOffLeader(t *testing.T) {
+	var s quorum.Status
+	for node, host := range []string{"a", "b", "c"} {
+		ports := map[int32]proxy.Address{0: {Host: host, Port: 10}, 1: {Host: host, Port: 11}, 2: {Host: host, Port: 12}}
+		i := info{Port: 1, HasBroker: true, Ports: map[string]map[int32]proxy.Address{"L": ports}}
+		s.Voters = append(s.Voters, quorum.Member{Node: int32(node), Info: i.encode()})
+	}
+	s.Leader = quorum.Member{Info: info{Silent: []int32{1, 2}}.encode()}
+	var working workingPorts
+	working.set(map[proxy.Address]bool{{Host: "b", Port: 10}: true, {Host: "c", Port: 11}: true})
+	want := map[int32]proxy.Address{0: {Host: "b", Port: 10}, 1: {Host: "c", Port: 11}}
+	if got := routes(working.votersToRoute(s), "L"); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
