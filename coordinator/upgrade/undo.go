@@ -232,12 +232,12 @@ func appendDurably(b storage.Backend, id storage.ShardID, records []storage.Reco
 	if err != nil {
 		return err
 	}
+	end := log.End() + storage.Offset(len(records))
 	for step := range slices.Chunk(records, 1) {
 		if err := log.Append(step); err != nil {
 			return err
 		}
 	}
-	end := log.End()
 	log, err = b.Open(id, func(storage.Offset, error) {}) // waits for the appended records
 	if err == nil && log.End() < end {
 		return fmt.Errorf("a write to shard %d has failed", id)

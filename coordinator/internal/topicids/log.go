@@ -54,6 +54,7 @@ type topicLog struct {
 
 	mu        sync.RWMutex
 	log       storage.Log
+	end       storage.Offset // after the appended records; log.End goes back when a write fails
 	byName    map[string]storedTopic
 	marks     map[string][][16]byte     // the marked ids of each name
 	forgotten map[string]forgottenTopic // only in memory
@@ -96,11 +97,11 @@ func (l *topicLog) open(backend storage.Backend) error {
 //
 // REQUIRES: mu held.
 func (l *topicLog) sync() error {
-	end := l.log.End()
+	end := l.end
 	if err := l.reopen(); err != nil {
 		return err
 	}
-	if l.log.End() < end {
+	if l.end < end {
 		return errors.New("the write has failed")
 	}
 	return nil
@@ -110,13 +111,14 @@ func (l *topicLog) sync() error {
 func (l *topicLog) reopen() error {
 	log, err := l.backend.Open(topicShard, func(storage.Offset, error) {})
 	if err == nil {
-		l.log = log
+		l.log, l.end = log, log.End()
 	}
 	return err
 }
 
 // REQUIRES: mu held.
 func (l *topicLog) append(key string, value []byte) error {
+	l.end++
 	return l.log.Append([]storage.Record{{Key: []byte(key), Value: value, Time: time.Now()}})
 }
 
