@@ -40,6 +40,8 @@ type info struct {
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil in older releases, and if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
+	// ClosedPorts has the entries that have left Ports. They may open again while the reader is cut off.
+	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
 	// Missed has the running brokers to which this node cannot connect. It is nil in older releases.
 	Missed []int32 `json:"missed"`
 	// IsLeaving means that a gateway shuts down.
@@ -188,7 +190,9 @@ func (q *quorumNode) watch(ctx context.Context) {
 			return
 		}
 		silent := q.updateStandbys()
-		if own := q.sharedInfo(silent...); !reflect.DeepEqual(own, published) {
+		own := q.sharedInfo(silent...)
+		own.ClosedPorts = own.portsClosedSince(published)
+		if !reflect.DeepEqual(own, published) {
 			published = own
 			q.replica.SetInfo(own.encode())
 		}

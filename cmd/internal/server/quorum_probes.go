@@ -21,6 +21,31 @@ const (
 	earlyProbes       = 10
 )
 
+// allPorts returns a copy of a gateway's open and closed ports, by listener and broker.
+func (i info) allPorts() map[string]map[int32]proxy.Address {
+	all := map[string]map[int32]proxy.Address{}
+	for listener, open := range i.Ports {
+		all[listener] = map[int32]proxy.Address{}
+		maps.Copy(all[listener], i.ClosedPorts[listener])
+		maps.Copy(all[listener], open)
+	}
+	return all
+}
+
+// portsClosedSince returns the ports of an earlier info that are not open in this one.
+func (i info) portsClosedSince(earlier info) map[string]map[int32]proxy.Address {
+	closed := earlier.allPorts()
+	for listener, ports := range closed {
+		for broker := range i.Ports[listener] {
+			delete(ports, broker)
+		}
+		if len(ports) == 0 {
+			delete(closed, listener)
+		}
+	}
+	return closed
+}
+
 // workingPorts has the brokers' ports at other gateways that report a leader, while this gateway has none.
 type workingPorts struct {
 	mu        sync.Mutex
@@ -39,7 +64,7 @@ func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, v := range s.Voters {
-		i := infoOf(v)
+		i := info{Ports: infoOf(v).allPorts()}
 		for _, ports := range i.Ports {
 			maps.DeleteFunc(ports, func(_ int32, at proxy.Address) bool { return !w.addresses[at] })
 		}
@@ -84,7 +109,7 @@ func (q *quorumNode) probeGateways(ctx context.Context) map[proxy.Address]bool {
 				return
 			}
 			for _, l := range q.s.clientListeners {
-				for _, at := range infoOf(v).Ports[l.Name] {
+				for _, at := range infoOf(v).allPorts()[l.Name] {
 					probes.Go(func() { probePort(l, at) })
 				}
 			}

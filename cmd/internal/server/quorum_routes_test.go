@@ -53,6 +53,12 @@ func TestRoutesOfACutOffLeader(t *testing.T) {
 	for node, host := range []string{"a", "b", "c"} {
 		ports := map[int32]proxy.Address{0: {Host: host, Port: 10}, 1: {Host: host, Port: 11}, 2: {Host: host, Port: 12}}
 		i := info{Port: 1, HasBroker: true, Ports: map[string]map[int32]proxy.Address{"L": ports}}
+		for host == "c" && len(i.Ports["L"]) > 0 { // it closes one port after the other, just before the cut
+			next := info{Port: 1, Ports: map[string]map[int32]proxy.Address{"L": maps.Clone(i.Ports["L"])}}
+			delete(next.Ports["L"], int32(len(i.Ports["L"])-1))
+			next.ClosedPorts = next.portsClosedSince(i)
+			i = next
+		}
 		s.Voters = append(s.Voters, quorum.Member{Node: int32(node), Info: i.encode()})
 	}
 	s.Leader = quorum.Member{Info: info{Silent: []int32{1, 2}}.encode()}
