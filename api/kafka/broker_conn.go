@@ -52,6 +52,9 @@ func (c *conn) ConnectToBroker() error {
 	c.broker, c.greeting, c.witness = b, greeting, liveness.Of(nc)
 	c.responsesEnded = make(chan error, 1)
 	go c.readResponses(b)
+	if c.socket != nil {
+		c.witness.SetClient(c.socket, c.isBrokerIdle)
+	}
 	if clientID := c.clientID; greeting.Versions != nil {
 		c.witness.SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
 	}

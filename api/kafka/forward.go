@@ -289,12 +289,17 @@ func (c *conn) BrokerLost(err error) {
 // brokerLostError returns errBrokerIdle if the broker has closed an idle connection. Brokers do this after
 // connections.max.idle.ms, and when they stop.
 func (c *conn) brokerLostError(err error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if errors.Is(err, io.EOF) && c.forwarded == 0 && !c.isTranslating() && !c.broker.IsAsking() {
+	if errors.Is(err, io.EOF) && c.isBrokerIdle() {
 		return errBrokerIdle
 	}
 	return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
+}
+
+// isBrokerIdle reports whether no request of the client waits for the broker.
+func (c *conn) isBrokerIdle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.forwarded == 0 && !c.isTranslating() && !c.broker.IsAsking()
 }
 
 // relay sends the client the broker's response for call k. The buffer out contains earlier responses that are not sent

@@ -29,6 +29,7 @@ func TestSilence(t *testing.T) {
 		s := startSite(t, network)
 		t.Run("pause", s.pauseKeepsConnections)
 		t.Run("clients", s.silenceReleasesClients)
+		t.Run("outage", s.outageKeepsIdleConnections)
 		t.Run("produce", s.lostProduceReleasesMarkers)
 		t.Run("leader", s.leaderMissesOneBroker)
 	})
@@ -65,6 +66,17 @@ func (s *site) silenceReleasesClients(t *testing.T) {
 	rig.Check(t, waiting.Send(metadata))
 	awaitEnd(t, waiting)
 	awaitEnd(t, idle)
+}
+
+func (s *site) outageKeepsIdleConnections(t *testing.T) {
+	n := s.Others(s.Leader())[0]
+	idle := s.connect(t, n)
+	heal := s.network.Unplug(s.hosts[n])
+	time.Sleep(16 * time.Second) // the length of the fault
+	heal()
+	rig.Check(t, idle.Send(metadata))
+	_, err := read(idle)
+	rig.Check(t, err)
 }
 
 func (s *site) lostProduceReleasesMarkers(t *testing.T) {

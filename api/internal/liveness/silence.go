@@ -16,8 +16,8 @@ const (
 	recheck = time.Second
 )
 
-// keepAlive makes the peer of an idle connection owe packets. Its own limit lies just beyond maxSilence.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 9}
+// keepAlive makes the peer of an idle connection owe packets.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: maxProbes}
 
 // silence is the kernel's view of a peer.
 type silence struct {
@@ -25,21 +25,29 @@ type silence struct {
 	owesAck bool          // for a probe or a retransmission
 }
 
-// CloseWhenSilent returns a connection that ends if its peer's host stops answering. It then calls onSilence, which may be
-// nil. On other systems than Linux, this works only while all sent bytes are acknowledged.
-func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
+// CloseWhenSilent returns a connection that ends if its peer's host stops answering. On other systems than Linux, this works
+// only while all sent bytes are acknowledged.
+func CloseWhenSilent(socket *net.TCPConn) net.Conn {
+	return new(Witness).CloseWhenSilent(socket, func() {})
+}
+
+// CloseWhenSilent is like the function of that name, but spares an idle client that is silent too. It calls onSilence when it
+// has closed the connection.
+func (w *Witness) CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 	_ = socket.SetKeepAliveConfig(keepAlive) // fails only if the connection has ended
 	c := &watchedSocket{socket, limitBackoff(socket)}
-	w := silenceWatch{
-		read: func() (silence, error) { return silenceOf(socket) },
+	watch := silenceWatch{
+		probeClient:  w.probeClient,
+		isClientAway: w.isClientAway,
+		read:         func() (silence, error) { return silenceOf(socket) },
 		end: func() {
 			_ = socket.SetLinger(0) // otherwise the kernel delivers the queued requests if the peer returns
-			if socket.Close() == nil && onSilence != nil {
+			if socket.Close() == nil {
 				onSilence()
 			}
 		},
 	}
-	w.checkAfter(maxSilence-recheck, false)
+	watch.checkAfter(maxSilence-recheck, false)
 	return c
 }
 
@@ -57,8 +65,10 @@ func (c *watchedSocket) Close() error {
 
 // silenceWatch costs a healthy connection one system call every few seconds, and no goroutine.
 type silenceWatch struct {
-	read func() (silence, error)
-	end  func()
+	read         func() (silence, error)
+	probeClient  func()
+	isClientAway func() bool
+	end          func()
 }
 
 func (w silenceWatch) checkAfter(delay time.Duration, owedAck bool) {
@@ -67,10 +77,22 @@ func (w silenceWatch) checkAfter(delay time.Duration, owedAck bool) {
 		case err != nil: // the connection is closed
 		case s.length < maxSilence-recheck:
 			w.checkAfter(maxSilence-recheck-s.length, false)
-		case s.owesAck && owedAck:
-			w.end()
-		default:
+		case !s.owesAck || !owedAck:
+			w.probeClient()
 			w.checkAfter(recheck, s.owesAck)
+		case w.isClientAway():
+			w.awaitClient()
+		default:
+			w.end()
 		}
 	})
+}
+
+// awaitClient gives the peer another maxSilence when the client is back.
+func (w silenceWatch) awaitClient() {
+	if w.isClientAway() {
+		time.AfterFunc(recheck, w.awaitClient)
+		return
+	}
+	w.checkAfter(maxSilence-recheck, false)
 }

@@ -11,6 +11,7 @@ import (
 const (
 	tcpRTOMaxMs  = 44 // TCP_RTO_MAX_MS, since Linux 6.15
 	maxBackoffMs = 2000
+	maxProbes    = 127 // the kernel's maximum, because silenceWatch decides
 )
 
 func silenceOf(socket *net.TCPConn) (s silence, err error) {

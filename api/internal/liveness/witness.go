@@ -17,6 +17,7 @@ type Witness struct {
 	OnAnswer func(sent time.Time)
 
 	ping    atomic.Pointer[func()]
+	client  atomic.Pointer[client]
 	isAsked atomic.Bool
 	watched atomic.Pointer[request]
 }

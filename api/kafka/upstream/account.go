@@ -64,7 +64,7 @@ func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.TLS.run(ctx, liveness.CloseWhenSilent(nc.(*net.TCPConn), nil), addr)
+	return a.TLS.run(ctx, liveness.CloseWhenSilent(nc.(*net.TCPConn)), addr)
 }
 
 // DialClient opens a connection for a client's requests. It never uses kcoord's account. The node id -1 means the

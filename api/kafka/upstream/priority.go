@@ -98,7 +98,7 @@ func (g *gate) dial(ctx context.Context, dial func(context.Context) (net.Conn, e
 	c.Conn = nc
 	socket, isSocket := nc.(*net.TCPConn)
 	if isSocket {
-		c.Conn = liveness.CloseWhenSilent(socket, g.logSilence)
+		c.Conn = c.CloseWhenSilent(socket, g.logSilence)
 	}
 	if !c.isEssential {
 		g.mu.Lock()
