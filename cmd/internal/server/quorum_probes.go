@@ -108,8 +108,9 @@ func (q *quorumNode) probeGateways(ctx context.Context) map[proxy.Address]bool {
 			if !q.reportsLeader(ctx, ownPorts[v.Node]) {
 				return
 			}
+			ports := infoOf(v).allPorts()
 			for _, l := range q.s.clientListeners {
-				for _, at := range infoOf(v).allPorts()[l.Name] {
+				for _, at := range ports[l.Name] {
 					probes.Go(func() { probePort(l, at) })
 				}
 			}

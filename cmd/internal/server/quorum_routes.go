@@ -63,7 +63,9 @@ func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	voters, agrees := votersToRoute(s)
 	switch age := roster.update(s, time.Now()); {
 	case age >= maxElection+2*q.s.config.Quorum.FetchTimeout:
-		voters = q.workingPorts.votersToRoute(s)
+		if agrees { // otherwise each gateway names only its own ports
+			voters = q.workingPorts.votersToRoute(s)
+		}
 	case age > 0:
 		return
 	}
