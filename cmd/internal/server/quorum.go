@@ -156,9 +156,9 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	return b
 }
 
-// linger is how long a node keeps serving after it has handed over its brokers or the leadership. In a controlled shutdown,
-// a broker does that until its next heartbeat, which comes every two seconds.
-const linger = 2 * time.Second
+// linger is how long a node keeps serving after it has handed over its brokers or the leadership. Consumers learn of the new
+// leader from their next heartbeat, which most libraries send every three seconds.
+const linger = 4 * time.Second
 
 // handOver passes the leadership to another voter, and gives the clients time to find that voter.
 func (q *quorumNode) handOver(ctx context.Context) {
