@@ -13,20 +13,28 @@ const maxProbedSilence = 5 * time.Second
 
 // client is the user of a connection to a broker.
 type client struct {
-	socket *net.TCPConn
-	isIdle func() bool
+	socket   *net.TCPConn
+	isIdle   func() bool
+	isProbed bool // used by the silenceWatch
 }
 
 // SetClient names the client that uses the connection. isIdle reports whether no request waits for the broker.
 func (w *Witness) SetClient(socket *net.TCPConn, isIdle func() bool) {
-	w.client.Store(&client{socket, isIdle})
+	w.client.Store(&client{socket: socket, isIdle: isIdle})
 }
 
-// probeClient makes the client's host owe packets.
-func (w *Witness) probeClient() {
-	if c := w.client.Load(); c != nil {
-		_ = c.socket.SetKeepAliveConfig(keepAlive) // fails only if the connection has ended
+// probeClient makes the client's host owe packets, or returns to the rare probes that Go sets for an accepted connection.
+func (w *Witness) probeClient(isOn bool) {
+	c := w.client.Load()
+	if c == nil || c.isProbed == isOn {
+		return
 	}
+	c.isProbed = isOn
+	config := net.KeepAliveConfig{Enable: true}
+	if isOn {
+		config = keepAlive
+	}
+	_ = c.socket.SetKeepAliveConfig(config) // fails only if the connection has ended
 }
 
 // isClientAway reports whether the client is idle, and its host does not answer the probes.

@@ -14,6 +14,8 @@ const (
 	maxSilence = 10 * time.Second
 	// recheck is the last part of maxSilence. It gives the peer time to answer a packet that has just left.
 	recheck = time.Second
+	// suspicion is the silence after which the client gets probes too. It leaves time for three, because one may be lost.
+	suspicion = maxSilence - 3*time.Second
 )
 
 // keepAlive makes the peer of an idle connection owe packets.
@@ -47,7 +49,7 @@ func (w *Witness) CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Con
 			}
 		},
 	}
-	watch.checkAfter(maxSilence-recheck, false)
+	watch.checkAfter(suspicion, false)
 	return c
 }
 
@@ -66,7 +68,7 @@ func (c *watchedSocket) Close() error {
 // silenceWatch costs a healthy connection one system call every few seconds, and no goroutine.
 type silenceWatch struct {
 	read         func() (silence, error)
-	probeClient  func()
+	probeClient  func(isOn bool)
 	isClientAway func() bool
 	end          func()
 }
@@ -75,10 +77,14 @@ func (w silenceWatch) checkAfter(delay time.Duration, owedAck bool) {
 	time.AfterFunc(delay, func() {
 		switch s, err := w.read(); {
 		case err != nil: // the connection is closed
+		case s.length < suspicion:
+			w.probeClient(false)
+			w.checkAfter(suspicion-s.length, false)
 		case s.length < maxSilence-recheck:
+			w.probeClient(true)
 			w.checkAfter(maxSilence-recheck-s.length, false)
 		case !s.owesAck || !owedAck:
-			w.probeClient()
+			w.probeClient(true)
 			w.checkAfter(recheck, s.owesAck)
 		case w.isClientAway():
 			w.awaitClient()

@@ -39,7 +39,7 @@ func TestSilenceWatch(t *testing.T) {
 					}
 					return tc.at(time.Since(began)), nil
 				},
-				probeClient:  func() {},
+				probeClient:  func(bool) {},
 				isClientAway: func() bool { return time.Since(began) < tc.clientReturns },
 				end:          func() { ended <- time.Since(began) },
 			}.checkAfter(0, false)
