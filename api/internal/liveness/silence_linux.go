@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	tcpRTOMaxMs  = 44 // TCP_RTO_MAX_MS, since Linux 6.15
-	maxBackoffMs = 2000
-	maxProbes    = 127 // the kernel's maximum, because silenceWatch decides
+	tcpRTOMaxMs    = 44 // TCP_RTO_MAX_MS, since Linux 6.15
+	maxBackoffMs   = 2000
+	maxRetransmits = 6   // they take at least seven seconds
+	maxProbes      = 127 // the kernel's maximum, because silenceWatch decides
 )
 
 func silenceOf(socket *net.TCPConn) (s silence, err error) {
@@ -21,6 +22,11 @@ func silenceOf(socket *net.TCPConn) (s silence, err error) {
 			return err
 		}
 		s.length = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+		if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
+			// The peer has room, but gets nothing. If packets are lost only towards it, its own retransmissions still arrive.
+			s = silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, owesAck: true}
+			return nil
+		}
 		// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
 		hasSentSinceAck := info.Unacked > 0 && info.Last_data_sent < info.Last_ack_recv
 		s.owesAck = info.Probes > 0 || hasSentSinceAck
