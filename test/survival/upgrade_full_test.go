@@ -5,6 +5,7 @@ package survival
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 	"github.com/kcoord/kcoord/test/helpers/testseed"
@@ -24,6 +25,9 @@ func TestUpgrade(t *testing.T) {
 			s := startWorkload(t, layouts[name].withRelease(release), seed, *appPattern)
 			leader := s.victimNode()
 			for _, n := range append(s.Kcoord.Others(leader), leader) {
+				if n == leader {
+					s.checkSurvival("the transfer", s.observe(s.leaveOldLeader), failWithOldRelease...)
+				}
 				s.checkSurvival("the upgrade of "+n.String(), s.observe(func() { s.upgrade(n) }), failWithOldRelease...)
 			}
 			s.lead(s.victim)
@@ -38,6 +42,12 @@ func (start layout) withRelease(executable string) layout {
 		s.executable = executable
 		start(s)
 	}
+}
+
+// leaveOldLeader gives the clients time to find an upgraded leader. A stopping node of 0.5.0 waits a second at most.
+func (s *workload) leaveOldLeader() {
+	s.lead((s.victim + 1) % len(s.Kcoord.Nodes))
+	time.Sleep(5 * time.Second) // as the page says
 }
 
 // upgrade restarts a node with the current build.
