@@ -41,7 +41,7 @@ func (o Outcome) String() string {
 	return [...]string{"read", "skipped", "misread", "quarantined", "partition partial", "partition empty", "partition not served"}[o]
 }
 
-// Reader describes how a release of Kafka, or kcoord, reads the two logs. docs/records.md has a summary.
+// Reader describes how a release of Kafka, or kcoord, reads the two logs. docs/reference/records.md has a summary.
 type Reader struct {
 	highest [records]int16 // highest value version by record; None: the reader does not know the record's types
 	fields  Fields         // tagged fields that the reader knows

@@ -72,7 +72,7 @@ const (
 )
 
 // versions lists all versions. Names, levels and the mark "metadata changed" are Kafka's. The record changes come from
-// the schemas, writers and readers of each release. docs/records.md has a summary.
+// the schemas, writers and readers of each release. docs/reference/records.md has a summary.
 //
 // If a Kafka 4.x release has a new field, it writes the field at every finalized version. kcoord writes the field only
 // from the first version of that release on, so that records that are written at an older version do not contain it.

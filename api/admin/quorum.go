@@ -34,7 +34,7 @@ const (
 	voterChangeBackoff = 50 * time.Millisecond
 )
 
-var errAlone = status.Error(codes.FailedPrecondition, "this kcoord runs alone: https://github.com/kcoord/kcoord/blob/main/docs/quorum.md#grow-from-one-kcoord-to-three shows how to make it the first node of a quorum")
+var errAlone = status.Error(codes.FailedPrecondition, "this kcoord runs alone: https://github.com/kcoord/kcoord/blob/main/docs/operate/quorum.md#grow-from-one-kcoord-to-three shows how to make it the first node of a quorum")
 
 type quorumService struct {
 	adminpb.UnimplementedQuorumServer

@@ -46,7 +46,7 @@
 //
 // # Differences from Kafka
 //
-// docs/differences.md lists those that applications notice. These are intended too:
+// docs/reference/differences.md lists those that applications notice. These are intended too:
 //
 //   - The group with the empty name can be described and reset.
 //   - The deletion of a group may take several record batches, up to 64 MiB. In Kafka it fails.

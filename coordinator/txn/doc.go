@@ -34,7 +34,7 @@
 //
 // # Differences from Kafka
 //
-// docs/differences.md lists those that applications notice. These are intended too:
+// docs/reference/differences.md lists those that applications notice. These are intended too:
 //
 //   - A transaction that begins before the previous one has its markers waits up to 100 ms before it gets CONCURRENT_TRANSACTIONS.
 //   - An overdue transaction can be aborted right after a restart or an election. Kafka waits for its next check.

@@ -1,5 +1,5 @@
 # The settings of kcoord. To turn one on, remove the # before its key.
-# All settings: https://github.com/kcoord/kcoord/blob/main/docs/configuration.md
+# All settings: https://github.com/kcoord/kcoord/blob/main/docs/reference/configuration.md
 #
 #   Check them:  sudo -u kcoord kcoord check --config /etc/kcoord/kcoord.yaml
 #   Apply them:  sudo systemctl restart kcoord

@@ -61,7 +61,7 @@ func (b *Backend) err() error {
 
 // withAdvice adds the operator's next step to an error.
 func (b *Backend) withAdvice(cause error) error {
-	const damaged = "%w: stored data is damaged: check the disk, and keep the whole data folder (--data), which may be the only copy; %s (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
+	const damaged = "%w: stored data is damaged: check the disk, and keep the whole data folder (--data), which may be the only copy; %s (https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#a-damaged-disk)"
 	switch {
 	case errors.Is(cause, storage.ErrFormat): // it has its own advice
 		return cause

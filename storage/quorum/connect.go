@@ -287,7 +287,7 @@ func (r *Replica) checkHello(h *hello) error {
 			h.Protocol.Min, h.Protocol.Max, protocol.Min, protocol.Max)
 	case h.ClusterID != r.o.ClusterID:
 		return fmt.Errorf("it has the cluster id %s, and this node has %s: keep both data folders, and check the addresses and --cluster-id of both nodes; "+
-			"after a recovery or a restore, follow https://github.com/kcoord/kcoord/blob/main/docs/backup.md#start-the-new-quorum", h.ClusterID, r.o.ClusterID)
+			"after a recovery or a restore, follow https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#start-the-new-quorum", h.ClusterID, r.o.ClusterID)
 	case h.Settings != r.o.Settings:
 		return fmt.Errorf("it has the settings %q, and this node has %q: they must be equal on all nodes", h.Settings, r.o.Settings)
 	case h.Member.Node < 0 || r.addressOf(h.Member) == "" || h.ID != raftID(h.Member, false) && h.ID != raftID(h.Member, true):

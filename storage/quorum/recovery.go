@@ -10,7 +10,7 @@ import (
 
 var errDiverged = errors.New("this node's log contradicts the leader's, so one of them may run on an old copy of its data folder: keep all folders; " +
 	"if the leader runs on the copy, stop it, and start this node again; otherwise rename this node's folder, and follow " +
-	"https://github.com/kcoord/kcoord/blob/main/docs/quorum.md#replace-a-disk")
+	"https://github.com/kcoord/kcoord/blob/main/docs/operate/quorum.md#replace-a-disk")
 
 // ErrLedOnOldCopy is passed to Options.Fatal if this node has committed entries on an incomplete log. The caller must not open
 // the log again, because the quorum would overwrite these entries.

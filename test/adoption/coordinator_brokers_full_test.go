@@ -25,7 +25,7 @@ const (
 	transactionsTopic = "__transaction_state"
 )
 
-// TestCheckAddsTwoCoordinatorBrokers follows docs/coordinator-brokers.md. The cluster has had no transaction yet.
+// TestCheckAddsTwoCoordinatorBrokers follows docs/operate/coordinator-brokers.md. The cluster has had no transaction yet.
 func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	s := startDataBrokers(t, 1, 2)
 	s.useSettingsOfManual()
@@ -132,7 +132,7 @@ var neededByRig = regexp.MustCompile(`^(quorum\.|broker\.|data$|admin$|http$)`)
 
 // useSettingsOfManual replaces the rig's settings with the page's, under the rig's names of listeners and its addresses.
 func (s *setUp) useSettingsOfManual() {
-	examples := rig.Examples(s.t, "docs/coordinator-brokers.md", "Set up", 3) // followCheck runs the third
+	examples := rig.Examples(s.t, "docs/operate/coordinator-brokers.md", "Set up", 3) // followCheck runs the third
 	for i, b := range s.Coordinators {
 		n, between := s.Kcoord.Nodes[i], s.Replication[b]
 		local := strings.NewReplacer(

@@ -21,7 +21,7 @@ var (
 	plainPath   = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+/?$`)
 
 	// pageReference matches a page's optional site, its path, and its optional anchor.
-	pageReference = regexp.MustCompile(`(https://github.com/kcoord/kcoord/blob/main/)?(docs/[\w-]+\.md)(?:#([\w-]+))?`)
+	pageReference = regexp.MustCompile(`(https://github.com/kcoord/kcoord/blob/main/)?(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
 )
 
 func TestLinksLeadSomewhere(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 )
 
 // page has the published figures.
-const page = "docs/performance.md"
+const page = "docs/reference/performance.md"
 
 type mode struct {
 	name, help  string

@@ -16,7 +16,7 @@ func TestPublishedPlotShowsPublishedTables(t *testing.T) {
 	rig.Check(t, run(t, options{plot: file}, nil))
 	want, err := os.ReadFile(file)
 	rig.Check(t, err)
-	if got, err := os.ReadFile("docs/performance.svg"); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("the plot differs from the tables in %s: run go run ./test/bench -plot docs/performance.svg", page)
+	if got, err := os.ReadFile("docs/images/performance.svg"); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the plot differs from the tables in %s: run go run ./test/bench -plot docs/images/performance.svg", page)
 	}
 }

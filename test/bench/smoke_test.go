@@ -29,7 +29,7 @@ func runTiny(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// TestAllModes also checks that docs/performance.md has only rows that the command prints.
+// TestAllModes also checks that docs/reference/performance.md has only rows that the command prints.
 func TestAllModes(t *testing.T) {
 	plot := t.TempDir() + "/plot.svg"
 	out, err := runTiny(t, "-plot", plot, "all")

@@ -7,5 +7,5 @@
 //
 //	go test -tags browser ./test/browser
 //	go test -tags browser ./test/browser -screenshots DIR    # saves each view that a test opens, light and dark
-//	go test -tags browser ./test/browser -run Group -readme  # writes docs/page.png
+//	go test -tags browser ./test/browser -run Group -readme  # writes docs/images/page.png
 package browser

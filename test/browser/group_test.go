@@ -19,7 +19,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-var readme = flag.Bool("readme", false, "let TestGroup watch a real Kafka for longer, and write docs/page.png")
+var readme = flag.Bool("readme", false, "let TestGroup watch a real Kafka for longer, and write docs/images/page.png")
 
 // TestGroup resets a group by mistake, and undoes that with the command from the page.
 func TestGroup(t *testing.T) {
@@ -119,7 +119,7 @@ func (d dev) consume(rounds, records int, member *kgo.Client) {
 }
 
 func (b *tab) saveReadme() {
-	const file = "../../docs/page.png"
+	const file = "../../docs/images/page.png"
 	b.setScheme("light")
 	b.resize(1280, 1030)
 	b.save(file, false)

@@ -195,7 +195,7 @@ func TestKcoordStarts(t *testing.T) {
 	}
 }
 
-// TestRestore runs the commands of docs/kubernetes.md on a pod's volume, and then the pod's init container.
+// TestRestore runs the commands of docs/operate/kubernetes.md on a pod's volume, and then the pod's init container.
 func TestRestore(t *testing.T) {
 	admin := freeport.Address()
 	dev := exec.Command(rig.Executable(t), "dev", "--listen=127.0.0.1:0", "--admin", admin, "--data", t.TempDir())

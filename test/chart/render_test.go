@@ -106,7 +106,7 @@ func TestBadValues(t *testing.T) {
 
 // TestSecretSettings checks that the chart knows all settings that the documentation marks as secrets.
 func TestSecretSettings(t *testing.T) {
-	secrets := regexp.MustCompile("`(\\S+)` †").FindAllSubmatch(read(t, "../../docs/configuration.md"), -1)
+	secrets := regexp.MustCompile("`(\\S+)` †").FindAllSubmatch(read(t, "../../docs/reference/configuration.md"), -1)
 	if len(secrets) == 0 {
 		t.Fatal("the documentation marks no secrets")
 	}

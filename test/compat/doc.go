@@ -21,5 +21,5 @@
 // and full.
 //
 // Releases before e65fcdbe have no moves, history or backups. Release f91a498 has even fewer files. It has no quorum,
-// and docs/upgrade.md lists how 3e8f25a differs from it.
+// and docs/operate/upgrade.md lists how 3e8f25a differs from it.
 package compat

@@ -104,7 +104,7 @@ func jsonFields(path string, value any) (lines []string) {
 // documentedMetrics returns all names and labels, even of metrics that appear only after a rare event. A test of the
 // server keeps the table in the docs equal to the code.
 func documentedMetrics(t *testing.T) (lines []string) {
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	rig.Check(t, err)
 	for _, row := range regexp.MustCompile("(?m)^\\| `(k\\w+_\\w+)` \\|([^|]*)\\|[^|\n]*\\|").FindAllStringSubmatch(string(page), -1) {
 		lines = append(lines, row[1])

@@ -53,7 +53,7 @@
 //
 // # Accepted differences
 //
-// docs/differences.md and the comments of the coordinator's packages list the intended differences. These appear only here:
+// docs/reference/differences.md and the comments of the coordinator's packages list the intended differences. These appear only here:
 //
 //   - kcoord's broker does not verify producers. It accepts any first sequence number from a producer that it does not
 //     know.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// history recognizes the situations in which kcoord's consumer groups differ on purpose. docs/differences.md
+// history recognizes the situations in which kcoord's consumer groups differ on purpose. docs/reference/differences.md
 // and the comment of package consumer list them.
 type history struct {
 	// These describe Kafka's groups before the current op.

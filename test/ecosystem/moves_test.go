@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestMoveInAndOut follows docs/adoption.md while Kafka Streams and a source task of Connect run with exactly-once. They
+// TestMoveInAndOut follows docs/coordinator/adoption.md while Kafka Streams and a source task of Connect run with exactly-once. They
 // start before kcoord does, and go on after it has stopped. Nobody restarts them.
 func TestMoveInAndOut(t *testing.T) {
 	c := startCluster(t, "")

@@ -1,5 +1,5 @@
 // Package fulldisk runs kcoord on small file systems that fill up, in front of Apache Kafka. It carries out the steps of
-// docs/full-disk.md. It needs root on Linux, Java 17 and Maven.
+// docs/operate/full-disk.md. It needs root on Linux, Java 17 and Maven.
 //
 //	go test -tags kafka,full ./test/fulldisk
 //	go test -tags kafka,full -timeout 30m ./test/fulldisk -run OwnData/alone -disk 2560

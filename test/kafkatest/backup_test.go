@@ -16,7 +16,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestNamesAfterRestore follows docs/backup.md. Between the backup and the restore, groups and transactional ids are given
+// TestNamesAfterRestore follows docs/operate/backup.md. Between the backup and the restore, groups and transactional ids are given
 // back, taken and reset. The consumers run all the time.
 func TestNamesAfterRestore(t *testing.T) {
 	s, must := startSidecar(t), outputOf(t)

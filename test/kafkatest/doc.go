@@ -1,4 +1,4 @@
-// Package kafkatest tests kcoord as the sidecar of one real Apache Kafka broker: the migration of docs/sidecar.md,
+// Package kafkatest tests kcoord as the sidecar of one real Apache Kafka broker: the migration of docs/coordinator/sidecar.md,
 // transactions with late requests, crashes and a restored disk, and Kafka's tools for features and transactions. It
 // also compares the report of `kcoord downgrade --source` with a running broker's folder, and with the classes of Kafka
 // 3.4.0 and 3.4.1.

@@ -19,7 +19,7 @@ const (
 	verification = "transaction.partition.verification.enable"
 )
 
-// TestMigration follows docs/sidecar.md and docs/adoption.md: from a plain Kafka to Kafka with kcoord, and back. The
+// TestMigration follows docs/coordinator/sidecar.md and docs/coordinator/adoption.md: from a plain Kafka to Kafka with kcoord, and back. The
 // consumer of the group "live" runs all the time, and its group is moved. The consumers of the group "reading" stop
 // between the steps, and its offsets are copied. Both must read every record exactly once.
 func TestMigration(t *testing.T) {

@@ -94,7 +94,7 @@ func (s *site) restart(b *rig.Broker) {
 	rig.Retry(s.t, "all replicas to be in sync", func() error { return checkInSync(b) })
 }
 
-// moveInAndOut follows docs/adoption.md. While kcoord coordinates, it restarts the given brokers, and then the last one.
+// moveInAndOut follows docs/coordinator/adoption.md. While kcoord coordinates, it restarts the given brokers, and then the last one.
 func (s *site) moveInAndOut(restarted ...*rig.Broker) {
 	apps := startApps(s.t, s.Site, s.Bootstrap()...)
 	s.reload("")

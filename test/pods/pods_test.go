@@ -145,7 +145,7 @@ func (q quorum) misdirectClient() {
 	q.retry("a commit of the misdirected client", commit)
 }
 
-// shrink goes from five pods to three, with the steps of docs/kubernetes.md.
+// shrink goes from five pods to three, with the steps of docs/operate/kubernetes.md.
 func (q quorum) shrink() {
 	q.upgrade("replicas=5", `settings.quorum\.auto\.join\.enable=false`)
 	for _, node := range []string{"4", "3"} {

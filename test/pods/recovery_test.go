@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestRecovery follows "Back up and recover" in docs/kubernetes.md. The pods have other numbers of shards than the
+// TestRecovery follows "Back up and recover" in docs/operate/kubernetes.md. The pods have other numbers of shards than the
 // maintenance pod, which has no settings.
 func TestRecovery(t *testing.T) {
 	withRelease(t, time.Second, func(q quorum) {

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestWatch runs the chart's watch, and then the image with the arguments in docs/watch.md.
+// TestWatch runs the chart's watch, and then the image with the arguments in docs/watch/watch.md.
 func TestWatch(t *testing.T) {
 	isolate(t, func() {
 		dev := rig.NewDev(t, rig.Settings{"listen": router + ":9092", "advertise": broker + ":9092"})

@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-const manualPage = "docs/quorum.md"
+const manualPage = "docs/operate/quorum.md"
 
 // TestManualStartsQuorum also restarts a node, replaces a disk, and adds and removes a fourth node.
 func TestManualStartsQuorum(t *testing.T) {
@@ -87,7 +87,7 @@ func TestManualGrowsOneKcoord(t *testing.T) {
 	expectOffset(t, c, m.topic, 1000)
 }
 
-// manual runs the examples of docs/quorum.md. Each host is a folder and a port on loopback.
+// manual runs the examples of docs/operate/quorum.md. Each host is a folder and a port on loopback.
 type manual struct {
 	t     *testing.T
 	topic string

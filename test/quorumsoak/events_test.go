@@ -128,7 +128,7 @@ func (o *operations) restoreLatest(string) func() {
 	return func() { o.lose(func() { o.restore(o.backup) }) }
 }
 
-// lose destroys the quorum, and replaces it. Then it follows the steps of docs/adoption.md and docs/backup.md. The
+// lose destroys the quorum, and replaces it. Then it follows the steps of docs/coordinator/adoption.md and docs/operate/backup.md. The
 // consumers keep running, and may repeat the records since the last copy of the mirror.
 func (o *operations) lose(replace func()) {
 	o.workers.forbid(noError)

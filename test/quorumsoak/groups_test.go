@@ -57,7 +57,7 @@ func (o *operations) group(id string) *plainGroup {
 
 func (g *plainGroup) isRunning() bool { return g.joined != "" }
 
-// protocol is classic while kcoord is downgraded, as docs/downgrades.md demands.
+// protocol is classic while kcoord is downgraded, as docs/coordinator/downgrades.md demands.
 func (g *plainGroup) protocol() rig.Protocol {
 	if g.o.isDowngraded {
 		return rig.Classic

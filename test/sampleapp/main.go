@@ -1,4 +1,4 @@
-// Command sampleapp is the Kafka application of docs/get-started.md. It fills a new topic, and reads a part of it as the
+// Command sampleapp is the Kafka application of docs/start/tutorial.md. It fills a new topic, and reads a part of it as the
 // member of a group.
 package main
 

@@ -17,7 +17,7 @@ const oldRelease = "69387ceb" // 0.5.0
 // No later release can prevent that. Their output must still be exact, and they must survive once all nodes are upgraded.
 var failWithOldRelease = []string{"renamed-librdkafka.classic", "renamed-librdkafka.copy"}
 
-// TestUpgrade follows docs/upgrade.md: one node at a time, and the leader last. It asserts no times, so it needs no control.
+// TestUpgrade follows docs/operate/upgrade.md: one node at a time, and the leader last. It asserts no times, so it needs no control.
 func TestUpgrade(t *testing.T) {
 	release, seed := rig.BuildRelease(t, oldRelease), testseed.Of(t)
 	for _, name := range []string{"gateways", "sidecars", "coordinator-brokers"} {

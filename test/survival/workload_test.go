@@ -50,7 +50,7 @@ func brokerSettings() rig.Settings {
 	}
 }
 
-// kcoordSettings exempts the applications that name no member in a transaction, as docs/clients.md advises.
+// kcoordSettings exempts the applications that name no member in a transaction, as docs/coordinator/clients.md advises.
 func kcoordSettings() rig.Settings {
 	return rig.Settings{
 		"transaction.offset.commit.legacy.groups": "aiokafka.copy=allow,kafkajs.copy=allow,kafka-go.copy=allow",

@@ -146,7 +146,7 @@ func (c *checker) interBrokerSecurity(s *survey, l config.Listener, name string)
 		return
 	case protocol == config.SSL && !strings.EqualFold(clientAuth, "none") && (!l.SSL.ChecksClients() || !l.Upstream.Issuer.HasKeystore()):
 		c.add(Fail, "The brokers identify each other by certificates, but kcoord's listener %s does not pass their subjects on. "+
-			"Set %[2]sssl.client.auth=required and %[2]supstream.issuer.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/security.md).", l.Name, l.Prefix())
+			"Set %[2]sssl.client.auth=required and %[2]supstream.issuer.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md).", l.Name, l.Prefix())
 		return
 	case !protocol.HasTLS():
 		return

@@ -40,7 +40,7 @@ func (c *checker) writableFolder() []time.Duration {
 	at, made := existingParent(c.config.Data)
 	syncs, err := syncTimes(at)
 	if diskspace.IsNoSpace(err) {
-		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md).", at)
+		c.add(Fail, "The disk of %s is full, so kcoord accepts no commits. Free some space there (https://github.com/kcoord/kcoord/blob/main/docs/operate/full-disk.md).", at)
 		return nil
 	}
 	if err != nil {

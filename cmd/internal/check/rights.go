@@ -177,7 +177,7 @@ func (c *checker) addGrant(operation, resource string) {
 		principal = ssl.Anonymous
 	}
 	if principal == ssl.Anonymous {
-		f.Text += fmt.Sprintf(" The account is %s, so this right lets every client without a login %s. Give kcoord a login of its own instead (see https://github.com/kcoord/kcoord/blob/main/docs/security.md)."+
+		f.Text += fmt.Sprintf(" The account is %s, so this right lets every client without a login %s. Give kcoord a login of its own instead (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)."+
 			" If you trust everyone who can reach the broker or kcoord, an administrator can grant it:", principal, openedToAll[operation])
 	} else {
 		f.Text += " An administrator can grant it:"

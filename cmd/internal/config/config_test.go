@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-var update = flag.Bool("update", false, "update docs/configuration.md")
+var update = flag.Bool("update", false, "update docs/reference/configuration.md")
 
 func TestDefaultsAreKafkas(t *testing.T) {
 	c := load(t, Sources{})
@@ -128,7 +128,7 @@ func TestNoDuplicateKeys(t *testing.T) {
 }
 
 func TestDocumentationIsUpToDate(t *testing.T) {
-	const file = "../../../docs/configuration.md"
+	const file = "../../../docs/reference/configuration.md"
 	var want bytes.Buffer
 	if err := Document(&want); err != nil {
 		t.Fatal(err)

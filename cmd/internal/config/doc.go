@@ -1,7 +1,7 @@
 // Package config reads the settings of kcoord from flags, the environment and files. Errors name the setting, its
 // source and the allowed values in one line.
 //
-// One table (table.go) defines all keys. The settings are parsed with this table, and docs/configuration.md is
+// One table (table.go) defines all keys. The settings are parsed with this table, and docs/reference/configuration.md is
 // generated from it. So the documentation is always complete. The table also contains keys of features that kcoord does
 // not support yet. They are checked and otherwise ignored.
 //

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Document writes the text of docs/configuration.md to w.
+// Document writes the text of docs/reference/configuration.md to w.
 func Document(w io.Writer) error {
 	d := document{w: w}
 	d.line("<!-- Generated from the table in cmd/internal/config/table.go: go test ./cmd/internal/config -update -->")
@@ -43,7 +43,7 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("## Settings of a quorum")
 	d.line("")
-	d.line("[A quorum](quorum.md) uses Kafka's names without `controller.`, and has shorter timeouts. kcoord ignores `controller.quorum.*` in a")
+	d.line("[A quorum](../operate/quorum.md) uses Kafka's names without `controller.`, and has shorter timeouts. kcoord ignores `controller.quorum.*` in a")
 	d.line("properties file, because the file may be the broker's.")
 	d.section(quorumKeys())
 	d.line("")
@@ -58,7 +58,7 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("A group with `group.protocol=consumer` can have its own `consumer.session.timeout.ms`, `consumer.heartbeat.interval.ms` and")
 	d.line("`consumer.assignment.interval.ms`. Set them with `kafka-configs.sh --entity-type groups`. The brokers store them, and need Kafka 4.0")
-	d.line("or later for that. kcoord reads them with [its account](security.md#grant-its-rights).")
+	d.line("or later for that. kcoord reads them with [its account](../operate/security.md#grant-its-rights).")
 	d.line("")
 	d.line("A change through kcoord applies from the group's next heartbeat on. A change directly at a broker takes about 10 s, and longer with")
 	d.line("thousands of groups. kcoord keeps the values within its own `group.consumer.min.*` and `group.consumer.max.*`.")

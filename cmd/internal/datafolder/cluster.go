@@ -31,7 +31,7 @@ func ClaimCluster(folder, configured, cluster string, retireProducers func(reaso
 	case configured != "" && configured != cluster:
 		return usererror.Errorf("%w: its cluster id is %s, but the setting cluster.id is %s: correct upstream or cluster.id", upstream.ErrOtherCluster, cluster, configured)
 	case configured == "" && owner != "" && owner != cluster && IsFormatted(folder):
-		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: correct upstream or --data, or follow https://github.com/kcoord/kcoord/blob/main/docs/backup.md#rebuild-the-kafka-cluster",
+		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: correct upstream or --data, or follow https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#rebuild-the-kafka-cluster",
 			upstream.ErrOtherCluster, cluster, folder, owner)
 	case configured == "" && owner != "" && owner != cluster:
 		return usererror.Errorf("%w: its cluster id is %s, but the data folder %s belongs to cluster %s: correct upstream or --data, or keep these offsets for the new cluster with --set cluster.id=%s",

@@ -59,7 +59,7 @@ func ClaimShards(folder, name string, shards int) error {
 	if _, err := os.Stat(filepath.Join(folder, LogFolder)); errors.Is(err, os.ErrNotExist) {
 		advice := "put it back, or restore a backup beside it with kcoord backup restore FILE --data NEW"
 		if IsFormatted(folder) {
-			advice = "put it back; replace this node's disk only if the quorum has a leader without it (https://github.com/kcoord/kcoord/blob/main/docs/backup.md#a-damaged-disk)"
+			advice = "put it back; replace this node's disk only if the quorum has a leader without it (https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#a-damaged-disk)"
 		}
 		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: %s", folder, LogFolder, advice)
 	}

@@ -52,7 +52,7 @@ func ReadMembership(folder string) (*Membership, error) {
 	}
 	m, err := parseMembership(meta)
 	if err != nil {
-		return nil, usererror.Errorf("%s is damaged: %w: restore the file; replace this node's disk only if the quorum has a leader without it (https://github.com/kcoord/kcoord/blob/main/docs/quorum.md)", filepath.Join(folder, metaFile), err)
+		return nil, usererror.Errorf("%s is damaged: %w: restore the file; replace this node's disk only if the quorum has a leader without it (https://github.com/kcoord/kcoord/blob/main/docs/operate/quorum.md)", filepath.Join(folder, metaFile), err)
 	}
 	return m, nil
 }

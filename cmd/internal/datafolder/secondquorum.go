@@ -35,6 +35,6 @@ func CheckSecondQuorum(folder string, m *Membership) error {
 func secondQuorumError(folder, cause string) error {
 	return usererror.Errorf("the data folder %s has begun a second quorum (%s): if this folder has the right data, stop the other quorum's nodes, "+
 		"rename their folders, delete the file %s, and add these nodes again; "+
-		"if the other quorum has it, rename this folder, and follow https://github.com/kcoord/kcoord/blob/main/docs/quorum.md#replace-a-disk",
+		"if the other quorum has it, rename this folder, and follow https://github.com/kcoord/kcoord/blob/main/docs/operate/quorum.md#replace-a-disk",
 		folder, cause, filepath.Join(folder, secondQuorumFile))
 }

@@ -45,7 +45,7 @@ func (s *server) openAdminAccess(at net.Addr) (a admin.Access, err error) {
 	switch tcp, ok := at.(*net.TCPAddr); {
 	case ok && tcp.IP.IsLoopback():
 	case a.TLS == nil && a.Tokens == nil:
-		return a, usererror.Errorf("the admin API on %s would be open to the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/security.md)", c.Admin)
+		return a, usererror.Errorf("the admin API on %s would be open to the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)", c.Admin)
 	case a.TLS == nil:
 		s.log.Warn().Msg("the admin API has no TLS, so its tokens cross the network unencrypted: set admin.ssl.keystore.location")
 	case !a.Identifies():

@@ -9,7 +9,7 @@ import (
 )
 
 // coordinatorMetrics collects the metrics of the coordinator and its log. If Kafka has the same metric, kcoord uses the
-// name that Prometheus's JMX exporter gives it with the usual rules for Kafka. docs/metrics.md lists all metrics.
+// name that Prometheus's JMX exporter gives it with the usual rules for Kafka. docs/reference/metrics.md lists all metrics.
 type coordinatorMetrics struct {
 	stats func() coordinator.Stats
 	log   func() pebblelog.Stats

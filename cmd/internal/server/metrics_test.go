@@ -25,7 +25,7 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-var update = flag.Bool("update", false, "update docs/metrics.md")
+var update = flag.Bool("update", false, "update docs/reference/metrics.md")
 
 // descPattern finds the fields of a prometheus.Desc in its text, because there is no other access to them.
 var descPattern = regexp.MustCompile(`fqName: "([^"]*)", help: "([^"]*)", unit: "[^"]*", constLabels: \{\}, variableLabels: \{([^}]*)\}`)
@@ -80,9 +80,9 @@ func (r *recordingRegistry) MustRegister(cs ...prometheus.Collector) {
 	r.collectors = append(r.collectors, cs...)
 }
 
-// TestMetricsAreDocumented checks that docs/metrics.md lists all metrics. With -update it rewrites the table.
+// TestMetricsAreDocumented checks that docs/reference/metrics.md lists all metrics. With -update it rewrites the table.
 func TestMetricsAreDocumented(t *testing.T) {
-	file := filepath.Join("..", "..", "..", "docs", "metrics.md")
+	file := filepath.Join("..", "..", "..", "docs", "reference", "metrics.md")
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -110,7 +110,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		return
 	}
 	if string(raw) != want {
-		t.Errorf("docs/metrics.md is out of date (go test ./cmd/internal/server -run Metrics -update); want\n%s", want)
+		t.Errorf("docs/reference/metrics.md is out of date (go test ./cmd/internal/server -run Metrics -update); want\n%s", want)
 	}
 }
 

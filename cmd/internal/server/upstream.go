@@ -99,7 +99,7 @@ func (s *server) upstreamOptions() (o upstream.Options, err error) {
 // retireProducers prepares the log for another Kafka cluster.
 func (s *server) retireProducers(reason string) error {
 	if s.quorum != nil {
-		return usererror.Errorf("%w, and the setting cluster.id cannot move a quorum to another cluster: correct upstream, or follow https://github.com/kcoord/kcoord/blob/main/docs/backup.md#rebuild-the-kafka-cluster", upstream.ErrOtherCluster)
+		return usererror.Errorf("%w, and the setting cluster.id cannot move a quorum to another cluster: correct upstream, or follow https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#rebuild-the-kafka-cluster", upstream.ErrOtherCluster)
 	}
 	node := s.nodes.open.Load()
 	if node == nil {

@@ -81,7 +81,7 @@ func (a Access) refusal(r *http.Request) string {
 	case !a.Address.IsValid():
 		return "the page is off, because the admin API is off: start kcoord with --admin 127.0.0.1:9094"
 	case isOnlyLocal && (!isLocal || isProxied(r)):
-		return "the page answers only on kcoord's own machine: use an SSH tunnel, or open the admin API to the network with tokens or mutual TLS (see https://github.com/kcoord/kcoord/blob/main/docs/security.md)"
+		return "the page answers only on kcoord's own machine: use an SSH tunnel, or open the admin API to the network with tokens or mutual TLS (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)"
 	case isOnlyLocal && !isLoopbackName(hostOf(r)): // another site could point its own name to 127.0.0.1
 		return "the page answers only under a loopback name: use localhost or 127.0.0.1 in its address"
 	case !isLocal && !at.IsUnspecified() && at != localAddress(r):

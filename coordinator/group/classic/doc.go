@@ -11,7 +11,7 @@
 //
 // # Differences from Kafka
 //
-// docs/differences.md lists those that applications notice. These are intended too:
+// docs/reference/differences.md lists those that applications notice. These are intended too:
 //
 //   - The member with the lowest id becomes the new leader. Kafka chooses a random one.
 //   - The retention check keeps an empty group that has just given out a member id, because the member is about to join.

@@ -3,7 +3,7 @@
 #
 # Adapt the images and the broker's settings. The brokers get the ids 100 to 102, and their listeners need the same names
 # as those of the data brokers. Create the Secret kcoord-quorum with tls.crt, tls.key and ca.crt for
-# *.coordinator.kafka.svc.cluster.local. When the pods are ready, go on with step 4 of docs/coordinator-brokers.md.
+# *.coordinator.kafka.svc.cluster.local. When the pods are ready, go on with step 4 of docs/operate/coordinator-brokers.md.
 #
 # A broker stops if its sidecar is down for about 8 s. The kubelet restarts both, but after repeated failures it waits up
 # to five minutes for each. Delete the pod to end that wait. A sidecar that is cut off from a working quorum counts as down.

@@ -8,7 +8,7 @@
 # to five minutes for each. Delete the pod to end that wait.
 #
 # This file is for new brokers. A rolling update cannot add these sidecars to running brokers, because the first start of
-# the quorum needs all pods. For those, see "A sidecar for each broker" in docs/sidecar.md, or use the Helm chart.
+# the quorum needs all pods. For those, see "A sidecar for each broker" in docs/coordinator/sidecar.md, or use the Helm chart.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: kcoord, namespace: kafka}

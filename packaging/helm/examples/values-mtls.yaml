@@ -1,4 +1,4 @@
-# Values for clients and brokers with mutual TLS. docs/security.md explains the issuer.
+# Values for clients and brokers with mutual TLS. docs/operate/security.md explains the issuer.
 upstream: kafka.kafka.svc:9096
 brokers:
   tls:

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. See https://github.com/kcoord/kcoord/blob/main/docs/monitor.md#metrics-and-alerts
+# Alert rules for Prometheus. See https://github.com/kcoord/kcoord/blob/main/docs/watch/monitor.md#metrics-and-alerts
 groups:
   - name: kcoord
     rules:
@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} groups or transactional ids on {{ $labels.instance }} have records that cannot be read."
-          description: Their clients get errors. See `kcoord groups quarantined`, `kcoord txns quarantined`, and https://github.com/kcoord/kcoord/blob/main/docs/troubleshoot.md#a-name-is-in-quarantine
+          description: Their clients get errors. See `kcoord groups quarantined`, `kcoord txns quarantined`, and https://github.com/kcoord/kcoord/blob/main/docs/operate/troubleshoot.md#a-name-is-in-quarantine
 
       - alert: KcoordPanics
         expr: increase(kcoord_recovered_panics_total[15m]) > 0
@@ -54,7 +54,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar."
-          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/coordinator-brokers.md
+          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/operate/coordinator-brokers.md
 
       - alert: KcoordClusterFeatureTooLow
         expr: kcoord_cluster_feature_too_low > 0
@@ -63,7 +63,7 @@ groups:
           severity: warning
         annotations:
           summary: "The cluster is at {{ $labels.feature }}=0, but {{ $value }} groups or transactional ids of kcoord need that feature."
-          description: kcoord still serves them, but the brokers could not take them over. Raise the feature. `kcoord downgrade status` prints the names and the command. See https://github.com/kcoord/kcoord/blob/main/docs/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord
+          description: kcoord still serves them, but the brokers could not take them over. Raise the feature. `kcoord downgrade status` prints the names and the command. See https://github.com/kcoord/kcoord/blob/main/docs/operate/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord
 
       - alert: KcoordMirrorOld
         expr: kcoord_mirror_age_seconds > 60 unless kcoord_mirror_stalled_seconds < 60
@@ -219,7 +219,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left for commits."
-          description: Free some space on the disk with the data folder, or enlarge it. See https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md
+          description: Free some space on the disk with the data folder, or enlarge it. See https://github.com/kcoord/kcoord/blob/main/docs/operate/full-disk.md
 
       - alert: KcoordDiskFull
         expr: kcoord_disk_full == 1
@@ -228,7 +228,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} is full."
-          description: A single kcoord refuses commits, and a quorum has one voter fewer. Free some space, or delete groups. See https://github.com/kcoord/kcoord/blob/main/docs/full-disk.md
+          description: A single kcoord refuses commits, and a quorum has one voter fewer. Free some space, or delete groups. See https://github.com/kcoord/kcoord/blob/main/docs/operate/full-disk.md
 
       - alert: KcoordDiskStalled
         expr: kcoord_disk_wait_seconds > 10 unless kcoord_disk_full == 1

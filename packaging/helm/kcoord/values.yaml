@@ -1,4 +1,4 @@
-# How to install and operate the chart: https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md
+# How to install and operate the chart: https://github.com/kcoord/kcoord/blob/main/docs/operate/kubernetes.md
 # All Secrets must be in the release's namespace.
 
 # Required: the brokers' bootstrap servers, as HOST:PORT,HOST:PORT. With --set, write each comma as \,
@@ -9,7 +9,7 @@ upstream: ""
 watch: false
 
 # The number of voters: 1, 3, 5 or 7. Three survive the loss of one, and five the loss of two.
-# Before you lower it, read https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#shrink
+# Before you lower it, read https://github.com/kcoord/kcoord/blob/main/docs/operate/kubernetes.md#shrink
 replicas: 3
 
 # The chart refuses to restart the pods while one is not ready. To upgrade anyway, set this to the revision that the
@@ -23,7 +23,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
-# All settings: https://github.com/kcoord/kcoord/blob/main/docs/configuration.md
+# All settings: https://github.com/kcoord/kcoord/blob/main/docs/reference/configuration.md
 # Further settings, such as `offsets.retention.minutes: 20160`. They go into a ConfigMap,
 # so the chart refuses passwords and keys here. Pass those with extraEnv.
 # The chart raises quorum.fetch.timeout.ms to 1000, because pods share their nodes. A failover then takes about a second.

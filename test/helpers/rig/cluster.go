@@ -79,7 +79,7 @@ func StartQuorum(b *Broker, settings Settings) *Cluster {
 	return c
 }
 
-// Form formats and starts the nodes. It grows the quorum from one voter, as docs/quorum.md describes.
+// Form formats and starts the nodes. It grows the quorum from one voter, as docs/operate/quorum.md describes.
 func (c *Cluster) Form() {
 	c.t.Helper()
 	c.Nodes[0].Format("--standalone")

@@ -36,7 +36,7 @@ func OnCluster(op kmsg.ACLOperation) Right {
 	return Right{kmsg.ACLResourceTypeCluster, "kafka-cluster", op}
 }
 
-// AccountRights are the rights that docs/security.md requires for kcoord's account.
+// AccountRights are the rights that docs/operate/security.md requires for kcoord's account.
 var AccountRights = []Right{
 	OnTopic("*", kmsg.ACLOperationRead), OnCluster(kmsg.ACLOperationClusterAction), OnCluster(kmsg.ACLOperationIdempotentWrite),
 }

@@ -99,7 +99,7 @@ func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool
 		}
 		hasDropped = true
 		m.log.Warn().Str("audit", "versions").Msgf("the cluster's %s has dropped from %d to %d, and kcoord's own level has not followed: "+
-			"see https://github.com/kcoord/kcoord/blob/main/docs/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord", f, before, level)
+			"see https://github.com/kcoord/kcoord/blob/main/docs/operate/upgrade-kafka.md#if-a-downgrade-bypasses-kcoord", f, before, level)
 	}
 	return hasDropped
 }

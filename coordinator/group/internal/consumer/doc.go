@@ -28,7 +28,7 @@
 //
 // # Differences from Kafka
 //
-// docs/differences.md lists those that applications notice. The following keep each partition with exactly one owner:
+// docs/reference/differences.md lists those that applications notice. The following keep each partition with exactly one owner:
 //
 //   - A regular expression that matches no topic leads to a new assignment, which frees the member's old topics.
 //   - An assignment uses each member's own subscription, even if a change has not raised the group epoch.

@@ -33,7 +33,7 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
 {{- if gt $running (int .Values.replicas) }}
 {{- if eq (get $config "quorum.auto.join.enable" | toString) "true" }}
-{{- fail (printf "replicas would drop from %d to %v, and the quorum could lose its majority: keep replicas=%d, or follow https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#shrink" $running .Values.replicas $running) }}
+{{- fail (printf "replicas would drop from %d to %v, and the quorum could lose its majority: keep replicas=%d, or follow https://github.com/kcoord/kcoord/blob/main/docs/operate/kubernetes.md#shrink" $running .Values.replicas $running) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -65,7 +65,7 @@ once: it waits only for pods with higher numbers, and ignores the disruption bud
 {{- end }}
 {{- end }}
 {{- if and $hasPods $unready }}
-{{- fail (printf "this upgrade restarts the pods, and the quorum could lose its majority, because these pods are not ready: %s. Wait for them, or repair them first. If this upgrade is the repair, add --set allowUnreadyInRevision=%d (see https://github.com/kcoord/kcoord/blob/main/docs/kubernetes.md#repair-an-upgrade)" (join ", " $unready) $release.Revision) }}
+{{- fail (printf "this upgrade restarts the pods, and the quorum could lose its majority, because these pods are not ready: %s. Wait for them, or repair them first. If this upgrade is the repair, add --set allowUnreadyInRevision=%d (see https://github.com/kcoord/kcoord/blob/main/docs/operate/kubernetes.md#repair-an-upgrade)" (join ", " $unready) $release.Revision) }}
 {{- end }}
 {{- end }}
 {{- end }}
