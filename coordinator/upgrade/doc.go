@@ -53,4 +53,11 @@
 //     that version. DescribeTransactions shows the next epoch as soon as an abort has ended one.
 //   - Below 2.3-IV0, static members are dynamic ones after a crash. Below 2.1-IV1, OffsetFetch returns no leader epoch.
 //     Below 0.11.0-IV0, all transactional requests get UNSUPPORTED_VERSION.
+//
+// # Inexact reports
+//
+// After a crash or a failover, a downgrade's counts can be off by up to 2,048 records. Those of its plan are not affected.
+//
+// The warning about a cluster at transaction.version 0 misses a producer that has just started. After a restart or an
+// election, it also misses one whose latest transaction was aborted. The producer's next transaction corrects both.
 package upgrade

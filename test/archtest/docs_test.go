@@ -94,7 +94,7 @@ func TestMessagesLinkToPages(t *testing.T) {
 // installed without the docs folder, so they need URLs.
 func TestOtherFilesNamePages(t *testing.T) {
 	all, root := pages(t), os.DirFS(repository)
-	isText := regexp.MustCompile(`^\.ci/|\.(go|proto|ya?ml|tpl|txt|txtar|sh|service|socket|py|html)$`)
+	isText := regexp.MustCompile(`^\.ci/|\.(go|proto|ya?ml|tpl|txt|txtar|sh|service|socket|conf|sed|json|js|py|html)$`)
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -139,11 +139,13 @@ func TestEachExampleIsRun(t *testing.T) {
 	}
 }
 
-func TestReadmeListsAllPages(t *testing.T) {
+func TestIndexListsAllPages(t *testing.T) {
+	const index = "docs/README.md"
 	all := pages(t)
 	for page := range all {
-		if filepath.Dir(page) == "docs" && !strings.Contains(all["README.md"], "]("+page+")") {
-			t.Errorf("README.md does not link to %s", page)
+		path, isInManual := strings.CutPrefix(page, "docs/")
+		if isInManual && page != index && !strings.Contains(all[index], "]("+path+")") {
+			t.Errorf("%s does not link to %s", index, page)
 		}
 	}
 }

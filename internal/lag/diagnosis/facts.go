@@ -1,6 +1,10 @@
 // Package diagnosis finds what needs attention in a group. The page, the commands and the metrics all use it, so they agree.
 //
 // It reads nothing and has no clock. A fact that is unknown never makes a group healthy: it leads to the finding NotJudged.
+//
+// Some findings are inexact. After a restart, deleted markers and aborted records can count as lost records. At the first
+// look, records with old timestamps can make an idle consumer stuck until its next commit. A share group without members is
+// never judged. A polling watch does not name the transaction that blocks a group without offsets.
 package diagnosis
 
 import (

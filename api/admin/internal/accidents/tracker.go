@@ -2,6 +2,8 @@
 // mistake is, for the groups of both owners.
 //
 // The history is the only lasting state. After a restart or an election, the findings return, but are not counted again.
+//
+// A crash just after an accident can lose its count and its log line, but not its finding.
 package accidents
 
 import (
