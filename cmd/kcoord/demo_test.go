@@ -139,6 +139,21 @@ func TestDemo(t *testing.T) {
 	}
 }
 
+func TestReadmeQuotesTheDemo(t *testing.T) {
+	t.Parallel()
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(readme), "```text\n")
+	quote, _, _ := strings.Cut(rest, "```")
+	r := startDemo(t, "kcoord", "fence")
+	r.expectSuccess("fence")
+	if quote == "" || !strings.Contains(r.stdout.String(), quote) {
+		t.Errorf("the README quotes:\n%sbut the demo prints:\n%s", quote, &r.stdout)
+	}
+}
+
 func repeatDemoOnBusyCores(t *testing.T) {
 	ctx := t.Context()
 	for range runtime.GOMAXPROCS(0) {
