@@ -19,11 +19,11 @@ import (
 
 // checkCommand takes the same settings as kcoord serve, or as kcoord watch.
 type checkCommand struct {
-	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker's own listener."`
 
 	Watch         bool   `help:"Check only what kcoord watch needs, and show its rights."`
 	CommandConfig string `placeholder:"FILE" help:"With --watch: properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
+	cli.ServerFlags
 }
 
 var levelColors = map[check.Level]table.Color{check.OK: table.Green, check.Warn: table.Yellow, check.Fail: table.Red}

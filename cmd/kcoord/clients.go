@@ -12,7 +12,7 @@ import (
 type clientsCommand struct {
 	cli.AdminFlags
 
-	List clientsListCommand `cmd:"" help:"List the clients of one node, or with --old those that Kafka 4 would refuse. In a quorum, ask each node."`
+	List clientsListCommand `cmd:"" help:"List the clients of one node. With --old, list the clients that Kafka 4 would refuse. In a quorum, ask each node."`
 }
 
 type clientsListCommand struct {

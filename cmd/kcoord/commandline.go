@@ -28,6 +28,9 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 		parser.Exit = func(int) { os.Exit(cli.ExitUserError) }
 		return parser.Parse(append(line.path, "--help"))
 	}
+	if slices.Equal(args, []string{"--help", "--all"}) {
+		args = []string{"help", "--all"}
+	}
 	if rewritten, ok := line.withAliasesAsArguments(); ok {
 		args = rewritten
 	}
@@ -203,8 +206,7 @@ func (l commandLine) checkBrokerFlags() error {
 	if l.command.Path() == "serve" && hasClientFile {
 		return usererror.Errorf("kcoord serve has no --command-config: set the file's keys as upstream.* settings, such as upstream.security.protocol")
 	}
-	callsAPI := findFlag(l.command, "--tls-ca") != nil
-	if !callsAPI || findFlag(l.command, "--bootstrap-server") != nil {
+	if !callsAPI(l.command) || findFlag(l.command, "--bootstrap-server") != nil {
 		return nil
 	}
 	var names []string
@@ -225,6 +227,9 @@ func (l commandLine) checkBrokerFlags() error {
 	watch := shell.Command("kcoord watch "+strings.Join(names, " %s ")+" %s --data kcoord-data", values...)
 	return usererror.Errorf("%s; if no kcoord runs yet, start `%s`", problem, watch)
 }
+
+// callsAPI reports whether a command calls the admin API of a running kcoord.
+func callsAPI(command *kong.Node) bool { return findFlag(command, "--tls-ca") != nil }
 
 // worksAtWatch reports whether a command of the admin API is useful without a coordinator.
 func worksAtWatch(command *kong.Node) bool {

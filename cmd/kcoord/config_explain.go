@@ -21,10 +21,10 @@ type configCommand struct {
 }
 
 type configExplainCommand struct {
-	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker."`
 	Output   string  `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
 	Key      string  `arg:"" optional:"" help:"Key of a setting. Without a key, all settings are listed."`
+	cli.ServerFlags
 }
 
 // Run explains the settings that kcoord would use if it were started with the same flags and environment.

@@ -11,50 +11,64 @@ import (
 // description begins kcoord --help and README.md.
 const description = "kcoord is a group and transaction coordinator for Apache Kafka that runs apart from the broker."
 
-// helpSections order the commands in kcoord --help. A family such as "txns" stands for its commands that no earlier
-// section names.
-var helpSections = []struct {
+// helpSection is a list of commands in the help. A family such as "txns" stands for its commands that no earlier section
+// names.
+type helpSection struct {
 	title    string
 	commands []string
-}{
+}
+
+// commonSections are the commands in kcoord --help.
+var commonSections = []helpSection{
+	{"Run kcoord:", []string{"demo", "dev", "check", "serve", "watch"}},
+	{"Everyday commands:", []string{"status", "groups list", "groups describe", "offsets reset", "offsets undo"}},
+	{"Stored records, stale commits and downgrades:", []string{"record list", "groups member-check", "txns explain", "downgrade"}},
+}
+
+// allSections are the commands in kcoord help --all.
+var allSections = []helpSection{
 	{"First look:", []string{"status"}},
 	{"Run kcoord:", []string{"demo", "dev", "serve", "watch", "check", "config", "token"}},
 	{"Everyday commands:", []string{
 		"groups list", "groups describe", "groups watch", "groups history",
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",
 	}},
-	{"Move in and out:", []string{
+	{"Move between the broker and kcoord:", []string{
 		"place-topics", "groups member-check", "groups take", "groups give-back", "groups resume-mirror",
 		"txns take", "txns give-back", "offsets import", "offsets export",
 	}},
 	{"More on groups, offsets and clients:", []string{"groups", "offsets", "clients"}},
 	{"Transactions:", []string{"txns"}},
 	{"Backups and quorums:", []string{"backup", "quorum", "storage"}},
-	{"Upgrades and downgrades:", []string{"upgrade", "downgrade", "versions"}},
+	{"Upgrades and downgrades:", []string{"upgrade", "downgrade", "downgrade status", "downgrade restore", "versions"}},
 	{"Kafka's files and records:", []string{"log", "record"}},
 	{"Other commands:", []string{"help", "version", "completion"}},
 }
 
-// sectionedCommands returns all commands in the order of helpSections. kong lists those without a section first.
-func sectionedCommands(app *kong.Node) (sorted []*kong.Node) {
+// sectionedCommands returns the commands that the sections name, and gives each the title of its section.
+func sectionedCommands(app *kong.Node, sections []helpSection) (sorted []*kong.Node) {
 	commands := app.Leaves(true)
-	for _, section := range helpSections {
+	for _, section := range sections {
 		for _, name := range section.commands {
+			isFamily := !slices.ContainsFunc(commands, func(c *kong.Node) bool { return c.Path() == name })
 			for _, c := range commands {
-				if c.Group == nil && strings.HasPrefix(c.Path()+" ", name+" ") {
+				isNamed := c.Path() == name || (isFamily && strings.HasPrefix(c.Path(), name+" "))
+				if isNamed && c.Group == nil {
 					c.Group, sorted = &kong.Group{Key: section.title, Title: section.title}, append(sorted, c)
 				}
 			}
 		}
 	}
-	return append(sorted, slices.DeleteFunc(commands, func(c *kong.Node) bool { return c.Group != nil })...)
+	return sorted
 }
+
+var helpLayout = kong.HelpOptions{Compact: true, FlagsLast: true, ValueFormatter: kong.DefaultHelpValueFormatter}
 
 // helpOptions print the help in sections. They also let a command like "kcoord downgrade" have flags and subcommands.
 // kong needs a default subcommand for that. Its name is removed, so that help and errors show only "kcoord downgrade
 // --to=VERSION".
 var helpOptions = []kong.Option{
-	kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
+	kong.ConfigureHelp(helpLayout),
 	kong.PostBuild(func(k *kong.Kong) error {
 		for _, command := range k.Model.Children {
 			if command.DefaultCmd != nil {
@@ -63,24 +77,77 @@ var helpOptions = []kong.Option{
 		}
 		return nil
 	}),
-	kong.Help(func(options kong.HelpOptions, ctx *kong.Context) error {
-		switch selected := ctx.Selected(); {
-		case selected == nil: // the process exits after the help, so the model may change
-			fmt.Fprintf(ctx.Stdout, "%s\n\n", description)
-			ctx.Model.Children = sectionedCommands(ctx.Model.Node)
-		case selected.DefaultCmd != nil:
-			ctx.Path = append(ctx.Path, &kong.Path{Parent: selected, Command: selected.DefaultCmd})
+	kong.Help(printHelp),
+}
+
+// printHelp answers --help. It rearranges kong's model, which is safe because the process exits afterwards.
+func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
+	selected := ctx.Selected()
+	if selected == nil {
+		return printCommonCommands(ctx)
+	}
+	if selected.DefaultCmd != nil {
+		ctx.Path = append(ctx.Path, &kong.Path{Parent: selected, Command: selected.DefaultCmd})
+		selected = selected.DefaultCmd
+	}
+	if lines := examples[selected.Path()]; lines != nil {
+		selected.Detail = "Examples:\n\n\t" + strings.Join(lines, "\n\t") + "\n\n" + selected.Detail
+	}
+	putOwnFlagsFirst(selected)
+	return kong.DefaultHelpPrinter(options, ctx)
+}
+
+func printCommonCommands(ctx *kong.Context) error {
+	ctx.Model.Help = `To begin, run "kcoord demo". It takes a few seconds and needs no Kafka.`
+	for _, c := range ctx.Model.Leaves(true) {
+		if firstSentence, _, hasMore := strings.Cut(c.Help, ". "); hasMore {
+			c.Help = firstSentence + "."
 		}
-		return kong.DefaultHelpPrinter(options, ctx)
-	}),
+	}
+	for _, f := range ctx.Model.Flags {
+		f.Hidden = true
+	}
+	if err := printCommands(ctx, commonSections); err != nil {
+		return err
+	}
+	_, err := fmt.Fprint(ctx.Stdout, `Run "kcoord help --all" to list all commands.
+The manual: https://github.com/kcoord/kcoord/blob/main/docs/README.md
+`)
+	return err
+}
+
+func printCommands(ctx *kong.Context, sections []helpSection) error {
+	fmt.Fprintf(ctx.Stdout, "%s\n\n", description)
+	ctx.Model.Children = sectionedCommands(ctx.Model.Node, sections)
+	return kong.DefaultHelpPrinter(helpLayout, &kong.Context{Kong: ctx.Kong})
+}
+
+// putOwnFlagsFirst moves the flags that many commands share into a section of their own, which kong prints last.
+func putOwnFlagsFirst(command *kong.Node) {
+	shared := []string{"output", "config", "properties", "set", "log-level", "log-format", "help", "version"}
+	if callsAPI(command) { // otherwise --admin is an address at which the command listens
+		shared = append(shared, "admin", "tls", "tls-ca", "tls-cert", "tls-key")
+	}
+	for parent := command.Parent; parent != nil; parent = parent.Parent {
+		command.Flags, parent.Flags = slices.Concat(command.Flags, parent.Flags), nil
+	}
+	for _, f := range command.Flags {
+		if slices.Contains(shared, f.Name) {
+			f.Group = &kong.Group{Key: "shared", Title: "Shared flags:"}
+		}
+	}
 }
 
 type helpCommand struct {
 	Command []string `arg:"" optional:"" help:"A command, for example: offsets reset."`
+	All     bool     `help:"List all commands, not only the common ones."`
 }
 
-// Run prints the same text as the command's flag --help.
-func (h helpCommand) Run(parser *kong.Kong) error {
-	_, err := parse(parser, append(h.Command, "--help"))
+// Run lists all commands, or prints the same text as the flag --help.
+func (h helpCommand) Run(ctx *kong.Context) error {
+	if h.All && len(h.Command) == 0 {
+		return printCommands(ctx, allSections)
+	}
+	_, err := parse(ctx.Kong, append(h.Command, "--help"))
 	return err
 }

@@ -27,11 +27,11 @@ import (
 
 // commands defines the commands and flags of the command line.
 type commands struct {
-	Watch     watchCommand              `cmd:"" help:"Give the groups of any Kafka a history, undo and a page. It changes nothing there."`
+	Watch     watchCommand              `cmd:"" help:"Record the history of the groups in any Kafka cluster. This gives you a web page and an undo for offsets. Watching changes nothing in the cluster."`
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show each part of kcoord at work. It needs no Kafka."`
-	Status    status.Command            `cmd:"" help:"Show on one screen how a running kcoord is doing, what needs attention, and the next commands."`
+	Status    status.Command            `cmd:"" help:"Show how a running kcoord is doing. One screen says what needs attention, and which commands to run next."`
 	Groups    groups.Command            `cmd:"" help:"List, describe, watch, move and delete groups."`
 	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
 	Txns      txns.Command              `cmd:"" help:"List, explain, move and abort transactions."`
@@ -41,7 +41,7 @@ type commands struct {
 	Backup    backups.Command           `cmd:"" help:"Save, verify and restore backups."`
 	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade kcoord's own records, or check a rollback of Kafka."`
 	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade kcoord's own records. Shows the plan first."`
-	Check     checkCommand              `cmd:"" help:"Check a broker's settings and kcoord's rights before the first start."`
+	Check     checkCommand              `cmd:"" help:"Check a broker's settings and kcoord's rights. Run this before the first start."`
 	Config    configCommand             `cmd:"" help:"Explain the settings of kcoord."`
 	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`
 	Record    recordCommand             `cmd:"" help:"List and decode Kafka's coordinator records."`
@@ -49,9 +49,9 @@ type commands struct {
 	Versions  versions.ListCommand      `cmd:"" help:"List Kafka's metadata versions and what each one changed."`
 	Version   versionCommand            `cmd:"" help:"Print the version of kcoord."`
 
-	PlaceTopics placeTopicsCommand `cmd:"" help:"Move the two internal topics to the coordinator brokers, or back."`
+	PlaceTopics placeTopicsCommand `cmd:"" help:"Move __consumer_offsets and __transaction_state to the brokers that have a sidecar, or back."`
 
-	Help        helpCommand       `cmd:"" help:"Show the commands, or the flags of one command."`
+	Help        helpCommand       `cmd:"" help:"List the common commands, or show the flags of one command. With --all, list all commands."`
 	Completion  completionCommand `cmd:"" help:"Print a script that turns on completion in a shell."`
 	ShowVersion kong.VersionFlag  `name:"version" help:"Print the version of kcoord."`
 
@@ -60,10 +60,14 @@ type commands struct {
 
 func main() { os.Exit(run(os.Args[1:])) }
 
-func run(args []string) int {
+func newParser() *kong.Kong {
 	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"), kong.PostBuild(addAliases),
 		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()})
-	parser := kong.Must(&commands{}, options...)
+	return kong.Must(&commands{}, options...)
+}
+
+func run(args []string) int {
+	parser := newParser()
 	if line, ok := os.LookupEnv("COMP_LINE"); ok { // set by the scripts of kcoord completion
 		for _, word := range complete(parser.Model.Node, line) {
 			fmt.Println(word)

@@ -26,7 +26,7 @@ type placeTopicsCommand struct {
 
 	Back            bool   `help:"Move the topics back to the data brokers. First give back all groups and transactional ids."`
 	CommandConfig   string `placeholder:"FILE" help:"Properties file of a Kafka client, with an operator's SASL and TLS settings (default: kcoord's account)."`
-	BootstrapServer string `placeholder:"HOST:PORT" help:"Addresses for that client (default: the listener of kcoord's account, then the file's bootstrap.servers)."`
+	BootstrapServer string `placeholder:"HOST:PORT" help:"Addresses of the brokers (default: the listener of kcoord's account, then the file's bootstrap.servers)."`
 	cli.ChangeFlags
 }
 

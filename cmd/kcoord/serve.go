@@ -11,8 +11,8 @@ import (
 )
 
 type serveCommand struct {
-	cli.ServerFlags
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker."`
+	cli.ServerFlags
 }
 
 // Run runs kcoord in front of a broker until the user interrupts it.

@@ -16,7 +16,7 @@ type tokenCommand struct {
 }
 
 type tokenCreateCommand struct {
-	Role string `arg:"" enum:"read,write" help:"Role of the token: read (includes plans) or write."`
+	Role string `arg:"" enum:"read,write" help:"Role of the token: read or write. A read token can make plans, but cannot apply them."`
 	Name string `arg:"" help:"Name of the token's owner, shown in audit lines."`
 	File string `required:"" placeholder:"FILE" help:"Token file (the setting admin.tokens.file). It is created if necessary."`
 }

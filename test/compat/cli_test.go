@@ -12,7 +12,7 @@ import (
 
 var (
 	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*(?: [a-z-]+)*)  `)
-	helpFlag     = regexp.MustCompile(`(?m)^  (-\w, |    )(--[\w-]+=?)`)
+	helpFlag     = regexp.MustCompile(`(?m)^  (-\w, |    )?(--[\w-]+=?)`)
 	helpArgument = regexp.MustCompile(`(?m)^  \[?<[\w-]+>( \.\.\.)?`)
 	helpVariable = regexp.MustCompile(`\$KCOORD_\w+`)
 )
@@ -20,7 +20,7 @@ var (
 func TestReleasedFlags(t *testing.T) {
 	t.Parallel()
 	var lines []string
-	for _, match := range helpCommand.FindAllStringSubmatch(output(t, "--help"), -1) {
+	for _, match := range helpCommand.FindAllStringSubmatch(output(t, "help", "--all"), -1) {
 		command := match[1]
 		help := output(t, append(strings.Fields(command), "--help")...)
 		for _, f := range helpFlag.FindAllStringSubmatch(help, -1) {

@@ -14,7 +14,7 @@ import (
 
 // OwnerFlag filters a listing by owner.
 type OwnerFlag struct {
-	Owner string `enum:"all,kcoord,broker" default:"all" help:"List only the names of this owner: kcoord or broker."`
+	Owner string `enum:"all,kcoord,broker" default:"all" help:"List only the entries with this owner: kcoord or broker."`
 }
 
 // WantsKcoord reports whether kcoord's names are to be listed.

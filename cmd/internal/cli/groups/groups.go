@@ -11,15 +11,15 @@ import (
 type Command struct {
 	cli.AdminFlags
 
-	List         listCommand          `cmd:"" help:"List groups with their members, lag and owner. Groups with the highest lag come first."`
-	Describe     describeCommand      `cmd:"" help:"Show groups with their members, offsets and lag, and the members that hold up a rebalance."`
+	List         listCommand          `cmd:"" help:"List groups with their members, lag and owner. The table begins with the groups that need attention, and goes on by lag."`
+	Describe     describeCommand      `cmd:"" help:"Show groups with their members, offsets and lag. During a rebalance, also show which members delay it."`
 	Watch        watchCommand         `cmd:"" help:"Show each rebalance of a group: its cause, its duration and what it changed."`
 	History      history.Group        `cmd:"" help:"Show what has happened to a group: rebalances, resets, deletions and moves."`
 	Events       history.Events       `cmd:"" help:"Show what has happened to all groups, by default in the last day."`
-	MemberCheck  memberCheckCommand   `cmd:"" help:"List the groups that commit in transactions without a member, and whether kcoord refuses them."`
+	MemberCheck  memberCheckCommand   `cmd:"" help:"List the groups whose transactional commits name no group member. Also show whether kcoord refuses these commits."`
 	Take         moves.Take           `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
 	GiveBack     moves.GiveBack       `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`
-	ResumeMirror resumeCommand        `cmd:"" help:"Let the mirror overwrite offsets that another client has committed at the broker."`
+	ResumeMirror resumeCommand        `cmd:"" help:"Resume copying a group's offsets to the broker. This overwrites the offsets that another client has committed there."`
 	Delete       deleteCommand        `cmd:"" help:"Delete groups without members, and their offsets."`
 	Deleted      history.Deleted      `cmd:"" help:"List the groups that were deleted or have expired."`
 	Restore      history.RestoreGroup `cmd:"" help:"Restore the offsets of a group that was deleted or has expired."`

@@ -18,7 +18,7 @@ import (
 // restoreFlags are the flags of the commands that bring offsets back.
 type restoreFlags struct {
 	Topic []string `sep:"none" placeholder:"TOPIC[:P,P]" help:"Change only this topic, optionally with partitions. May be repeated."`
-	Force bool     `help:"Make the plan even if a topic may have been created again, the history does not cover the time, a clock has gone back, a Streams application may have lost its state, or one of many groups was changed again or may be missing. Consumers may then skip records."`
+	Force bool     `help:"Make the plan even if the old offsets may be wrong, for example because the topic was created again. Consumers may then skip records. Without this flag, kcoord refuses such a plan and says why."`
 	cli.ChangeFlags
 }
 

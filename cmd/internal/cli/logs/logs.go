@@ -18,10 +18,10 @@ type Command struct {
 
 // logFlags are the flags that both commands have.
 type logFlags struct {
-	Paths           []string `arg:"" name:"path" sep:"none" help:"A segment, a partition's folder, or a folder above partitions."`
+	Paths           []string `arg:"" name:"path" sep:"none" help:"A segment, a partition's folder, or a folder that contains such folders."`
 	Group           []string `sep:"none" placeholder:"GROUP" help:"Only the records of this group. May be repeated."`
 	TransactionalID []string `name:"transactional-id" sep:"none" placeholder:"ID" help:"Only the records of this transactional id. May be repeated."`
-	SkipCorrupt     bool     `help:"After a damaged place, continue with the next valid batch."`
+	SkipCorrupt     bool     `help:"Skip damaged data, and continue with the next valid batch."`
 	Output          string   `short:"o" enum:"text,json" default:"text" help:"Output format: text or json."`
 }
 

@@ -34,7 +34,7 @@ type Kind interface {
 // Take moves groups from the broker to kcoord.
 type Take struct {
 	Flags
-	Force bool `help:"Also take groups whose transactions may name no member. kcoord refuses such commits, which ends some applications."`
+	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications."`
 }
 
 // Run prints the plan and applies it.
@@ -56,7 +56,7 @@ func (g *GiveBack) Run(ctx context.Context, a *cli.AdminFlags) error {
 // TxnFlags are the arguments of the commands that move transactional ids.
 type TxnFlags struct {
 	Flags
-	Now bool `help:"Do not wait for the producers. Each running one aborts a transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1."`
+	Now bool `help:"Do not wait for the producers. Each running producer then aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1."`
 }
 
 // TakeTxns is Take for transactional ids.

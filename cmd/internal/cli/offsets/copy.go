@@ -38,8 +38,8 @@ type importCommand struct {
 	From []string `sep:"none" placeholder:"HOST:PORT|DIR" help:"The brokers' own addresses, not kcoord's. Or the log folders of all brokers of a stopped cluster."`
 	More []string `arg:"" optional:"" name:"dir" sep:"none" help:"More folders for --from."`
 	copyFlags
-	SkipCorrupt bool `help:"With folders: pass over damaged places that no other replica can replace."`
-	Partitions  int  `placeholder:"N" help:"With folders: the cluster's offsets.topic.num.partitions (default: derived from the groups' names)."`
+	SkipCorrupt bool `help:"If --from names folders: skip damaged data of which no replica has a good copy."`
+	Partitions  int  `placeholder:"N" help:"If --from names folders: the cluster's offsets.topic.num.partitions (default: derived from the groups' names)."`
 }
 
 // errImportToWatch has the code with which the server refuses such a plan.

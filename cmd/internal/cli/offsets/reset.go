@@ -23,7 +23,7 @@ import (
 
 type resetCommand struct {
 	Groups    []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	AllGroups bool     `help:"Reset all of kcoord's groups that have offsets, or all of the broker's with kcoord watch. With --from-file, reset all groups in the file, and create missing ones."`
+	AllGroups bool     `help:"Reset all groups that kcoord owns and that have offsets. If kcoord runs as kcoord watch, reset all of the broker's groups. With --from-file, reset all groups in the file, and create missing ones."`
 	topicFlags
 	ToEarliest bool           `xor:"target" help:"Reset to the beginning of each partition."`
 	ToLatest   bool           `xor:"target" help:"Reset to the end of each partition."`

@@ -26,7 +26,7 @@ type storageFormatCommand struct {
 	Standalone           bool    `short:"s" xor:"voters" help:"Begin a new quorum with this node as its only voter. Existing data is kept."`
 	InitialControllers   *string `short:"I" xor:"voters" placeholder:"LIST" help:"Begin a new quorum with these voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas. Use the same list on all of them."`
 	NoInitialControllers bool    `short:"N" xor:"voters" help:"Join an existing quorum as an observer."`
-	Auto                 bool    `xor:"voters" help:"For start scripts that are equal on all nodes: skip a formatted folder, join an existing quorum, or begin one if all of quorum.bootstrap.servers are empty."`
+	Auto                 bool    `xor:"voters" help:"Join an existing quorum, or begin one if no node in quorum.bootstrap.servers has data. Do nothing if the folder is formatted. This lets all nodes use the same start script."`
 	IgnoreFormatted      bool    `short:"g" help:"Do nothing if the folder is already formatted for this node."`
 }
 

@@ -16,7 +16,7 @@ type Command struct{ cli.AdminFlags }
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return "The exit code is 1 if a part is unknown. Findings do not change it: scripts can test the field healthy of -o json. " +
+	return "The exit code is 1 if a part of the status cannot be read. Problems that the status reports do not change the exit code: for those, scripts can test the field healthy of -o json. " +
 		"With -o wide, the output may exceed one screen."
 }
 

@@ -25,8 +25,8 @@ type Command struct {
 	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord, as soon as their producers can follow without an error."`
 	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker, as soon as their producers can follow without an error."`
 	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
-	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction that a restore has left in doubt."`
-	FindHanging findHangingCommand `cmd:"" help:"Find open transactions in partitions that no coordinator will end."`
+	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction whose outcome is unknown after a restore."`
+	FindHanging findHangingCommand `cmd:"" help:"Find hanging transactions: they are open in a partition, but no coordinator will end them."`
 	Quarantined quarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
 	Explain     explainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`
 }

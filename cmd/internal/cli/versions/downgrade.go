@@ -23,7 +23,7 @@ import (
 
 // DowngradeCommand is kcoord downgrade.
 type DowngradeCommand struct {
-	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first. Needs --force if it is not backward compatible or loses data."`
+	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first. Needs --force if the downgrade is not backward compatible or loses data. It changes no broker."`
 	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions and the progress of the latest downgrade."`
 	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade with its checkpoint, and keep later commits. kcoord must be stopped."`
 }
@@ -35,7 +35,7 @@ type downgradeToCommand struct {
 	cli.ChangeFlags
 	Force bool `aliases:"unsafe" help:"Downgrade without asking, even if it is not backward compatible or loses data. In these cases kcoord takes a checkpoint first. --unsafe does the same."`
 
-	Source        []string `sep:"none" placeholder:"DIR|HOST:PORT" help:"Change nothing, and report what an older release would lose of a Kafka cluster's own records. Name brokers, or their log folders. May be repeated."`
+	Source        []string `sep:"none" placeholder:"DIR|HOST:PORT" help:"Check a Kafka cluster instead of kcoord, and change nothing. The report shows which coordinator data a rollback of Kafka would lose. Name the brokers, or their log folders. May be repeated."`
 	CommandConfig string   `placeholder:"FILE" help:"For --source: properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
 }
 
