@@ -20,6 +20,7 @@ import (
 //
 //	docs FILE [REGEXP]  run the commands in the code blocks of a Markdown file ("    $ COMMAND"), and compare their output
 //	                    with the lines that follow. Leave out the lines that match. With -update, write the output into the file
+//	docs FILE:N         the same, but only below the heading that begins with "N."
 //	docs-settings FILE [OLD NEW]…
 //	                    write the page's first YAML block into kcoord.yaml, with each text OLD replaced by NEW
 //	docs-grpcurl FILE   send the ListGroups request of the page's grpcurl line to $ADMIN, and print the response
@@ -52,20 +53,31 @@ func findInPage(ts *testscript.TestScript, page, pattern string) []string {
 }
 
 func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
-	raw, err := os.ReadFile(args[0])
+	page, step, _ := strings.Cut(args[0], ":")
+	raw, err := os.ReadFile(page)
 	ts.Check(err)
 	lines := strings.Split(string(raw), "\n")
 	var out []string
 	var wrong string // commands with another output than documented
+	isSelected, commands := step == "", 0
 	for i := 0; i < len(lines); i++ {
 		out = append(out, lines[i])
+		if step != "" && strings.HasPrefix(lines[i], "#") {
+			isSelected = strings.Contains(lines[i], "# "+step+". ")
+		}
 		command, is := strings.CutPrefix(lines[i], "    $ ")
-		if !is {
+		if !is || !isSelected {
 			continue
 		}
+		commands++
 		n := outputLines(lines[i+1:])
 		documented := strings.Join(lines[i+1:i+1+n], "\n")
-		got := runInShell(ts, command)
+		var got string
+		if shell, ok := running.Load(shellKey{ts}); ok {
+			got = shell.(*readerShell).run(command, documented)
+		} else {
+			got = runInShell(ts, command)
+		}
 		for _, pattern := range args[1:] {
 			got = regexp.MustCompile("(?m)^.*"+pattern+".*\n").ReplaceAllString(got, "")
 		}
@@ -80,11 +92,13 @@ func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 		i += n
 	}
 	switch {
+	case step != "" && commands == 0:
+		ts.Fatalf("%s has no commands in step %s", page, step)
 	case wrong == "":
 	case *update:
-		ts.Check(os.WriteFile(args[0], []byte(strings.Join(out, "\n")), 0o644))
+		ts.Check(os.WriteFile(page, []byte(strings.Join(out, "\n")), 0o644))
 	default:
-		ts.Fatalf("%s is out of date (go test ./cmd/kcoord -run TestScripts/docs -update). These commands print something else:\n%s", args[0], wrong)
+		ts.Fatalf("%s is out of date (repeat this test with -update). These commands print something else:\n%s", args[0], wrong)
 	}
 }
 
@@ -118,18 +132,22 @@ func indent(text string) string {
 	return strings.TrimRight(strings.Join(lines, "\n"), "\n")
 }
 
+// readerEnv returns the script's variables that a page's commands get.
+func readerEnv(ts *testscript.TestScript) (env []string) {
+	for _, name := range []string{"PATH", "HOME", "TMPDIR", "KCOORD_ADMIN", "KCOORD_LISTEN", "KAFKA_BROKER", "SUDO_USER"} {
+		if value := ts.Getenv(name); value != "" {
+			env = append(env, name+"="+value)
+		}
+	}
+	return env
+}
+
 // runInShell returns what a command prints. "kcoord groups watch" does not end, and is interrupted after its first
 // output. The default address of kcoord dev stands for $KAFKA.
 func runInShell(ts *testscript.TestScript, command string) string {
 	command = strings.ReplaceAll(command, "127.0.0.1:9092", ts.Getenv("KAFKA"))
 	cmd := exec.Command("sh", "-c", command)
-	cmd.Dir = ts.MkAbs(".")
-	for _, name := range []string{"PATH", "HOME", "TMPDIR", "KCOORD_ADMIN", "SUDO_USER"} {
-		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
-	}
-	if strings.HasPrefix(command, "go run ") { // it needs the checkout, and the user's caches
-		cmd.Dir, cmd.Env = "../..", os.Environ()
-	}
+	cmd.Dir, cmd.Env = ts.MkAbs("."), readerEnv(ts)
 	if !strings.Contains(command, " watch ") {
 		out, _ := cmd.CombinedOutput() // some documented commands fail
 		return string(out)
@@ -153,6 +171,7 @@ var changing = regexp.MustCompile(strings.Join([]string{
 	`\b(\d{12,19}|4700\d)\b`, `127\.0\.0\.1:\d+`, `/\d+\.0\.\d+\.\d+\b`, ` {2,}`,
 	`\b[0-9a-f]{64}\b`, `(new quorum|--cluster-id) [\w-]{22}`, `Size +\S+ \w+`, `term \d+, index \d+`, `Unconfirmed +\d+`,
 	`\b\d+d\d\dh\b`, `<1s`, `kcoord \d+\.\d+\.\d+\S*,`,
+	`/\S*/tmp\.\w+`, `\d{8}T\d{6}\.\d+Z`, `Checkpoint, \S+ \w+`,
 }, "|"))
 
 // withoutVariables replaces the text that differs in each run, so that the output of two runs can be compared.

@@ -90,6 +90,7 @@ func TestScripts(t *testing.T) {
 			"topic": createTopic, "produce": produce, "offsets": commitOffsets, "member": joinGroup, "leave": leaveGroup, "broker": startBroker,
 			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "eventually-get": eventuallyGet, "many-groups": createGroups, "terminal": runOnTerminal, "docs": runDocumented,
 			"docs-settings": saveDocumentedSettings, "docs-grpcurl": listDocumentedGroups,
+			"docs-shell": openShell, "docs-example": buildExample, "free-address": setFreeAddresses,
 			"request": sendRequest, "eventually": eventually, "consumer": joinConsumerGroup, "heartbeat": sendHeartbeats,
 			"hide-days": hideDays, "tool-deletes": deleteAsTool, "tool-deletes-offset": deleteOffsetAsTool, "commits": commitAs, "member-commits": commitAsMember, "delete-records": deleteRecords,
 		},
