@@ -21,18 +21,24 @@ func silenceOf(socket *net.TCPConn) (s silence, err error) {
 		if err != nil {
 			return err
 		}
-		s.length = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
-		if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
-			// The peer has room, but gets nothing. If packets are lost only towards it, its own retransmissions still arrive.
-			s = silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, owesAck: true}
-			return nil
-		}
-		// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
-		hasSentSinceAck := info.Unacked > 0 && info.Last_data_sent < info.Last_ack_recv
-		s.owesAck = info.Probes > 0 || hasSentSinceAck
+		s = silenceIn(info)
 		return nil
 	})
 	return s, err
+}
+
+func silenceIn(info *unix.TCPInfo) silence {
+	if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
+		// The peer has room, but gets nothing. If packets are lost only towards it, its own retransmissions still arrive.
+		// Before Linux 6.15, so many retransmissions take 13 s. Before 5.4, the window is unknown.
+		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, owesAck: true}
+	}
+	// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
+	hasSentSinceAck := info.Unacked > 0 && info.Last_data_sent < info.Last_ack_recv
+	return silence{
+		length:  time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond,
+		owesAck: info.Probes > 0 || hasSentSinceAck,
+	}
 }
 
 // limitBackoff makes the kernel probe a full window often. Older kernels double the pause up to two minutes, so they are
