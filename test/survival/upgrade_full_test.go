@@ -26,7 +26,7 @@ func TestUpgrade(t *testing.T) {
 			leader := s.victimNode()
 			for _, n := range append(s.Kcoord.Others(leader), leader) {
 				if n == leader {
-					s.checkSurvival("the transfer", s.observe(s.leaveOldLeader), failWithOldRelease...)
+					s.checkSurvival("the transfer", s.observe(s.leaveOldLeader))
 				}
 				s.checkSurvival("the upgrade of "+n.String(), s.observe(func() { s.upgrade(n) }), failWithOldRelease...)
 			}
