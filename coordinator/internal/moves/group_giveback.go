@@ -276,5 +276,5 @@ func retryMirror(ctx context.Context, id string, try func(context.Context, strin
 
 // keepGroup returns the phase that ends a give-back without moving the group.
 func keepGroup(reason error) ownership.Move {
-	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord, Problem: reason.Error()}
+	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord, Problem: refusalText(reason)}
 }

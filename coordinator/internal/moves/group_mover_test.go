@@ -242,7 +242,10 @@ func TestTake(t *testing.T) {
 	for want, fault := range map[string]func(w *world){
 		"has pending offsets": func(w *world) { commitInTxn(w.broker, "g", 2) },
 		"the broker is down":  func(w *world) { w.failWith(func(kmsg.Request) error { return errDown }) },
-		"PreparingRebalance":  func(w *world) { w.broker.Group(member{group: "g"}.joinRequest(), func(group.Response, error) {}) },
+		"did not answer in time: run the command again": func(w *world) {
+			w.failWith(func(kmsg.Request) error { return context.DeadlineExceeded })
+		},
+		"PreparingRebalance": func(w *world) { w.broker.Group(member{group: "g"}.joinRequest(), func(group.Response, error) {}) },
 	} {
 		inWorld(t, "is undone: "+want, func(w *world) {
 			m := w.runningAtBroker(false)

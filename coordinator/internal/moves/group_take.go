@@ -185,7 +185,7 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 		err = t.store(ctx, id)
 	}
 	if err != nil {
-		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: err.Error()}
+		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: refusalText(err)}
 		if _, mayPass := errors.AsType[notYet](err); mayPass {
 			undo.Data = []byte(wasEarly)
 		}

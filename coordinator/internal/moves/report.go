@@ -1,7 +1,9 @@
 package moves
 
 import (
+	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 )
@@ -61,8 +63,17 @@ func (r *reporter) refuse(rep Report, reason error) {
 	if errors.Is(reason, errUnchanged) {
 		r.send(rep, Unchanged, "")
 	} else {
-		r.send(rep, Refused, reason.Error())
+		r.send(rep, Refused, refusalText(reason))
 	}
+}
+
+// refusalText returns the reason of a refusal. It replaces Go's words for a timeout, which name no cause and no remedy.
+func refusalText(reason error) string {
+	const tooSlow = "the broker or kcoord's storage did not answer in time: run the command again"
+	if step, isTimeout := strings.CutSuffix(reason.Error(), context.DeadlineExceeded.Error()); isTimeout {
+		return step + tooSlow
+	}
+	return reason.Error()
 }
 
 func (r *reporter) close() {

@@ -147,7 +147,7 @@ func (v *txnMove) result(status Status, detail string) Report {
 	return Report{Name: v.id, Status: status, Detail: detail, State: v.state}
 }
 
-func (v *txnMove) refusal(err error) Report { return v.result(Refused, err.Error()) }
+func (v *txnMove) refusal(err error) Report { return v.result(Refused, refusalText(err)) }
 
 func (v *txnMove) cancellation(status Status, detail string) Report {
 	r := v.result(status, detail)
