@@ -50,6 +50,9 @@ func (o *offsets) listPartitions(ctx context.Context, wanted inspect.Selection) 
 
 func (o *offsets) listCommitted(ctx context.Context, req *adminpb.ListOffsetsRequest) (*adminpb.ListOffsetsResponse, error) {
 	g, err := o.inspector.GroupWithOffsets(ctx, req.GetGroup(), req.GetBroker())
+	if inspect.IsAtBroker(err) && !req.GetBroker() {
+		return nil, status.Errorf(codes.NotFound, `the broker owns group %q: to list its offsets, set "broker": true in the request`, req.GetGroup())
+	}
 	if err != nil {
 		return nil, err
 	}
