@@ -2,16 +2,14 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net"
-	"testing"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -26,14 +24,15 @@ import (
 
 // kcoord is a coordinator with a broker and the admin API, like `kcoord dev`.
 type kcoord struct {
-	t       *testing.T
+	t       testingT
 	address string
+	api     string // the address of the admin API
 	txns    *Transactions
 	admin   *kadm.Client
 }
 
 // newKcoord starts a kcoord that has a topic "in" with a record in each of two partitions, and an empty topic "out".
-func newKcoord(t *testing.T) *kcoord {
+func newKcoord(t testingT) *kcoord {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -68,10 +67,10 @@ func newKcoord(t *testing.T) *kcoord {
 	must(t, err)
 	t.Cleanup(broker.Close)
 	server := admin.New(admin.Options{Coordinator: node, Broker: broker, Node: &adminpb.DescribeNodeResponse{}})
-	pipe := bufconn.Listen(1 << 16)
-	go func() { _ = server.Serve(pipe) }() // ends with Stop
-	conn, err := grpc.NewClient("passthrough:///kcoord", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return pipe.DialContext(ctx) }))
+	api, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	go func() { _ = server.Serve(api) }() // ends with Stop
+	conn, err := Dial(api.Addr().String(), Credentials{})
 	must(t, err)
 	t.Cleanup(func() {
 		conn.Close()
@@ -80,7 +79,7 @@ func newKcoord(t *testing.T) *kcoord {
 		cancel()
 		_ = k.Shutdown(ended)
 	})
-	c := &kcoord{t: t, address: address, txns: NewTransactions(conn)}
+	c := &kcoord{t: t, address: address, api: api.Addr().String(), txns: NewTransactions(conn)}
 	c.admin = kadm.NewClient(c.client())
 	_, err = c.admin.CreateTopics(t.Context(), 2, 1, nil, "in", "out")
 	must(t, err)
@@ -115,9 +114,35 @@ func (k *kcoord) committed() int64 {
 	return -1
 }
 
-func must(t *testing.T, err error) {
+func must(t testingT, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// testingT is the part of testing.T that the harness needs. Examples have no testing.T.
+type testingT interface {
+	Helper()
+	Fatal(args ...any)
+	Cleanup(f func())
+	Context() context.Context
+}
+
+type exampleT struct{ cleanups []func() }
+
+func (*exampleT) Helper()                  {}
+func (*exampleT) Fatal(args ...any)        { panic(fmt.Sprint(args...)) }
+func (*exampleT) Context() context.Context { return context.Background() }
+func (t *exampleT) Cleanup(f func())       { t.cleanups = append(t.cleanups, f) }
+
+// StartForExample is newKcoord for the examples. It returns the addresses for Kafka clients and of the admin API.
+func StartForExample() (broker, api string, stop func()) {
+	t := &exampleT{}
+	k := newKcoord(t)
+	return k.address, k.api, func() {
+		for _, cleanup := range slices.Backward(t.cleanups) {
+			cleanup()
+		}
 	}
 }
