@@ -1,7 +1,10 @@
-.PHONY: help test race lint conform kafka ci full fuzz stress bench image
+.PHONY: help test race lint conform kafka ci full fuzz stress bench deb image linux-binary
+
+arch = $(shell go env GOHOSTARCH)
+binary = bin/kcoord-linux-$(arch)
 
 help:
-	@sed -n 's/^\([a-z]*\): *## /\1\t/p' Makefile | expand -t 10
+	@sed -n 's/^\([a-z]*\):.*## /\1\t/p' Makefile | expand -t 10
 
 test: ## Run the tests that need only Go
 	go test ./...
@@ -33,5 +36,12 @@ stress: ## Repeat the tests of PACKAGES, to find flaky ones
 bench: ## Measure kcoord beside Kafka; nothing else may run
 	go run ./test/bench all
 
-image: ## Build the container image kcoord.tar
-	go run ./packaging/image -o kcoord.tar
+deb: linux-binary ## Build the package kcoord.deb for this machine
+	scripts/package-linux.sh "$$($(binary) version | cut -d ' ' -f 2)" $(binary) kcoord.deb
+
+image: linux-binary ## Build the container image kcoord:dev for this machine, as kcoord.tar
+	CGO_ENABLED=0 go run ./packaging/image -binaries bin -arch $(arch) -tag kcoord:dev -o kcoord.tar
+
+# Unlike a release, this build has no -trimpath, so it reuses the packages that `go install` has compiled.
+linux-binary:
+	CGO_ENABLED=0 GOOS=linux GOARCH=$(arch) go build -ldflags '-s -w' -o $(binary) ./cmd/kcoord

@@ -10,7 +10,6 @@ set -euo pipefail
 toolchain=go1.26.12
 govulncheck=golang.org/x/vuln/cmd/govulncheck@v1.11.0
 cyclonedx=github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3
 
 fail() {
   echo "release: $*" >&2
@@ -26,13 +25,12 @@ commit=$(git rev-parse --short=12 HEAD)
 
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
-out=$tmp/release stage=$tmp/packages
+out=$tmp/release
 mkdir "$out"
 # Personal settings must not change the binaries.
 export GOFLAGS='-mod=readonly -buildvcs=false' GOWORK=off GOAMD64=v1 GOARM64=v8.0
 GOBIN=$tmp go install "$govulncheck"
 GOBIN=$tmp go install "$cyclonedx"
-GOBIN=$tmp go install "$nfpm"
 export GOTOOLCHAIN=$toolchain CGO_ENABLED=0
 
 # find_database sets $database to a URL, and $database_name to its description.
@@ -63,31 +61,6 @@ build() {
   "${target[@]}" "$tmp/cyclonedx-gomod" bin -json -std -noserial -version "v$version" -output "$binary.cdx.json" "$binary"
 }
 
-# stage_packages collects the files that the packages of all architectures share.
-stage_packages() {
-  cp -r packaging/linux "$stage"
-  cp -r LICENSE packaging/kcoord.socket packaging/sidecar "$stage"
-  sed -f packaging/linux/unit.sed packaging/kcoord.service >"$stage/kcoord.service"
-  sed -f packaging/linux/watch.sed "$stage/kcoord.service" >"$stage/kcoord-watch.service"
-  go build -trimpath -o "$tmp/kcoord" ./cmd/kcoord # PLATFORMS need not include this machine
-  "$tmp/kcoord" completion bash >"$stage/completion.bash"
-  "$tmp/kcoord" completion fish >"$stage/completion.fish"
-  # zsh runs this file at the first Tab, so the file must also complete that word.
-  printf '%s\n' '#compdef kcoord' "$("$tmp/kcoord" completion zsh)" "eval \"\$_comps[kcoord]\"" >"$stage/completion.zsh"
-}
-
-# package GOARCH writes the deb and the rpm of one architecture.
-package() {
-  # dpkg and rpm sort 1.2.3~rc.1 before 1.2.3. A hyphen would begin the revision of the package.
-  local sortable=${version/-/'~'} time format
-  time=$(git log -1 --no-show-signature --format=%ct)
-  cp "$out/kcoord-linux-$1" "$stage/kcoord"
-  for format in deb rpm; do
-    env -C "$stage" ARCH="$1" VERSION="${sortable//-/.}" SOURCE_DATE_EPOCH="$time" \
-      "$tmp/nfpm" package --packager $format --target "$out/kcoord-linux-$1.$format" >/dev/null
-  done
-}
-
 find_database
 archs=
 for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
@@ -95,8 +68,10 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
   [ "${platform%/*}" != linux ] || archs+=,${platform#*/}
 done
 if [ -n "$archs" ]; then
-  stage_packages
-  for arch in ${archs//,/ }; do package "$arch"; done
+  go build -trimpath -o "$tmp/kcoord" ./cmd/kcoord # PLATFORMS need not include this machine
+  for arch in ${archs//,/ }; do
+    NATIVE_KCOORD=$tmp/kcoord scripts/package-linux.sh "$version" "$out/kcoord-linux-$arch" "$out/kcoord-linux-$arch".{deb,rpm}
+  done
   go run -trimpath ./packaging/image -binaries "$out" -arch "${archs#,}" -tag "kcoord:$version" -o "$out/kcoord-image.tar"
   scripts/package-chart.sh "$version" "$out/kcoord-chart.tgz"
 fi

@@ -37,9 +37,15 @@ func assemble(binaries map[string]string, tag string) (v1.ImageIndex, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the image for %s: %w", arch, err)
 		}
+		annotations := map[string]string{tagAnnotation: tag}
+		if len(binaries) == 1 { // of several images with one name, containerd would keep the last
+			if annotations[containerdAnnotation], err = fullName(tag); err != nil {
+				return nil, err
+			}
+		}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: img, Descriptor: v1.Descriptor{
 			Platform:    &v1.Platform{OS: "linux", Architecture: arch},
-			Annotations: map[string]string{"org.opencontainers.image.ref.name": tag},
+			Annotations: annotations,
 		}})
 	}
 	return index, nil
@@ -139,6 +145,9 @@ func write(index v1.ImageIndex, out string) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	if _, err := layout.Write(dir, index); err != nil {
+		return err
+	}
+	if err := writeDockerManifest(dir, index); err != nil {
 		return err
 	}
 	f, err := os.Create(out)

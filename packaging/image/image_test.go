@@ -11,8 +11,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 )
 
@@ -103,6 +105,29 @@ func TestImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkImage(t, img)
+}
+
+func TestDockerFindsTheImageByItsTag(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "kcoord-linux-arm64"), []byte("ELF"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out := filepath.Join(dir, "kcoord.tar")
+	if err := run(out, "kcoord:dev", dir, []string{"arm64"}); err != nil {
+		t.Fatal(err)
+	}
+	img, err := tarball.ImageFromPath(out, new(name.MustParseReference("kcoord:dev").(name.Tag)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkImage(t, img)
+	m, err := load(t, out).IndexManifest()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := m.Manifests[0].Annotations["io.containerd.image.name"]; got != "docker.io/library/kcoord:dev" {
+		t.Errorf("containerd names the image %q", got)
+	}
 }
 
 func checkImage(t *testing.T, img v1.Image) {

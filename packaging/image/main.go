@@ -1,11 +1,13 @@
 // Command image builds kcoord's container image without a container engine:
 //
 //	go run ./packaging/image -o kcoord.tar
-//	podman load -i kcoord.tar      # or docker, skopeo, crane
+//	podman load -i kcoord.tar      # or skopeo, crane
 //
 // The file is a tar of an OCI image layout for amd64 and arm64. The image contains only the binary, root certificates,
 // an empty data folder and /tmp. It runs as an unprivileged user. The same source and toolchain produce the same
 // bytes.
+//
+// `docker load` needs a file with one architecture: use -arch, as `make image` does.
 package main
 
 import (

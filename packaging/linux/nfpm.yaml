@@ -1,4 +1,4 @@
-# The deb and the rpm. scripts/release.sh runs nfpm in a copy of this folder, to which it adds the other files.
+# The deb and the rpm. scripts/package-linux.sh runs nfpm in a copy of this folder, to which it adds the other files.
 name: kcoord
 arch: ${ARCH}
 version: ${VERSION}
