@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/kcoord/kcoord/internal/strangers"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // Stores is a key store and a trust store, with the protocols that connections may use. Both stores are optional. It is
@@ -93,7 +94,7 @@ func (s Settings) read() (all sources, err error) {
 		if path == "" {
 			return source{s.Prefix + "ssl." + textSetting, text}
 		}
-		data, readErr := os.ReadFile(path)
+		data, readErr := textfile.Keys.ReadFile(path)
 		if errors.Is(readErr, syscall.EISDIR) && path == s.TruststoreLocation {
 			data, readErr = readAuthorities(path)
 		}
@@ -116,9 +117,12 @@ func readAuthorities(folder string) (all []byte, _ error) {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxAuthoritiesBytes {
 			continue
 		}
-		data, _ := os.ReadFile(path) // an unreadable file has no certificates
+		data, _ := textfile.Keys.ReadFile(path) // an unreadable file has no certificates
 		if _, err := pemCertificates(string(data)); err == nil {
 			all = append(all, data...)
+		}
+		if int64(len(all)) > textfile.Keys.Bytes {
+			return nil, textfile.Exceeded("the certificates in %s are larger than the limit of %d MiB", folder, textfile.Keys.Bytes>>20)
 		}
 	}
 	return all, err

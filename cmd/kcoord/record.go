@@ -41,12 +41,18 @@ func (d *recordDecodeCommand) Run() error {
 	return decodeLines(in, os.Stdout)
 }
 
+// recordsLimit allows any number of lines, because only one is in memory at a time.
+var recordsLimit = textfile.Limit{LineBytes: 64 << 20}
+
 func decodeLines(in io.Reader, out io.Writer) error {
-	r, w := textfile.NewReader(in), bufio.NewWriter(out)
+	r, w := textfile.NewReader(recordsLimit.Reader(in)), bufio.NewWriter(out)
 	lines := table.JSON(w)
 	var total, failed int
 	for {
 		text, err := r.ReadBytes('\n')
+		if textfile.IsExceeded(err) {
+			return errors.Join(usererror.Mark(err), w.Flush())
+		}
 		text = bytes.TrimPrefix(text, []byte(textfile.BOM)) // files may have been concatenated
 		for line := range bytes.SplitSeq(text, []byte("\r")) {
 			if len(bytes.TrimSpace(line)) == 0 {

@@ -27,7 +27,10 @@ func (t *tokenCreateCommand) Run() error {
 	if err != nil {
 		return usererror.Mark(err)
 	}
-	old, _ := os.ReadFile(t.File)
+	old, err := textfile.Settings.ReadFile(t.File)
+	if textfile.IsExceeded(err) { // a missing or unreadable file may still be writable
+		return usererror.Errorf("cannot add the token: %w", err)
+	}
 	if text := textfile.Decode(old); text != "" && !strings.HasSuffix(text, "\n") {
 		line = "\n" + line
 	}

@@ -1,11 +1,11 @@
-// Package textfile reads text that people have saved with any editor or shell.
+// Package textfile reads text that people have saved with any editor or shell. It also limits the size of the files
+// that users give, whether they are text or not.
 package textfile
 
 import (
 	"bufio"
 	"bytes"
 	"io"
-	"os"
 	"strings"
 	"unicode/utf8"
 
@@ -17,10 +17,16 @@ import (
 // BOM is the byte order mark, with which Windows begins text files.
 const BOM = "\ufeff"
 
-// Read returns the decoded content of a file.
+// Read returns the decoded content of a file that is within the limit Settings.
 func Read(file string) (string, error) {
-	raw, err := os.ReadFile(file)
-	return Decode(raw), err
+	raw, err := Settings.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	if err := Settings.check(0, bytes.Count(raw, []byte("\r")), 0); err != nil { // Decode also ends lines there
+		return "", withPath(file, err)
+	}
+	return Decode(raw), nil
 }
 
 // NewReader converts a stream from UTF-16 if necessary, and removes its byte order mark. Other bytes stay as they are.

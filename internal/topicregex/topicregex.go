@@ -45,6 +45,15 @@ func Check(pattern string) error {
 	return err
 }
 
+// Size estimates the work of compiling a pattern: its characters, multiplied by their counts. It stops at the first fault.
+func Size(pattern string) int {
+	p := parser{rest: pattern, names: map[string]bool{}}
+	if len(pattern) <= maxLength {
+		p.alternatives(flags{}, 0)
+	}
+	return max(len(pattern), min(p.size, maxSize))
+}
+
 // Compile compiles a pattern. The error is an *Error.
 func Compile(pattern string) (*Regex, error) {
 	translated, err := translate(pattern)

@@ -1,5 +1,5 @@
-// Package yamltext puts text with any characters into the YAML and JSON output of commands, and finds slips
-// in the YAML that people write.
+// Package yamltext puts text with any characters into the YAML and JSON output of commands. It also parses the YAML that
+// people write within limits, and finds slips in it.
 package yamltext
 
 import (

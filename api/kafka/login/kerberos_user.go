@@ -15,6 +15,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/credentials"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // kerberosUser says where the account's Kerberos credentials are.
@@ -164,7 +166,7 @@ var errFormat = errors.New("it is damaged, or has another format")
 
 // readKerberosFile parses a keytab or a ticket cache. For a truncated file, the library panics or quotes the keys.
 func readKerberosFile(name string, parse func([]byte) error) (err error) {
-	data, err := os.ReadFile(strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:"))
+	data, err := textfile.Keys.ReadFile(strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:"))
 	if err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // without the path
 	}

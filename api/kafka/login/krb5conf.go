@@ -24,7 +24,11 @@ type krb5Conf struct {
 	domains  map[string]string   // the section domain_realm
 	kdcs     map[string][]string // by realm
 	files    []string            // those that were read
+	size     int64               // of these files together
 }
+
+// maxKrb5Files also limits how deeply includes are nested.
+const maxKrb5Files = 1000
 
 var (
 	krb5Include = regexp.MustCompile(`^(include|includedir)\s+([^=\s].*)`)
@@ -55,6 +59,10 @@ func (c *krb5Conf) read(file string) error {
 	text, err := textfile.Read(file)
 	if err != nil {
 		return err
+	}
+	c.size += int64(len(text))
+	if len(c.files) > maxKrb5Files || c.size > textfile.Settings.Bytes {
+		return textfile.Exceeded("with %s, the included files exceed the limit of %d files or %d MiB", file, maxKrb5Files, textfile.Settings.Bytes>>20)
 	}
 	var section string
 	var blocks []string // the names of the open braces

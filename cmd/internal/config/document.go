@@ -27,7 +27,7 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.line("kcoord does not start if a value is not allowed, or if a key is unknown. An unknown key in the environment or in the broker's file is")
 	d.line("an error only if it looks misspelt. In YAML, paths are relative to the file's folder. kcoord does not expand variables, but")
-	d.line("properties files can use Kafka's config providers `env`, `file` and `dir`.")
+	d.line("properties files can use Kafka's config providers `env`, `file` and `dir`. All files have [limits of size and nesting](limits.md).")
 	d.line("")
 	d.line("Marks in the tables:")
 	d.line("")
@@ -79,14 +79,14 @@ func (d *document) line(s string) {
 func (d *document) limits() {
 	d.line("## Limits follow the brokers")
 	d.line("")
-	d.line("If you do not set a limit or a retention time, `kcoord serve` takes the most generous value among its default and those of all")
-	d.line("brokers. A value that you set always applies, also one from `--properties`. `kcoord dev` uses the defaults.")
+	d.line("If you do not set a limit or a retention time, `kcoord serve` compares its default with the values of all")
+	d.line("brokers, and takes the least strict one. A value that you set always applies, also one from `--properties`. `kcoord dev` uses the defaults.")
 	d.line("")
 	d.line("`kcoord check` and the log name each setting that differs from a broker's, with the value in effect and its source. They warn if")
 	d.line("kcoord is stricter. `kcoord config explain` does not ask the brokers.")
 	d.line("")
-	d.line("kcoord follows a change within 10 s, and a shorter retention time also applies to stored offsets. Until the brokers have answered,")
-	d.line("it accepts any timeout, and no default expires anything. Without DescribeConfigs on the cluster, it uses its defaults.")
+	d.line("kcoord follows a change at the brokers within 10 s, and a shorter retention time also applies to stored offsets. Until the brokers have answered,")
+	d.line("kcoord accepts any timeout, and only the retention times that you have set expire data. Without DescribeConfigs on the cluster, it uses its defaults.")
 	d.line("")
 }
 

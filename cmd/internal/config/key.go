@@ -38,6 +38,9 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if s.err != nil {
 		return s.err
 	}
+	if err := k.checkListSize(s.Value); err != nil {
+		return fmt.Errorf("config: %s %s: %w", s.Key, s.Source, err)
+	}
 	cause := k.parse(c, strings.TrimSpace(s.Value))
 	if cause == nil {
 		return nil
@@ -45,7 +48,11 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if errors.As(cause, &entryError{}) && s.written == "" && s.unresolved == "" { // the value of a placeholder may be a secret
 		return fmt.Errorf("config: %s %s: %w", s.Key, s.Source, cause)
 	}
-	err := fmt.Errorf("config: %s = %q %s: must be %s", s.Key, k.shown(cmp.Or(s.written, s.Value)), s.Source, k.Allowed)
+	value := k.shown(cmp.Or(s.written, s.Value))
+	if len(value) > maxShownBytes {
+		value = value[:maxShownBytes] + "…"
+	}
+	err := fmt.Errorf("config: %s = %q %s: must be %s", s.Key, value, s.Source, k.Allowed)
 	if s.unresolved != "" {
 		return fmt.Errorf("%w; the placeholder has no value, because %s", err, s.unresolved)
 	}

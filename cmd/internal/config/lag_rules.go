@@ -15,7 +15,8 @@ const lagRulesName = "lag.rules"
 func lagRulesKey() Key {
 	return Key{
 		Name: lagRulesName, Allowed: "a comma-separated list of PATTERN=TIME, PATTERN=ignore and PATTERN=ignore-topic, or empty",
-		Doc: "Gives groups their own time after which they are late, or leaves groups and topics out of findings and metrics: `s3-.*=2h,test-.*=ignore`. " +
+		Doc: "Sets how far a group may fall behind before kcoord reports it as late. " +
+			"`ignore` leaves a group out of findings and metrics, and `ignore-topic` does so for a topic. Example: `s3-.*=2h,test-.*=ignore`. " +
 			"A pattern is a regular expression for a whole name. The first match counts.",
 		parse: func(c *Config, s string) error {
 			c.LagRules = lag.Rules{}
@@ -32,7 +33,9 @@ func lagRulesKey() Key {
 // entryError is the fault of one entry of a list.
 type entryError struct{ entry, problem string }
 
-func (e entryError) Error() string { return fmt.Sprintf("the entry %q %s", e.entry, e.problem) }
+func (e entryError) Error() string {
+	return fmt.Sprintf("the entry %.*q %s", maxShownBytes, e.entry, e.problem)
+}
 
 func addLagRule(rules *lag.Rules, entry string) error {
 	pattern, value := cutRule(entry)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
 const (
@@ -68,6 +69,9 @@ func parseLegacyGroups(c *Config, s string) error {
 
 // unescapeGroup reverses membercheck.Escape. So an entry from kcoord's advice is an exact name, which wins over patterns.
 func unescapeGroup(name string) (id string, isEscaped bool) {
+	if topicregex.Check(name) != nil { // package regexp would compile far larger patterns
+		return "", false
+	}
 	pattern, err := regexp.Compile(name)
 	if err != nil {
 		return "", false

@@ -44,11 +44,11 @@ func findKey(name string) (k *Key, canonical string) {
 		name = "upstream.bootstrap.servers"
 	}
 	rest, isForListener := strings.CutPrefix(name, listenerPrefix)
-	if !isForListener {
+	if !isForListener || len(name) > maxKeyBytes {
 		return byName[name], name
 	}
 	for i, r := range rest { // in the environment, SASL_SSL has become sasl.ssl
-		if r != '.' {
+		if r != '.' || strings.HasPrefix(rest[i+1:], listenerPrefix) { // repeated prefixes would take exponential time
 			continue
 		}
 		if k, _ := findKey(rest[i+1:]); k != nil && k.isPerListener() {

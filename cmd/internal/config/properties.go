@@ -14,11 +14,18 @@ import (
 // readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. It resolves
 // placeholders only for the keys that isUsed selects, so that kcoord opens none of the broker's secrets.
 func readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
-	entries, err := readEntries(file)
+	text, err := textfile.Read(file)
+	if err != nil {
+		return nil, fmt.Errorf("config: %w", readError(file, err))
+	}
+	entries, err := parseEntries(file, text)
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
 	}
-	p := providers{file: map[string]string{}, environ: environ}
+	if len(entries) > maxKeys {
+		return nil, fmt.Errorf("config: %s: %w", file, errTooManyKeys)
+	}
+	p := providers{file: map[string]string{}, environ: environ, parsed: map[string]map[string]string{}}
 	for _, e := range entries {
 		p.file[e.Key] = e.Value
 	}
@@ -36,12 +43,8 @@ func readProperties(file string, environ []string, isUsed func(key string) bool)
 	return all, nil
 }
 
-// readEntries returns the last entry for each key of a properties file.
-func readEntries(file string) ([]properties.Entry, error) {
-	text, err := textfile.Read(file)
-	if err != nil {
-		return nil, readError(file, err)
-	}
+// parseEntries returns the last entry for each key of a properties file.
+func parseEntries(file, text string) ([]properties.Entry, error) {
 	entries, err := properties.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", file, err)

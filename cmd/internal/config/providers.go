@@ -21,6 +21,8 @@ var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
 type providers struct {
 	file    map[string]string // all values of the properties file, with their placeholders
 	environ []string
+	parsed  map[string]map[string]string // the values in the files that placeholders have named
+	size    int                          // counts towards maxProvidedBytes
 }
 
 // missingValue explains why a provider has no value for a placeholder. Kafka then keeps the placeholder as it is.
@@ -29,11 +31,17 @@ type missingValue string
 func (m missingValue) Error() string { return string(m) }
 
 // resolve replaces the placeholders in a setting. Their values are not searched for more placeholders.
-func (p providers) resolve(s Setting) Setting {
+func (p *providers) resolve(s Setting) Setting {
 	written := s.Value
 	s.Value = placeholder.ReplaceAllStringFunc(written, func(text string) string {
+		if s.err != nil {
+			return text
+		}
 		m := placeholder.FindStringSubmatch(text)
 		value, err := p.lookUp(m[1], m[2], m[3])
+		if err == nil {
+			err = p.count(value)
+		}
 		switch _, isMissing := errors.AsType[missingValue](err); {
 		case err == nil:
 			s.written = written
@@ -48,7 +56,7 @@ func (p providers) resolve(s Setting) Setting {
 	return s
 }
 
-func (p providers) lookUp(alias, path, key string) (string, error) {
+func (p *providers) lookUp(alias, path, key string) (string, error) {
 	prefix := providersKey + "." + alias
 	class, hasClass := p.file[prefix+".class"]
 	if !hasClass || !slices.Contains(split(p.file[providersKey], ","), alias) {
@@ -63,14 +71,14 @@ func (p providers) lookUp(alias, path, key string) (string, error) {
 		}
 		return p.fromVariable(key, prefix+".param.allowlist.pattern")
 	case kafka + "FileConfigProvider":
-		return fromFile(path, key, allowedPaths)
+		return p.fromFile(path, key, allowedPaths)
 	case kafka + "DirectoryConfigProvider":
-		return fromDirectory(path, key, allowedPaths)
+		return p.fromDirectory(path, key, allowedPaths)
 	}
 	return "", fmt.Errorf("kcoord cannot run %s: use Kafka's provider for variables, files or directories, or set the value itself", class)
 }
 
-func (p providers) fromVariable(name, patternKey string) (string, error) {
+func (p *providers) fromVariable(name, patternKey string) (string, error) {
 	if pattern, isSet := p.file[patternKey]; isSet {
 		isAllowed, err := regexp.MatchString(`^(?:`+pattern+`)$`, name)
 		if err != nil {
@@ -88,23 +96,31 @@ func (p providers) fromVariable(name, patternKey string) (string, error) {
 	return "", missingValue("the variable " + name + " is not set")
 }
 
-func fromFile(file, key string, allowedPaths []string) (string, error) {
+func (p *providers) fromFile(file, key string, allowedPaths []string) (string, error) {
 	if err := checkAllowed(file, allowedPaths); err != nil {
 		return "", err
 	}
-	entries, err := readEntries(file)
-	if err != nil {
-		return "", err
-	}
-	for _, e := range entries {
-		if e.Key == key {
-			return e.Value, nil
+	if p.parsed[file] == nil {
+		text, err := p.read(file)
+		if err != nil {
+			return "", err
 		}
+		entries, err := parseEntries(file, text)
+		if err != nil {
+			return "", err
+		}
+		p.parsed[file] = map[string]string{}
+		for _, e := range entries {
+			p.parsed[file][e.Key] = e.Value
+		}
+	}
+	if value, ok := p.parsed[file][key]; ok {
+		return value, nil
 	}
 	return "", missingValue(file + " has no key " + key)
 }
 
-func fromDirectory(folder, name string, allowedPaths []string) (string, error) {
+func (p *providers) fromDirectory(folder, name string, allowedPaths []string) (string, error) {
 	if err := checkAllowed(folder, allowedPaths); err != nil {
 		return "", err
 	}
@@ -112,11 +128,29 @@ func fromDirectory(folder, name string, allowedPaths []string) (string, error) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || filepath.Base(name) != name {
 		return "", missingValue(folder + " has no file " + name)
 	}
+	text, err := p.read(file)
+	if err != nil {
+		return "", err
+	}
+	return strings.TrimRight(text, "\n"), nil // a line break would end a quoted password in sasl.jaas.config
+}
+
+func (p *providers) read(file string) (string, error) {
+	if p.size > maxProvidedBytes {
+		return "", errTooMuchProvided
+	}
 	text, err := textfile.Read(file)
 	if err != nil {
 		return "", readError(file, err)
 	}
-	return strings.TrimRight(text, "\n"), nil // a line break would end a quoted password in sasl.jaas.config
+	return text, p.count(text)
+}
+
+func (p *providers) count(text string) error {
+	if p.size += len(text); p.size > maxProvidedBytes {
+		return errTooMuchProvided
+	}
+	return nil
 }
 
 // checkAllowed applies a provider's parameter allowed.paths. Like Kafka, it follows symbolic links.

@@ -85,7 +85,7 @@ func quorumKeys() []Key {
 			"How fast a node sends snapshots to nodes that are new or far behind."),
 		{
 			Name: nodePrincipalsKey, Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", parse: parseNodePrincipals,
-			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`. Empty: with authorization, only the subject of this node; without it, every trusted certificate.",
+			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`. If it is empty and authorization is on, only this node's own subject is accepted. If it is empty and authorization is off, every trusted certificate is accepted.",
 		},
 	}
 }

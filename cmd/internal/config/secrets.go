@@ -30,12 +30,15 @@ func ShownSetting(setting string) string {
 	return key + "=" + value
 }
 
+// maxShownBytes is how much of a wrong key or value an error repeats.
+const maxShownBytes = 200
+
 // keyStart matches a text up to the first place where a value could begin.
 var keyStart = regexp.MustCompile(`^([\w.-]*?(password|secret)|[\w.-]*)`)
 
 // ShownKey truncates a mistyped key for an error. After a wrong separator, the key may contain a secret value.
 func ShownKey(key string) string {
-	if start := keyStart.FindString(key); start != key {
+	if start := keyStart.FindString(key[:min(len(key), maxShownBytes)]); start != key {
 		return start + "…"
 	}
 	return key

@@ -97,7 +97,7 @@ func ownKeys() []Key {
 		address("advertise", "", func(c *Config) *string { return &c.Advertise },
 			"The address that kcoord gives to clients. Empty: the value of `listen`."),
 		address("admin", "", func(c *Config) *string { return &c.Admin },
-			"The address of the gRPC admin API. Beyond loopback, it needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` and `watch` is `127.0.0.1:9094`."),
+			"The address of the gRPC admin API. An address other than loopback needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` and `watch` is `127.0.0.1:9094`."),
 		address("http", "", func(c *Config) *string { return &c.HTTP },
 			"The address of the page, `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off. If it is not set, `dev` and `watch` serve only the page, on a free loopback port."),
 		boolean("http.page.enable", true, func(c *Config) *bool { return &c.HasPage },
@@ -114,16 +114,16 @@ func ownKeys() []Key {
 				"Brokers without a port are hidden from clients, and `/readyz` and the log name them. Empty: kcoord serves one broker, which advertises kcoord's address."),
 		ports("gateway.advertise", func(c *Config) *Ports { return &c.GatewayAdvertise },
 			"The address that kcoord gives to clients for each broker, if it differs from `gateway.listen`, for example behind a port mapping. "+
-				"Brokers that are not listed have the address of `gateway.listen`. If its host is 0.0.0.0, clients get the host that they connected to. A quorum prefers the host of `advertise`."),
+				"Brokers that are not listed have the address of `gateway.listen`. If its host is 0.0.0.0, clients get the host that they connected to. In a quorum, they get the host of `advertise` if that is set."),
 		choice("log.level", func(c *Config) *string { return &c.LogLevel },
 			"The lowest level that is logged. Audit lines about changes are always logged.", "info", "trace", "debug", "warn", "error"),
 		choice("log.format", func(c *Config) *string { return &c.LogFormat },
 			"The format of log lines. `auto` is `console` if stderr is a terminal, and `json` otherwise.", "auto", "console", "json"),
 		choice("metrics.group.lag", func(c *Config) *string { return &c.GroupLag },
-			"The metrics for the lag of groups: by topic, also by partition, or none.", "topics", "partitions", "off"),
+			"How detailed the lag metrics are. `topics` gives a series for each group and topic, `partitions` adds one for each partition, and `off` gives none.", "topics", "partitions", "off"),
 		lagRulesKey(),
 		boolean("lag.seconds.enable", true, func(c *Config) *bool { return &c.HasLagSeconds },
-			"Finds the lag in seconds for the metrics, the commands and the page. With false, they show only the lag in records, "+
+			"Computes the lag in seconds for the metrics, the commands and the page. With false, they show only the lag in records, "+
 				"and kcoord reads no old records for them."),
 		duration("shutdown.timeout.ms", 10_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.ShutdownTimeout },
 			"How long kcoord waits for requests in flight after SIGTERM or SIGINT. A second signal ends the process at once."),
@@ -132,13 +132,13 @@ func ownKeys() []Key {
 		duration("topics.max.age.ms", 300_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsMaxAge },
 			"How long kcoord uses the last list of topics to check commits while the broker cannot be reached."),
 		integer("group.members.max.bytes", 256<<20, 1<<20, math.MaxInt, func(c *Config) *int { return &c.Group.MaxMemberBytes },
-			"The memory for the metadata and assignments of all group members. Beyond it, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
+			"The memory for the metadata and assignments of all group members. When it is used up, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
 		integer("idle.memory.max.bytes", 0, 0, math.MaxInt, func(c *Config) *int { return &c.IdleMemory },
-			"The memory for groups without members and transactional ids without an open transaction. Beyond it, kcoord evicts the least recently used ones, "+
+			"The memory for groups without members and transactional ids without an open transaction. When it is used up, kcoord evicts the least recently used ones, "+
 				"and reads them from disk at their next use. 0 means a quarter of the memory that the process may use: the lowest of its cgroup's limit, `GOMEMLIMIT` and the machine's memory. "+
 				"If memory is short, kcoord uses less."),
 		pattern("broker.groups", func(c *Config) **regexp.Regexp { return &c.BrokerGroups },
-			"New groups that kcoord leaves to the broker. The expression must match the whole name, and `.*` leaves all. Groups that kcoord has stored stay with kcoord, "+
+			"A regular expression for the new groups that the broker coordinates instead of kcoord. It must match the whole name, so `.*` means all new groups. Groups that kcoord has stored stay with kcoord, "+
 				"and groups that only the broker has always stay there. `dev` owns all groups."),
 		pattern("broker.transactional.ids", func(c *Config) **regexp.Regexp { return &c.BrokerTxns },
 			"Like `broker.groups`, for new transactional ids. A transaction of the broker can only commit offsets to groups of the broker."),
@@ -150,26 +150,26 @@ func ownKeys() []Key {
 		duration("offsets.mirror.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.Mirror.Interval },
 			"How long the mirror collects the changes of a group before it sends them to the broker."),
 		integer("offsets.mirror.groups.per.second", 250, 1, maxInt32, func(c *Config) *int { return &c.Mirror.Rate },
-			"The most groups that the mirror writes in a second, except for commands. A large group counts once for each 100 offsets. If more groups change, they take turns, and the copy gets older."),
+			"How many groups the mirror may write to the broker per second. The limit does not apply to kcoord's commands. A large group counts once for each 100 offsets. If more groups change, the broker's copy falls behind."),
 		boolean("history.enable", true, func(c *Config) *bool { return &c.History.Enabled },
 			"Records the history of offsets, rebalances and fences. With false, kcoord adds nothing, and the existing history expires."),
 		duration("history.retention.ms", 2_592_000_000, 1_000, 100*365*86_400_000, func(c *Config) *time.Duration { return &c.History.Retention },
 			"How long the history keeps an entry."),
 		integer("history.max.bytes", 1<<30, 64<<10, math.MaxInt, func(c *Config) *int { return &c.History.MaxBytes },
-			"The disk space for the history. Beyond it, kcoord trims the largest histories first: their samples and rebalances, and then their resets and deletions."),
+			"The disk space for the history. When it is used up, kcoord trims the largest histories first: their samples and rebalances, and then their resets and deletions."),
 		duration("history.sample.interval.ms", 0, 0, maxInt32, func(c *Config) *time.Duration { return &c.History.SampleInterval },
 			"How often the history samples the offsets of groups that have committed. 0 means a minute, and two seconds for `dev`. "+
 				"kcoord samples about 250 groups a second, so a round can take longer than the interval."),
 		boolean("transaction.stale.connection.fencing", true, func(c *Config) *bool { return &c.Txn.FenceStale },
-			"A late request can end the wrong transaction. So kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
-				"if the producer has a newer connection. The older connection is closed. This applies only to Java, librdkafka, franz-go, sarama and aiokafka under their default names. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
+			"Keeps a delayed request from ending the wrong transaction. kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
+				"if the producer has a newer connection. The older connection is closed. This applies only to Java, librdkafka, franz-go, sarama and aiokafka if they report their default names. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
 				"producer ends the transaction of another, such as Flink, may have to reconnect once; false avoids this."),
 		boolean("transaction.restore.keep.open", false, func(c *Config) *bool { return &c.Txn.KeepUndecided },
-			"A restored log lacks the commits that came after its backup. By default, kcoord aborts an open transaction if neither the log nor the brokers show a decision. "+
-				"With true, it stays open and blocks read_committed consumers until you end it; see `kcoord txns find-hanging`."),
+			"Decides what happens to open transactions after a restore. They may have been committed after the backup was saved. By default, kcoord aborts an open transaction if neither the log nor the brokers show a decision. "+
+				"With true, the transaction stays open and blocks read_committed consumers until you end it; see `kcoord txns find-hanging`."),
 		choice("features.scope", func(c *Config) *FeaturesScope { return &c.FeaturesScope },
-			"What `kafka-features` shows and changes through kcoord. With `cluster`, it reaches the cluster, and kcoord guards downgrades. "+
-				"With `kcoord`, it concerns only kcoord's own records. The value `auto` means `cluster`, unless a release without this setting has written the data. `kcoord dev` ignores it.",
+			"What `kafka-features` shows and changes through kcoord. With `cluster`, the tool works on the Kafka cluster, and kcoord guards downgrades. "+
+				"With `kcoord`, it works only on kcoord's own records. The value `auto` means `cluster`, unless a release without this setting has written the data. `kcoord dev` ignores it.",
 			scopeAuto, scopeCluster, scopeKcoord),
 		integer("transaction.version", 2, 1, 2, func(c *Config) *int16 { return &c.Txn.TransactionVersion },
 			"The highest `transaction.version` that kcoord uses. With 2, the producer epoch grows with each transaction, and Produce adds partitions "+

@@ -24,10 +24,13 @@ func readYAML(file string) ([]Setting, error) {
 		return nil, fmt.Errorf("config: %w", readError(file, err))
 	}
 	settings, err := parseYAML(file, text)
-	if quoted := bareStar.ReplaceAllString(text, "$1'$2'$3"); err != nil && quoted != text {
+	if err == nil || textfile.IsExceeded(err) {
+		return settings, err
+	}
+	if quoted := bareStar.ReplaceAllString(text, "$1'$2'$3"); quoted != text {
 		return parseYAML(file, quoted)
 	}
-	if err != nil && isClientText(text) {
+	if isClientText(text) {
 		return nil, errors.New("config: " + misplacedClientFile(file, "--config"))
 	}
 	return settings, err
@@ -37,8 +40,9 @@ func readYAML(file string) ([]Setting, error) {
 func isClientText(text string) bool {
 	var settings []Setting
 	for line := range strings.Lines(text) {
-		key, _, _ := strings.Cut(line, "=")
-		settings = append(settings, Setting{Key: strings.TrimSpace(key)})
+		if key, _, ok := strings.Cut(line, "="); ok && len(settings) < maxKeys {
+			settings = append(settings, Setting{Key: strings.TrimSpace(key)})
+		}
 	}
 	return isClientFile(settings)
 }
@@ -48,11 +52,13 @@ var bareStar = regexp.MustCompile(`(?m)^( *(?:[\w.-]+:|-) +)(\*(?:[=.:][^#'\n]*?
 
 func parseYAML(file, text string) ([]Setting, error) {
 	y := yamlFile{name: file, lines: map[string]int{}}
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+	for decoder := yamltext.NewDecoder([]byte(text), maxYAMLEntries); ; {
 		var doc yaml.Node
 		switch err := decoder.Decode(&doc); {
 		case errors.Is(err, io.EOF):
 			return y.settings, nil
+		case textfile.IsExceeded(err):
+			return nil, fmt.Errorf("config: %s: %w", file, err)
 		case err != nil:
 			return nil, y.parseError(text, err)
 		case isNull(doc.Content[0]): // the document has only comments
@@ -75,13 +81,11 @@ func isSection(key string) bool {
 	return k == nil && (key == listenerPrefix || slices.ContainsFunc(table, func(k Key) bool { return strings.HasPrefix(k.Name, key) }))
 }
 
-// maxKeyBytes ends the recursion in an anchor that contains itself.
-const maxKeyBytes = 1000
-
 type yamlFile struct {
 	name     string
 	settings []Setting
 	lines    map[string]int // line of each key
+	keys     int            // including those of sections
 }
 
 // flatten adds all settings in a node. The parameter prefix is the node's own key, with which the keys of these
@@ -91,7 +95,7 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 		n = n.Alias
 	}
 	if len(prefix) > maxKeyBytes {
-		return y.errorAt(n, "a key has more than %d bytes: remove the anchor that contains itself", maxKeyBytes)
+		return y.errorAt(n, "%w", errKeyTooLong)
 	}
 	switch n.Kind {
 	case yaml.MappingNode:
@@ -99,6 +103,12 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 			return y.addExceptions(prefix, n)
 		}
 		for i := 0; i+1 < len(n.Content); i += 2 {
+			if y.keys++; y.keys > maxKeys {
+				return y.errorAt(n.Content[i], "%w", errTooManyKeys)
+			}
+			if n.Content[i].Tag == "!!merge" {
+				return y.errorAt(n.Content[i], "merge keys (<<) are not supported: repeat the keys, or use an alias for the whole section")
+			}
 			key := n.Content[i].Value
 			if prefix != "" {
 				key = prefix + "." + key
@@ -190,5 +200,5 @@ func (y *yamlFile) parseError(text string, err error) error {
 }
 
 func (y *yamlFile) errorAt(n *yaml.Node, format string, args ...any) error {
-	return fmt.Errorf("config: %s line %d: %s", y.name, n.Line, fmt.Sprintf(format, args...))
+	return fmt.Errorf("config: %s line %d: %w", y.name, n.Line, fmt.Errorf(format, args...))
 }

@@ -144,11 +144,11 @@ func checkOneTopic(logs []Log) error {
 // readFields returns the words of a small file, or none if it cannot be read. The segments contain all that is needed
 // without such files.
 func readFields(path string) []string {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > 16<<20 {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := textfile.Read(path)
-	return strings.Fields(text)
+	raw, _ := textfile.Limit{Bytes: 16 << 20}.ReadFile(path)
+	return strings.Fields(textfile.Decode(raw))
 }
 
 // end reads the last segment that has a batch.

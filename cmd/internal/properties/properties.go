@@ -44,6 +44,7 @@ const white = " \t\f"
 func logicalLines(text string) []logicalLine {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 	var all []logicalLine
+	var joined strings.Builder
 	continued := false
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimLeft(line, white)
@@ -55,11 +56,12 @@ func logicalLines(text string) []logicalLine {
 		if more {
 			line = line[:len(line)-1]
 		}
-		if continued {
-			all[len(all)-1].text += line
-		} else {
-			all = append(all, logicalLine{line, i + 1})
+		if !continued {
+			all = append(all, logicalLine{number: i + 1})
+			joined.Reset()
 		}
+		joined.WriteString(line)
+		all[len(all)-1].text = joined.String()
 		continued = more
 	}
 	return all

@@ -19,7 +19,7 @@ type applyCommand struct {
 func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	debug.SetGCPercent(50) // otherwise garbage can double the memory of a large plan
 	var plan *adminpb.OffsetsPlan
-	err := readText(f.File, " is not a plan that kcoord can apply", func(text io.Reader) (err error) {
+	err := readText(f.File, " is not a plan that kcoord can apply", planLimit, func(text io.Reader) (err error) {
 		plan, err = parsePlan(text)
 		return err
 	})

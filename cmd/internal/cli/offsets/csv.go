@@ -169,6 +169,9 @@ type csvRow struct {
 // splitRows returns the rows that are not empty, without the empty cells at their ends.
 func splitRows(text []byte) (rows []csvRow, err error) {
 	text, separator := prepareCSV(text)
+	if err := checkShape(text, byte(separator)); err != nil {
+		return nil, err
+	}
 	r := csv.NewReader(bytes.NewReader(text))
 	r.Comma, r.FieldsPerRecord = separator, -1
 	for {
@@ -186,6 +189,28 @@ func splitRows(text []byte) (rows []csvRow, err error) {
 			rows = append(rows, csvRow{line, cells})
 		}
 	}
+}
+
+// checkShape limits the rows and cells before package csv allocates them.
+func checkShape(text []byte, separator byte) error {
+	var isQuoted bool
+	var rows, columns, cells int
+	for _, c := range text {
+		switch {
+		case c == '"':
+			isQuoted = !isQuoted
+		case isQuoted:
+		case c == separator:
+			columns++
+			cells++
+		case c == '\n':
+			rows, columns, cells = rows+1, 0, cells+1
+		}
+		if rows > csvLimit.Lines || columns >= maxColumns || cells > maxCells {
+			return textfile.Exceeded("it has more than the limit of %d rows, %d columns or %d cells", csvLimit.Lines, maxColumns, maxCells)
+		}
+	}
+	return nil
 }
 
 // prepareCSV adapts line breaks for package csv, and finds the separator. That is the last one in the first row,

@@ -15,12 +15,24 @@ import (
 	"github.com/kcoord/kcoord/internal/textfile"
 )
 
-// maxFile is large enough for a million partitions with long names.
-const maxFile = 512 << 20
+// These limits leave room for a million partitions with long names. docs/reference/limits.md lists them.
+var (
+	planLimit = textfile.Limit{Bytes: 512 << 20, Lines: 10 * maxChanges} // a plan in JSON is one line
+	csvLimit  = textfile.Limit{Bytes: 512 << 20, Lines: 2_000_000, LineBytes: 16 << 20}
+)
+
+const (
+	maxChanges = 2_000_000
+	maxCells   = 20_000_000
+	maxColumns = 16384 // as in a spreadsheet
+	// maxTreeBytes and maxTreeEntries limit the part of a plan that is parsed at once.
+	maxTreeBytes, maxTreeEntries = 16 << 20, 500_000
+	maxJSONValueBytes            = 1 << 20
+)
 
 // readText passes the text of a file to the function parse. The path "-" means stdin. If parse fails, the error begins
 // with the path and the remark. If the file cannot be read, readText reports that instead.
-func readText(path, remark string, parse func(io.Reader) error) error {
+func readText(path, remark string, limit textfile.Limit, parse func(io.Reader) error) error {
 	in := os.Stdin
 	if path != "-" {
 		file, err := os.Open(path)
@@ -30,14 +42,13 @@ func readText(path, remark string, parse func(io.Reader) error) error {
 		defer file.Close()
 		in = file
 	}
-	limited := &io.LimitedReader{R: in, N: maxFile + 1}
-	decoded := textfile.NewReader(limited)
+	decoded := textfile.NewReader(limit.Reader(in))
 	start, _ := decoded.Peek(4)
 	isSpreadsheet := string(start) == "PK\x03\x04"
 	text := &watchedReader{Reader: transform.NewReader(decoded, encoding.UTF8Validator)}
 	switch err := parse(text); {
-	case limited.N == 0:
-		return usererror.Errorf("%s is larger than %d MiB: split it", path, maxFile>>20)
+	case textfile.IsExceeded(text.err):
+		return usererror.Errorf("%s: %w", path, text.err)
 	case isSpreadsheet, errors.Is(text.err, encoding.ErrInvalidUTF8):
 		return usererror.Errorf("%s is not text in UTF-8: save it in this encoding", path)
 	case text.err != nil && !errors.Is(text.err, io.EOF):

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // jsonStart tells JSON from YAML, which can also begin with a brace.
@@ -89,6 +90,8 @@ func (l *changeList) add(n *yaml.Node) error {
 	switch {
 	case err != nil:
 		return err
+	case len(l.all) == maxChanges:
+		return textfile.Exceeded("it has more than the limit of %d changes", maxChanges)
 	case *partition < 0 || c.GetNew() < 0:
 		return fmt.Errorf("line %d: the partition and the new offset must not be negative", n.Line)
 	case c.TopicId != nil && !topicID.MatchString(*c.TopicId):

@@ -25,7 +25,7 @@ func saveAndRead(t *testing.T, text string) []byte {
 		t.Fatal(err)
 	}
 	var read []byte
-	err := readText(path, "", func(in io.Reader) (err error) {
+	err := readText(path, "", planLimit, func(in io.Reader) (err error) {
 		read, err = io.ReadAll(in)
 		return err
 	})

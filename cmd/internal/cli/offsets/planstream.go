@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kcoord/kcoord/internal/textfile"
 	"github.com/kcoord/kcoord/internal/yamltext"
 )
 
@@ -28,14 +29,14 @@ var (
 )
 
 func newYAMLReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.Node, error) {
-	text, err := cutChanges(in, add)
-	d := yaml.NewDecoder(bytes.NewReader(text))
+	text, err := cutChanges(bufio.NewReader(textfile.Limit{LineBytes: maxTreeBytes}.Reader(in)), add)
+	d := yamltext.NewDecoder(text, maxTreeEntries)
 	return func() (*yaml.Node, error) {
 		for err == nil {
 			var document yaml.Node
 			if err = d.Decode(&document); err == nil && !isNull(document.Content[0]) {
 				return document.Content[0], nil
-			} else if err != nil && !errors.Is(err, io.EOF) {
+			} else if err != nil && !errors.Is(err, io.EOF) && !textfile.IsExceeded(err) {
 				err = explainSpaces(text, err)
 			}
 		}
@@ -57,8 +58,12 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 	var hasKey, isOver bool
 	var dash []byte      // the start of an item
 	var start, lines int // the position of the chunk, and the lines before it
+	var blanks int       // the empty lines that have replaced changes
 	for {
 		line, err := in.ReadBytes('\n')
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
 		switch content := bytes.TrimSpace(line); {
 		case isOver, len(content) == 0, content[0] == '#':
 		case !hasKey:
@@ -73,13 +78,14 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 			}
 			breaks := bytes.Count(text[start:], []byte("\n"))
 			text = append(text[:start], bytes.Repeat([]byte("\n"), breaks)...)
-			start, lines = len(text), lines+breaks
+			start, lines, blanks = len(text), lines+breaks, blanks+breaks
 		}
 		text = append(text, line...)
+		if len(text)-blanks > maxTreeBytes {
+			return nil, textfile.Exceeded("the YAML outside a plain list of changes is larger than the limit of %d MiB", maxTreeBytes>>20)
+		}
 		if errors.Is(err, io.EOF) {
 			return text, nil
-		} else if err != nil {
-			return nil, err
 		}
 	}
 }
@@ -87,8 +93,9 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 // addChunk parses items of a list, which follow some lines of their file.
 func addChunk(chunk []byte, lines int, add func(*yaml.Node) error) error {
 	var document yaml.Node
-	if yaml.Unmarshal(chunk, &document) != nil {
-		return yaml.Unmarshal(slices.Concat(bytes.Repeat([]byte("\n"), lines), chunk), &document) // the error with the right line
+	if yamltext.NewDecoder(chunk, maxTreeEntries).Decode(&document) != nil {
+		inPlace := slices.Concat(bytes.Repeat([]byte("\n"), lines), chunk)
+		return yamltext.NewDecoder(inPlace, maxTreeEntries).Decode(&document) // the error with the right line
 	}
 	moveDown(&document, lines)
 	for _, item := range document.Content[0].Content {
@@ -108,17 +115,19 @@ func moveDown(n *yaml.Node, lines int) {
 
 // jsonReader reads JSON as YAML nodes. The YAML parser refuses some JSON, such as escaped surrogate pairs.
 type jsonReader struct {
-	d      *json.Decoder
-	add    func(*yaml.Node) error
-	addErr error
-	ahead  bytes.Buffer // bytes that the decoder has read, but not yet returned as tokens
-	offset int64        // the position of ahead in the file
-	line   int
+	in      io.Reader
+	d       *json.Decoder
+	add     func(*yaml.Node) error
+	addErr  error
+	ahead   bytes.Buffer // bytes that the decoder has read, but not yet returned as tokens
+	offset  int64        // the position of ahead in the file
+	line    int
+	entries int // the nodes in the tree
 }
 
 func newJSONReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.Node, error) {
-	r := &jsonReader{add: add, line: 1}
-	r.d = json.NewDecoder(io.TeeReader(in, &r.ahead))
+	r := &jsonReader{in: in, add: add, line: 1}
+	r.d = json.NewDecoder(r)
 	r.d.UseNumber()
 	return func() (*yaml.Node, error) {
 		n, err := r.value(0, false)
@@ -127,6 +136,16 @@ func newJSONReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.N
 		}
 		return n, err
 	}
+}
+
+// Read feeds the decoder, which reads only while its next token is incomplete.
+func (r *jsonReader) Read(p []byte) (int, error) {
+	if r.ahead.Len() > maxJSONValueBytes {
+		return 0, textfile.Exceeded("a value is longer than the limit of %d MiB", maxJSONValueBytes>>20)
+	}
+	n, err := r.in.Read(p)
+	r.ahead.Write(p[:n])
+	return n, err
 }
 
 // value reads a value with its contents. It returns nil at the end of an object or an array.
@@ -139,8 +158,10 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		return nil, io.ErrUnexpectedEOF
 	case err != nil:
 		return nil, err
-	case depth > 10:
-		return nil, errors.New("the values are nested too deeply")
+	case depth > yamltext.MaxDepth:
+		return nil, yamltext.ErrTooDeep
+	case r.entries > maxTreeEntries:
+		return nil, textfile.Exceeded("the JSON outside the list of changes has more than the limit of %d entries", maxTreeEntries)
 	}
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
 	switch token {
@@ -156,7 +177,7 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		n.Value = fmt.Sprint(token)
 	}
 	for n.Kind != yaml.ScalarNode {
-		count := len(n.Content)
+		count, entries := len(n.Content), r.entries
 		child, err := r.value(depth+1, depth == 0 && count%2 == 1 && n.Content[count-1].Value == "changes")
 		if err != nil {
 			return nil, err
@@ -166,9 +187,13 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		}
 		if !isChanges || n.Kind != yaml.SequenceNode {
 			n.Content = append(n.Content, child)
-		} else if r.addErr = r.add(child); r.addErr != nil {
+			r.entries++
+			continue
+		}
+		if r.addErr = r.add(child); r.addErr != nil {
 			return nil, r.addErr
 		}
+		r.entries = entries // the change does not stay in the tree
 	}
 	return n, nil
 }

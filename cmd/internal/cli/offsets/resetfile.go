@@ -23,7 +23,7 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 		return nil, usererror.Errorf("--from-file takes the partitions from the file: remove --topic")
 	}
 	var rows []csvOffset
-	err = readText(r.FromFile, "", func(in io.Reader) error {
+	err = readText(r.FromFile, "", csvLimit, func(in io.Reader) error {
 		text, err := io.ReadAll(in)
 		if err == nil {
 			rows, err = parseCSV(text, r.Groups)
