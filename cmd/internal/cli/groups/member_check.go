@@ -60,24 +60,30 @@ func formatCheck(c *adminpb.MemberCheck) string {
 	return c.GetOutcome()
 }
 
-// memberCheckNotes returns the next step for one group of each kind, and the limits of the list.
+// maxStepsPerKind keeps the notes short if many groups have the same result.
+const maxStepsPerKind = 5
+
+// memberCheckNotes returns the groups' next steps, and the limits of the list. One group's steps never stand for another's,
+// because a missing step can skip records.
 func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string {
-	var examples []*adminpb.MemberCheck
-	groups := map[string]int{}
-	for _, c := range resp.GetChecks() {
-		kind := formatCheck(c)
-		groups[kind]++
-		if groups[kind] == 1 && c.GetNextStep() != "" {
-			examples = append(examples, c)
-		}
-	}
 	var text strings.Builder
-	for _, c := range examples {
-		step := fmt.Sprintf("Group %q: %s", c.GetGroup(), table.Plain(c.GetNextStep()))
-		if others := groups[formatCheck(c)] - 1; others > 0 {
-			step += fmt.Sprintf(" Do the same for %s with %q.", table.Count(int64(others), "more group"), formatCheck(c))
+	var omitted int64
+	shown := map[string]int{}
+	for _, c := range resp.GetChecks() {
+		if c.GetNextStep() == "" {
+			continue
 		}
+		kind := formatCheck(c)
+		if shown[kind] == maxStepsPerKind {
+			omitted++
+			continue
+		}
+		shown[kind]++
+		step := fmt.Sprintf("Group %q: %s", c.GetGroup(), table.Plain(c.GetNextStep()))
 		fmt.Fprintf(&text, "\n%s\n", wrap(step, width))
+	}
+	if omitted > 0 {
+		fmt.Fprintf(&text, "\n%s may need other steps. Add -o yaml to see them.\n", table.Count(omitted, "more group"))
 	}
 	limits := fmt.Sprintf("The list lacks commits that bypass kcoord, and those that were accepted before its last start or election, at %s.",
 		cli.FormatTime(resp.GetSinceMs()))
