@@ -29,6 +29,8 @@ func (m RefusedMember) IsStale() bool {
 	switch m.Code {
 	case kerr.StaleMemberEpoch.Code, kerr.IllegalGeneration.Code, kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code, kerr.GroupIDNotFound.Code:
 		return true
+	case kerr.UnsupportedForMessageFormat.Code: // the request is too old to name a member
+		return true
 	}
 	return false
 }
