@@ -79,7 +79,7 @@ func (r *Record) Refusals() (all Refusals) {
 // remedies returns the two ways in which a group's commits can pass the check.
 func remedies(group string) string {
 	return "To name the member, pass the consumer's group metadata to sendOffsetsToTransaction (sarama: AddOffsetsToTxnWithGroupMetadata). " +
-		"That does not work with assign(), or in some libraries. To exempt the group, " + Exemption(group) + "."
+		"That does not work with assign(), or in libraries such as aiokafka and kafkajs. To exempt the group, " + Exemption(group) + "."
 }
 
 // Advice returns the sentences that say how to end the refusals.
@@ -92,7 +92,7 @@ func (r *Refusals) Advice(group string) (text string) {
 		return "With auto.offset.reset=latest it has skipped them: stop the application, and set that offset with kcoord offsets reset."
 	case NotRestarted:
 		text = "Stop all instances of the application, and start them again, so that they read the refused records. " +
-			"If it never fetches the group's offsets, set them with kcoord offsets reset while it is stopped."
+			"If the application keeps its position outside Kafka, also set the group's offsets with kcoord offsets reset while it is stopped."
 	default:
 		text = "Stop the application first, because it may have gone past the refused records. Then choose a remedy. " + remedies(group)
 	}

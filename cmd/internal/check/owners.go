@@ -75,7 +75,8 @@ func (c *checker) groups(ctx context.Context) {
 		c.add(OK, "The broker has no groups.")
 	}
 	if n := len(listed) - len(staying); n > 0 {
-		c.add(OK, "The broker's groups (%d) stay there until you move them with kcoord groups take. Their consumers can keep running.", n)
+		c.add(OK, "The broker's groups (%d) stay there until you move them with kcoord groups take. Their consumers can keep running. "+
+			"This number includes any copies of kcoord's own groups.", n)
 	}
 	if len(staying) > 0 {
 		c.add(OK, "Streams groups and share groups (%d) work through kcoord, but always stay with the broker: %s.", len(staying), firstNames(staying))

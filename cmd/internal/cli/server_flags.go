@@ -15,8 +15,8 @@ import (
 type ServerFlags struct {
 	Listen     *string  `placeholder:"HOST:PORT" help:"Address for Kafka clients (default: 127.0.0.1:9092)."`
 	Advertise  *string  `placeholder:"HOST:PORT" help:"Address at which clients reach kcoord (default: that of --listen)."`
-	Admin      *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API (default: off, or 127.0.0.1:9094 for kcoord dev)."`
-	HTTP       *string  `name:"http" placeholder:"HOST:PORT" help:"Address for the page, metrics and health checks (default: off, but kcoord dev serves the page on a free port)."`
+	Admin      *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API. By default, kcoord dev uses 127.0.0.1:9094, and kcoord serve has none."`
+	HTTP       *string  `name:"http" placeholder:"HOST:PORT" help:"Address for the page, metrics and health checks. By default, kcoord dev serves the page on a free port, and kcoord serve has none."`
 	Data       *string  `placeholder:"DIR" help:"Data folder (default for kcoord dev: a temporary one)."`
 	Properties string   `placeholder:"FILE" help:"File with settings in Kafka's format, for example the broker's server.properties."`
 	Config     string   `placeholder:"FILE" help:"File with settings in YAML."`

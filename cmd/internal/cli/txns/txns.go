@@ -22,8 +22,8 @@ type Command struct {
 
 	List        listCommand        `cmd:"" help:"List transactional ids and their owners."`
 	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
-	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord, as soon as their producers can follow without an error."`
-	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker, as soon as their producers can follow without an error."`
+	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord. Each id moves when its producer restarts, or earlier if that is safe."`
+	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker. Each id moves when its producer restarts, or earlier if that is safe."`
 	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
 	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction whose outcome is unknown after a restore."`
 	FindHanging findHangingCommand `cmd:"" help:"Find hanging transactions: they are open in a partition, but no coordinator will end them."`
