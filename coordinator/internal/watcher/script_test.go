@@ -43,7 +43,7 @@ import (
 //	announce G CLIENT accepted|refused|plan P=OFFSET...
 //	history G, samples G, undo G, at G TIME, deleted, offsets, status
 func TestScripts(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) (out string) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &script{world: newWorld(t.Fatalf, new(broker)), consumers: map[string][]string{}}

@@ -2,6 +2,7 @@ package shardtest
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,9 +13,13 @@ import (
 )
 
 // RunScripts runs the datadriven scripts in testdata. begin is called for each file. It returns the function that runs
-// one line of a script, and the transcript with its output.
+// one line of a script, and the transcript with its output. The folders in which rapid and the fuzzer save their
+// failures are left out.
 func RunScripts(t *testing.T, begin func(t *testing.T) (run func(line string), output *Transcript)) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if isSavedFailure(path) {
+			return
+		}
 		run, output := begin(t)
 		datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string {
 			for line := range strings.SplitSeq(d.Input, "\n") {
@@ -29,6 +34,11 @@ func RunScripts(t *testing.T, begin func(t *testing.T) (run func(line string), o
 			return output.Take()
 		})
 	})
+}
+
+func isSavedFailure(path string) bool {
+	path = filepath.ToSlash(path)
+	return strings.HasPrefix(path, "testdata/rapid/") || strings.HasPrefix(path, "testdata/fuzz/")
 }
 
 // Transcript collects the output of a script.
