@@ -18,7 +18,7 @@ import (
 )
 
 // newGroupShard returns the i-th shard of groups.
-func (n *Node) newGroupShard(i int) *shards.Group {
+func (n *Node) newGroupShard(i int) shards.Group {
 	codec := &state.Codec{Unreadable: n.unreadableGroups.add, Versions: n.Versions.Finalized().Writes()}
 	n.groupCodecs[i] = codec
 	isMoving := func(id string) bool {

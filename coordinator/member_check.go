@@ -75,7 +75,7 @@ func (n *Node) MemberChecks() (report membercheck.Report, err error) {
 }
 
 // askRefused sends a request to each group of a shard that has refused offsets.
-func askRefused(s *shards.Group, request func(id string) group.Request) error {
+func askRefused(s shards.Group, request func(id string) group.Request) error {
 	var ids []string
 	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
 		if label == membercheck.Label {

@@ -6,7 +6,7 @@ import (
 	"regexp"
 
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
-	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -20,7 +20,7 @@ func (n *Node) openOwners() {
 }
 
 // awaitOwner sends a request again that a shard has put off.
-func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s *shard.Shard[Req, Rec, Resp, Eff], name entity.Name, why error, req Req, reply func(Resp, error)) {
+func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s shards.Shard[Req, Rec, Resp, Eff], name entity.Name, why error, req Req, reply func(Resp, error)) {
 	var none Resp
 	n.preferIfHeld(name, why)
 	switch err := n.owners.Await(context.Background(), name, why, func() error { return s.Offer(req, reply) }); {

@@ -34,7 +34,7 @@ func Index(id storage.ShardID, key []byte) (entity []byte, class storage.Class) 
 }
 
 // newTxnShard returns the i-th shard of transactional ids.
-func (n *Node) newTxnShard(i int) *shards.Txn {
+func (n *Node) newTxnShard(i int) shards.Txn {
 	codec := &txnstate.Codec{Unreadable: n.unreadableTxns.add, Versions: n.Versions.Finalized().Writes()}
 	n.txnCodecs[i] = codec
 	checkRoom := room.For[txn.Request](n.o.Space, func(id string) bool { return n.txnTallies[i].machine.IsOngoing(id) })
@@ -130,7 +130,7 @@ func (n *Node) txnShard(req txn.Request) waitingShard {
 // waitingShard delays requests until transactions are served (see package compare), and until kcoord owns their id.
 type waitingShard struct {
 	n     *Node
-	shard *shards.Txn
+	shard shards.Txn
 }
 
 func (w waitingShard) Do(req txn.Request, reply func(txn.Response, error)) {

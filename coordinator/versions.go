@@ -7,7 +7,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -36,7 +35,7 @@ func (n *Node) upgradable() []*upgrade.Shard {
 
 // upgradeShard returns a shard in the form that package upgrade needs. setVersion runs between two steps of the shard.
 func upgradeShard[Req, Rec, Resp, Eff any](
-	id storage.ShardID, s *shard.Shard[Req, Rec, Resp, Eff], setVersion func(machine.Machine[Req, Rec, Resp, Eff], upgrade.Finalized),
+	id storage.ShardID, s shards.Shard[Req, Rec, Resp, Eff], setVersion func(machine.Machine[Req, Rec, Resp, Eff], upgrade.Finalized),
 ) *upgrade.Shard {
 	log, partition := metadataversion.GroupLog, id
 	if id >= TxnShards {

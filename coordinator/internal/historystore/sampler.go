@@ -69,7 +69,7 @@ func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 // sampler does the part of a round that concerns one shard.
 type sampler struct {
 	k       *Keeper
-	shard   *shards.Group
+	shard   shards.Group
 	store   *store
 	machine *group.Machine
 	ids     []string // the groups that remain

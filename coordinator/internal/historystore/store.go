@@ -3,7 +3,7 @@ package historystore
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/storage"
@@ -18,7 +18,7 @@ type store struct {
 	lock chan struct{}
 }
 
-func newStore[Req, Rec, Resp, Eff any](s *shard.Shard[Req, Rec, Resp, Eff]) *store {
+func newStore[Req, Rec, Resp, Eff any](s shards.Shard[Req, Rec, Resp, Eff]) *store {
 	return &store{
 		send: func(p history.Put, reply func(error)) {
 			s.Do(any(p).(Req), func(_ Resp, err error) { reply(err) })

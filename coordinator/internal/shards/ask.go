@@ -5,13 +5,12 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Ask sends a request to a shard, and waits for the response. It waits even while the shard closes, because each request
 // gets a reply.
-func Ask[T, Req, Rec, Resp, Eff any](s *shard.Shard[Req, Rec, Resp, Eff], req Req) (T, error) {
+func Ask[T, Req, Rec, Resp, Eff any](s Shard[Req, Rec, Resp, Eff], req Req) (T, error) {
 	resp, err := wait.Reply(context.Background(), func(reply func(Resp, error)) { s.Do(req, reply) })
 	if err != nil {
 		var none T
@@ -25,7 +24,7 @@ const InFlight = 128
 
 // AskEach sends one request for each item to a shard, and returns the responses in order. After an error, it returns some
 // of the earlier ones.
-func AskEach[Item, Req, Rec, Resp, Eff any](s *shard.Shard[Req, Rec, Resp, Eff], items []Item, request func(Item) Req) (all []Resp, _ error) {
+func AskEach[Item, Req, Rec, Resp, Eff any](s Shard[Req, Rec, Resp, Eff], items []Item, request func(Item) Req) (all []Resp, _ error) {
 	for some := range slices.Chunk(items, InFlight) {
 		responses, err := wait.Reply(context.Background(), func(reply func([]Resp, error)) {
 			gather(len(some), reply, func(i int, reply func(Resp, error)) { s.Do(request(some[i]), reply) })

@@ -4,6 +4,7 @@ package shards
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -22,29 +23,53 @@ const FirstTxn storage.ShardID = 0x4000
 // The types for groups and for transactional ids.
 type (
 	Groups       = Set[group.Request, state.Record, group.Response, group.Effect]
-	Group        = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
+	Group        = Shard[group.Request, state.Record, group.Response, group.Effect]
 	GroupMachine = machine.Machine[group.Request, state.Record, group.Response, group.Effect]
 
 	Txns       = Set[txn.Request, txnstate.Record, txn.Response, txn.Effect]
-	Txn        = shard.Shard[txn.Request, txnstate.Record, txn.Response, txn.Effect]
+	Txn        = Shard[txn.Request, txnstate.Record, txn.Response, txn.Effect]
 	TxnMachine = machine.Machine[txn.Request, txnstate.Record, txn.Response, txn.Effect]
 )
+
+// Shard is a *shard.Shard. Go compiles all methods of a generic type again in each package that can reach the type, even
+// through private fields. This interface saves a second of that in each package that uses a coordinator.Node.
+type Shard[Req, Rec, Resp, Eff any] interface {
+	Open() error
+	Reopen(before func(end storage.Offset)) error
+	Close()
+
+	Do(req Req, reply func(Resp, error))
+	Offer(req Req, reply func(Resp, error)) error
+	Fire()
+	Adjust(change func(machine.Machine[Req, Rec, Resp, Eff]))
+	Evict(before time.Time) (oldest, latest time.Time, some bool)
+
+	Look(see func(machine.Machine[Req, Rec, Resp, Eff]))
+	LookAt(entity string, see func(machine.Machine[Req, Rec, Resp, Eff])) (wasInMemory bool, err error)
+	Owns(entity string) bool
+	Waiting() (gated, parked int)
+
+	Orphans() (storage.OrphanScanner, error)
+	PrivateKeys(prefix string, visit func(key []byte)) error
+	ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error
+	Stored(entity string, visit func(storage.Offset, storage.Record) error) error
+}
 
 type request interface{ Entity() (id string, one bool) }
 
 // Set contains all shards of one kind.
-type Set[Req request, Rec, Resp, Eff any] []*shard.Shard[Req, Rec, Resp, Eff]
+type Set[Req request, Rec, Resp, Eff any] []Shard[Req, Rec, Resp, Eff]
 
 // Partition returns the index of an id's shard.
 func (s Set[Req, Rec, Resp, Eff]) Partition(id string) int32 { return entity.Partition(id, len(s)) }
 
 // Of returns the shard of an id.
-func (s Set[Req, Rec, Resp, Eff]) Of(id string) *shard.Shard[Req, Rec, Resp, Eff] {
+func (s Set[Req, Rec, Resp, Eff]) Of(id string) Shard[Req, Rec, Resp, Eff] {
 	return s[s.Partition(id)]
 }
 
 // For returns the shard of a request's id.
-func (s Set[Req, Rec, Resp, Eff]) For(req Req) *shard.Shard[Req, Rec, Resp, Eff] {
+func (s Set[Req, Rec, Resp, Eff]) For(req Req) Shard[Req, Rec, Resp, Eff] {
 	id, _ := req.Entity()
 	return s.Of(id)
 }
@@ -75,7 +100,7 @@ func (s Set[Req, Rec, Resp, Eff]) AdjustAll(change func(partition int, m machine
 }
 
 // Look calls see between two steps of a shard of groups. It returns shard.ErrLoading if the shard is not open.
-func Look(s *Group, see func(*group.Machine)) error {
+func Look(s Group, see func(*group.Machine)) error {
 	err := shard.ErrLoading
 	s.Look(func(m GroupMachine) {
 		if m != nil {

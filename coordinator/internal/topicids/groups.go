@@ -16,7 +16,7 @@ import (
 //
 // A group leaves memory only when its records are durable. So the scan sees all offsets that such a group had when the
 // shard answered.
-func groupsWith(s *shards.Group, topics map[string][16]byte) ([]string, error) {
+func groupsWith(s shards.Group, topics map[string][16]byte) ([]string, error) {
 	found, err := shards.Ask[group.TopicsFound](s, group.Request(group.FindTopics{Topics: topics}))
 	if err != nil || len(found.OnDisk) == 0 {
 		return found.Candidates, err
@@ -37,7 +37,7 @@ func groupsWith(s *shards.Group, topics map[string][16]byte) ([]string, error) {
 }
 
 // groupsWithSetAside returns the wanted topics whose offsets the groups of a shard have set aside, by group. It loads no group.
-func groupsWithSetAside(s *shards.Group, isWanted func(setaside.Topic) bool) (map[string][]setaside.Topic, error) {
+func groupsWithSetAside(s shards.Group, isWanted func(setaside.Topic) bool) (map[string][]setaside.Topic, error) {
 	byGroup := map[string][]setaside.Topic{}
 	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
 		if t, ok := setaside.ParseLabel(label); ok && isWanted(t) {
@@ -48,7 +48,7 @@ func groupsWithSetAside(s *shards.Group, isWanted func(setaside.Topic) bool) (ma
 }
 
 // askGroups sends a request of package setaside to some groups of a shard, and adds up the results.
-func askGroups(s *shards.Group, ids []string, request func(id string) group.Request) (sum setaside.Result, _ error) {
+func askGroups(s shards.Group, ids []string, request func(id string) group.Request) (sum setaside.Result, _ error) {
 	responses, err := shards.AskEach(s, ids, request)
 	for _, resp := range responses {
 		result := resp.(setaside.Result)

@@ -76,7 +76,7 @@ func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]tim
 	return offsets, c.stored.replace(c.o.Topics.ClusterID(), req.Topics)
 }
 
-func (c *Checker) removeInShard(s *shards.Group, req setaside.Remove) (done setaside.Result, _ error) {
+func (c *Checker) removeInShard(s shards.Group, req setaside.Remove) (done setaside.Result, _ error) {
 	ids, err := groupsWith(s, req.Topics)
 	if err != nil || len(ids) == 0 {
 		return done, err
