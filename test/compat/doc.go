@@ -10,12 +10,13 @@
 //
 // If a promise is broken, restore the name or leave an alias. Never edit a release's files. Additions pass, but
 // testdata/unreleased.txt must list each exported Go name that no release has. Review that list before a release.
+// The test of the Go names has the tag heavy, because it downloads and builds a tool.
 //
 // The folders are named after commits. CHANGELOG.md has their release numbers.
 //
 // To add a release, run this at its commit, and commit the new files:
 //
-//	go test ./test/compat ./api/leader -run Release -record NAME
+//	go test -tags heavy ./test/compat ./api/leader -run Release -record NAME
 //
 // Then set latestRelease in mixed_test.go. That test builds the release from git's history, and needs the tags kafka
 // and full.
