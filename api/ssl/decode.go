@@ -111,6 +111,9 @@ func (s Settings) decodeTruststore(store source) (*x509.CertPool, error) {
 }
 
 func (s Settings) pkcs12Key(data string) (any, []*x509.Certificate, error) {
+	if err := checkIterations([]byte(data), 0); err != nil {
+		return nil, nil, err
+	}
 	key, first, others, err := pkcs12.DecodeChain([]byte(data), cmp.Or(s.KeystorePassword, s.KeyPassword))
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return nil, nil, s.errorf("the password is wrong or missing: check $keystore.password")
@@ -121,6 +124,9 @@ func (s Settings) pkcs12Key(data string) (any, []*x509.Certificate, error) {
 }
 
 func (s Settings) pkcs12Trusted(data string) ([]*x509.Certificate, error) {
+	if err := checkIterations([]byte(data), 0); err != nil {
+		return nil, err
+	}
 	certs, err := pkcs12.DecodeTrustStore([]byte(data), s.TruststorePassword)
 	if err == nil {
 		return certs, nil

@@ -65,6 +65,9 @@ func (s Settings) pemKey(text string) (any, error) {
 	if s.KeyPassword == "" {
 		return nil, s.errorf("the key is encrypted: set $key.password")
 	}
+	if err := checkIterations(block.Bytes, 0); err != nil {
+		return nil, err
+	}
 	key, err := decryptKey(block, s.KeyPassword)
 	if err != nil {
 		return nil, s.errorf("the key cannot be decrypted: check $key.password, or convert the key with openssl pkcs8 -topk8 -v2 aes256")

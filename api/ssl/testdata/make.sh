@@ -24,6 +24,9 @@ openssl ec -in plain.key -passout pass:key-secret -aes128 -out traditional.key
 export="openssl pkcs12 -export -inkey plain.key -in leaf.crt -certfile ca.crt -name leaf -passout pass:store-secret"
 $export -out openssl.p12
 $export -legacy -out legacy.p12
+$export -iter 5000001 -nomaciter -certpbe NONE -out slow.p12
+openssl pkcs8 -topk8 -in plain.key -passout pass:key-secret -scrypt -out scrypt.key
+openssl pkcs8 -topk8 -in plain.key -passout pass:key-secret -scrypt -scrypt_p 9 -out slow-scrypt.key
 
 copy="keytool -importkeystore -srckeystore openssl.p12 -srcstorepass store-secret -srcalias leaf -deststorepass store-secret"
 trust="keytool -importcert -noprompt -alias CARoot -file ca.crt -storepass store-secret"
