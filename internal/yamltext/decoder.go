@@ -2,6 +2,7 @@ package yamltext
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,12 +28,19 @@ type Decoder struct {
 	maxEntries   int
 	entries      int
 	aliasedBytes int
+	definesTags  bool
 }
 
 // NewDecoder returns a decoder for a text with at most maxEntries keys and list items, in all documents together.
 func NewDecoder(text []byte, maxEntries int) *Decoder {
-	return &Decoder{parser: yaml.NewDecoder(bytes.NewReader(text)), maxEntries: maxEntries, entries: estimateEntries(text)}
+	return &Decoder{
+		parser: yaml.NewDecoder(bytes.NewReader(text)), maxEntries: maxEntries, entries: estimateEntries(text),
+		definesTags: bytes.Contains(text, []byte("%TAG")) && tagDirective.Match(text), // the first search is far quicker
+	}
 }
+
+// tagDirective matches a line that defines a prefix for tags. The parser would copy the prefix for each value.
+var tagDirective = regexp.MustCompile(`(^|[\n\r\x{85}\x{2028}\x{2029}\x{feff}])%TAG[ \t]`)
 
 // estimateEntries counts the punctuation that can begin an entry, also in strings and comments. The parser has no limit
 // of its own, and needs hundreds of bytes for each entry.
@@ -52,6 +60,9 @@ func estimateEntries(text []byte) (entries int) {
 
 // Decode reads the next document, or returns io.EOF.
 func (d *Decoder) Decode(document *yaml.Node) error {
+	if d.definesTags {
+		return textfile.Exceeded("the YAML has a %%TAG directive: remove it")
+	}
 	if d.entries > d.maxEntries {
 		return textfile.Exceeded("the YAML has more than the limit of %d entries", d.maxEntries)
 	}

@@ -8,6 +8,8 @@ import (
 
 func TestLimitsOfPlans(t *testing.T) {
 	for _, tc := range [][2]string{
+		{"%TAG !e! long\n---\ngroup: !e!a b", "%TAG directive"},
+		{"group: a %TAG b\nnext: c", `unknown key "next"`},
 		{"group: &a [*a]", "contains itself"},
 		{"group: " + strings.Repeat("[", 40) + strings.Repeat("]", 40), "32 levels"},
 		{"group: [" + strings.Repeat("a,", 500_000), "limit of 500000 entries"},
