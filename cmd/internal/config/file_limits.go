@@ -14,6 +14,8 @@ const (
 	maxYAMLEntries = 200_000
 	// maxProvidedBytes limits the files that config providers read and the values that they insert, together.
 	maxProvidedBytes = 16 << 20
+	// maxAllowlistsSize limits the patterns of all config providers together. See topicregex.Size.
+	maxAllowlistsSize = 30_000
 
 	maxAddresses = 2000
 	maxRules     = 20_000

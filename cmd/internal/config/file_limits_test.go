@@ -51,10 +51,14 @@ func TestLimitsOfYAML(t *testing.T) {
 
 func TestLimitsOfProperties(t *testing.T) {
 	const provider = "config.providers=f\nconfig.providers.f.class=org.apache.kafka.common.config.provider.FileConfigProvider\n"
+	allowlist := strings.Replace(provider, "File", "EnvVar", 1) + "config.providers.f.param.allowlist.pattern="
 	secrets := write(t, t.TempDir(), "secrets", "a="+strings.Repeat("x", 1<<20))
 	for _, tc := range [][2]string{
 		{strings.Repeat("#", 4<<20+1), "limit of 4 MiB"},
 		{numbered(maxKeys+1, "a%[1]d=1\n"), "limit of 10000 keys"},
+		{allowlist + strings.Repeat("a{1000}", 31) + "\ndata=${f:A}", "limit of 30000 characters"},
+		{allowlist + "a{1000}\ndata=" + strings.Repeat("${f:A}", 31), "A does not match"}, // the pattern counts once
+		{allowlist + "(?!B).*\ndata=${f:A}", "syntax of RE2"},
 		{provider + "data=" + strings.Repeat("${f:"+secrets+":a}", 17), "limit of 16 MiB"},
 	} {
 		expectRefusal(t, Sources{Properties: write(t, t.TempDir(), "a.properties", tc[0])}, tc[1])

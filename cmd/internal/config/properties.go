@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/properties"
 	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
 // readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. It resolves
@@ -25,7 +26,10 @@ func readProperties(file string, environ []string, isUsed func(key string) bool)
 	if len(entries) > maxKeys {
 		return nil, fmt.Errorf("config: %s: %w", file, errTooManyKeys)
 	}
-	p := providers{file: map[string]string{}, environ: environ, parsed: map[string]map[string]string{}}
+	p := providers{
+		file: map[string]string{}, environ: environ,
+		parsed: map[string]map[string]string{}, allowlists: map[string]*topicregex.Regex{},
+	}
 	for _, e := range entries {
 		p.file[e.Key] = e.Value
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
 const providersKey = "config.providers"
@@ -23,6 +24,9 @@ type providers struct {
 	environ []string
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
 	size    int                          // counts towards maxProvidedBytes
+
+	allowlists     map[string]*topicregex.Regex // by their keys
+	allowlistsSize int
 }
 
 // missingValue explains why a provider has no value for a placeholder. Kafka then keeps the placeholder as it is.
@@ -79,12 +83,12 @@ func (p *providers) lookUp(alias, path, key string) (string, error) {
 }
 
 func (p *providers) fromVariable(name, patternKey string) (string, error) {
-	if pattern, isSet := p.file[patternKey]; isSet {
-		isAllowed, err := regexp.MatchString(`^(?:`+pattern+`)$`, name)
+	if _, isSet := p.file[patternKey]; isSet {
+		allowlist, err := p.allowlist(patternKey)
 		if err != nil {
-			return "", fmt.Errorf("%w: write %s in the syntax of RE2", err, patternKey)
+			return "", err
 		}
-		if !isAllowed {
+		if !allowlist.Match(name) {
 			return "", missingValue(name + " does not match " + patternKey)
 		}
 	}
@@ -94,6 +98,22 @@ func (p *providers) fromVariable(name, patternKey string) (string, error) {
 		}
 	}
 	return "", missingValue("the variable " + name + " is not set")
+}
+
+// allowlist compiles the pattern of a key once, however many placeholders need it.
+func (p *providers) allowlist(key string) (*topicregex.Regex, error) {
+	if compiled := p.allowlists[key]; compiled != nil {
+		return compiled, nil
+	}
+	if p.allowlistsSize += topicregex.Size(p.file[key]); p.allowlistsSize > maxAllowlistsSize {
+		return nil, textfile.Exceeded("with %s, the patterns expand to more than the limit of %d characters", key, maxAllowlistsSize)
+	}
+	compiled, err := topicregex.Compile(p.file[key])
+	if fault, ok := errors.AsType[*topicregex.Error](err); ok {
+		return nil, fmt.Errorf("%s: write %s in the syntax of RE2", fault.Description, key)
+	}
+	p.allowlists[key] = compiled
+	return compiled, err
 }
 
 func (p *providers) fromFile(file, key string, allowedPaths []string) (string, error) {
