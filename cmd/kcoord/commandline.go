@@ -28,7 +28,7 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 		parser.Exit = func(int) { os.Exit(cli.ExitUserError) }
 		return parser.Parse(append(line.path, "--help"))
 	}
-	if slices.Equal(args, []string{"--help", "--all"}) {
+	if slices.Equal(args, []string{"--help", "--all"}) || slices.Equal(args, []string{"-h", "--all"}) {
 		args = []string{"help", "--all"}
 	}
 	if rewritten, ok := line.withAliasesAsArguments(); ok {
