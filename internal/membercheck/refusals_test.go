@@ -1,0 +1,14 @@
+package membercheck
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAdviceCoversPartitionsThatWereNotRefused(t *testing.T) {
+	for _, r := range []Refusals{{Cause: NoMember}, {Cause: NoMember, HasNoOffset: true}, {Cause: NotRestarted}} {
+		if advice := r.Advice("g"); !strings.Contains(advice, "auto.offset.reset=latest") || !strings.Contains(advice, "all partitions") {
+			t.Errorf("%+v: %s", r, advice)
+		}
+	}
+}
