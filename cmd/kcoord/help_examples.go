@@ -35,7 +35,7 @@ var examples = map[string][]string{
 
 	"record list":   {"kcoord record list --group billing", "kcoord record list --transactional-id billing-1"},
 	"record decode": {"kcoord record decode records.jsonl"},
-	"downgrade":     {"kcoord downgrade --to 3.9 --dry-run", "kcoord downgrade --to 3.9 --source 127.0.0.1:9092"},
+	"downgrade":     {"kcoord downgrade --to 3.9 --dry-run", "kcoord downgrade --to 3.9 --source 127.0.0.1:9092 --dry-run"},
 	"upgrade":       {"kcoord upgrade --to 4.4"},
 	"backup save":   {"kcoord backup save kcoord.backup"},
 }

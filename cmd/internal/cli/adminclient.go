@@ -149,7 +149,7 @@ func (a *AdminFlags) ConvertError(err error) error {
 		case strings.Contains(text, "reading server preface"), strings.HasPrefix(text, "write tcp"):
 			return usererror.Errorf("%s is not the admin API of a kcoord: set its address with --admin, or add --tls-ca if it uses TLS", a.Admin)
 		case strings.Contains(text, "resolver error"), strings.Contains(text, "connect") && strings.Contains(text, "transport"):
-			return usererror.Errorf("no kcoord responds on %s: start it with --admin %s, or set the address of its admin API with --admin", a.Admin, a.Admin)
+			return usererror.Errorf("no kcoord responds on %s: start it with --admin %s, or give this command another address with --admin", a.Admin, a.Admin)
 		case strings.HasPrefix(text, "error reading from server"), strings.Contains(text, "closing transport"):
 			return fmt.Errorf("the connection to kcoord on %s broke before it responded: check whether the change was made when kcoord runs again", a.Admin)
 		}

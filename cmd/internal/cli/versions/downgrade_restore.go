@@ -48,13 +48,13 @@ func (r *downgradeRestoreCommand) Run(ctx context.Context) error {
 func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Undo, data, checkpoint string) error {
 	fmt.Printf("Return %s to metadata.version %s,\nwith the checkpoint %s.\n", table.Plain(data), undo.Contents.MetadataVersion, table.Plain(checkpoint))
 	fmt.Println(laterCommits(undo))
-	afterStart := "Restart the clients that the downgrade has stopped. All others may keep running.\n"
+	afterStart := "Restart any client that failed after the downgrade. All others may keep running.\n"
 	if !undo.IsComplete {
 		fmt.Println("Transactional producers that are still running will be fenced.")
 		afterStart = cli.AfterStart
 	}
 	if hasOnlyOldTxns(undo) {
-		afterStart = "Restart the transactional producers, and the clients that the downgrade has stopped.\n"
+		afterStart = "Restart the transactional producers, and any client that failed after the downgrade.\n"
 	}
 	if undo.KeptAs != "" {
 		fmt.Printf("The current data moves to %s. Delete it when you no longer need it.\n", table.Plain(undo.KeptAs))
