@@ -32,7 +32,7 @@ type (
 )
 
 // Shard is a *shard.Shard. Go compiles all methods of a generic type again in each package that can reach the type, even
-// through private fields. This interface saves a second of that in each package that uses a coordinator.Node.
+// through private fields. This interface avoids that work in the packages that use a coordinator.Node.
 type Shard[Req, Rec, Resp, Eff any] interface {
 	Open() error
 	Reopen(before func(end storage.Offset)) error
