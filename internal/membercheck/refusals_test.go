@@ -12,3 +12,10 @@ func TestAdviceCoversPartitionsThatWereNotRefused(t *testing.T) {
 		}
 	}
 }
+
+// A consumer's ordinary commit at its shutdown ends the refusals.
+func TestAdviceAfterTheGroupHasGoneOn(t *testing.T) {
+	if step := (Group{ID: "g"}).NextStep(); !strings.Contains(step, "went-past-refused") {
+		t.Error(step)
+	}
+}

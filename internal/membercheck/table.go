@@ -43,7 +43,8 @@ func (g Group) NextStep() string {
 	case g.IsAtBroker:
 		return "Before you take the group, choose a remedy. " + remedies(g.ID)
 	}
-	return "If that client still runs, stop it first. Then choose a remedy. " + remedies(g.ID)
+	return "If that client still runs, stop it first. If kcoord groups describe shows the finding went-past-refused, " +
+		"run its undo, or records stay skipped. Then choose a remedy. " + remedies(g.ID)
 }
 
 // Report has the groups of some tables.
