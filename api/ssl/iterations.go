@@ -20,9 +20,8 @@ var certificateBag = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 // the salt, which is an octet string. It leaves damaged data to the decoders.
 func checkIterations(der []byte, depth int) error {
 	for len(der) > 0 && depth < maxDERDepth {
-		var value asn1.RawValue
-		rest, err := asn1.Unmarshal(der, &value)
-		if err != nil || isCertificateBag(value) {
+		value, rest, ok := cutValue(der)
+		if !ok || isCertificateBag(value) {
 			break
 		}
 		if value.Tag == asn1.TagOctetString {
@@ -38,6 +37,12 @@ func checkIterations(der []byte, depth int) error {
 		der = rest
 	}
 	return nil
+}
+
+// cutValue returns false if der does not begin with a valid value.
+func cutValue(der []byte) (value asn1.RawValue, rest []byte, ok bool) {
+	rest, err := asn1.Unmarshal(der, &value)
+	return value, rest, err == nil
 }
 
 func isCertificateBag(value asn1.RawValue) bool {
