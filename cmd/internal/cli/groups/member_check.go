@@ -85,6 +85,10 @@ func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string 
 	if omitted > 0 {
 		fmt.Fprintf(&text, "\n%s may need other steps. Add -o yaml to see them.\n", table.Count(omitted, "more group"))
 	}
+	if len(shown) > 0 {
+		text.WriteString("\nFor an application that was refused, follow all steps in\n" +
+			"https://github.com/kcoord/kcoord/blob/main/docs/coordinator/transactional-commits.md#lift-a-refusal\n")
+	}
 	limits := fmt.Sprintf("The list lacks commits that bypass kcoord, and those that were accepted before its last start or election, at %s.",
 		cli.FormatTime(resp.GetSinceMs()))
 	return text.String() + "\n" + wrap(limits, width)

@@ -213,6 +213,6 @@ func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) stri
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
 		return "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	}
-	return "In a quorum, restore on the node with the newest log (https://github.com/kcoord/kcoord/blob/main/docs/coordinator/downgrades.md#in-a-quorum).\n" +
+	return "If kcoord runs as a quorum, the undo below needs more steps (https://github.com/kcoord/kcoord/blob/main/docs/coordinator/downgrades.md#in-a-quorum).\n" +
 		"To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
 }
