@@ -43,6 +43,10 @@ func TestLimitsOfYAML(t *testing.T) {
 		{"lag.rules: " + strings.Repeat("a{1000}=2h,", 1001), "limit of 1000000 characters"},
 		{legacyGroupsName + ": " + numbered(maxRules+1, "g%[1]d=allow,"), "limit of 20000 entries"},
 		{"listeners: " + numbered(maxAddresses+1, "L%d://a:%d,"), "limit of 2000 addresses"},
+		{"gateway.listen: " + numbered(maxAddresses+1, "%d=a:%d,"), "limit of 2000 addresses"},
+		{"upstream.bootstrap.servers: " + numbered(maxAddresses+1, "a%d:%d,"), "limit of 2000 addresses"},
+		{"quorum.bootstrap.servers: " + numbered(maxAddresses+1, "a%d:%d,"), "limit of 2000 addresses"},
+		{"quorum.voters: " + numbered(maxAddresses+1, "%d@a:%d,"), "limit of 2000 addresses"},
 		{"log.level: " + strings.Repeat("x", 2000), "must be one of"},
 	} {
 		expectRefusal(t, Sources{YAML: write(t, t.TempDir(), "a.yaml", tc[0])}, tc[1])

@@ -28,9 +28,10 @@ type Key struct {
 	Literal        bool // the value is a number, or true or false
 	Secret         bool // the value is never shown
 
-	isPattern bool
-	limit     limit // zero if no value is more generous than another
-	parse     func(*Config, string) error
+	isPattern     bool
+	isAddressList bool  // maxAddresses limits its length
+	limit         limit // zero if no value is more generous than another
+	parse         func(*Config, string) error
 }
 
 // apply checks a setting and stores its value in c.

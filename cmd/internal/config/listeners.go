@@ -86,7 +86,7 @@ func listenerKeys() []Key {
 // endpoints returns a key for a list of NAME://HOST:PORT.
 func endpoints(name string, field func(*Config) *[]namedAddress, doc string) Key {
 	return Key{
-		Name: name, Allowed: "a comma-separated list of NAME://HOST:PORT with different names, or empty", Doc: doc,
+		Name: name, Allowed: "a comma-separated list of NAME://HOST:PORT with different names, or empty", Doc: doc, isAddressList: true,
 		parse: func(c *Config, s string) error {
 			seen := map[string]bool{}
 			for _, entry := range split(s, ",") {

@@ -66,11 +66,11 @@ func quorumKeys() []Key {
 		address("quorum.advertise", "", func(c *Config) *string { return &c.Quorum.Advertise },
 			"The address at which the other nodes reach the quorum port. Empty: the value of `quorum.listen`."),
 		{
-			Name: "quorum.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", parse: parseBootstrapServers,
+			Name: "quorum.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", parse: parseBootstrapServers, isAddressList: true,
 			Doc: "The quorum ports of some nodes. A node asks them for the leader when it is new, or when the voters have changed in its absence.",
 		},
 		{
-			Name: "quorum.voters", Allowed: "a comma-separated list of ID@HOST:PORT without duplicates, or empty", parse: parseVoters,
+			Name: "quorum.voters", Allowed: "a comma-separated list of ID@HOST:PORT without duplicates, or empty", parse: parseVoters, isAddressList: true,
 			Doc: "All voters of a static quorum, as ID@HOST:PORT. Empty: the quorum is dynamic, so voters can be added and removed.",
 		},
 		boolean("quorum.auto.join.enable", false, func(c *Config) *bool { return &c.Quorum.AutoJoin },
