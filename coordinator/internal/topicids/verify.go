@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
@@ -51,12 +52,16 @@ func (c *Checker) awaitsCheck(name string) bool {
 	return isReplaced || c.stored.isSetAside(name, c.o.Topics.ID(name))
 }
 
+// groupShard is the type behind shards.Group.
+type groupShard = shard.Shard[group.Request, state.Record, group.Response, group.Effect]
+
 func (c *Checker) topicsInDoubt(req group.Request) (names []string, err error) {
 	if !mayUseNames(req) {
 		return nil, nil
 	}
 	id, _ := req.Entity()
-	_, err = c.o.Shards.Of(id).LookAt(id, func(m shards.GroupMachine) { names = m.(*group.Machine).TopicsInDoubt(req) })
+	s := c.o.Shards.Of(id).(*groupShard) // a call through the interface would allocate twice for each commit
+	_, err = s.LookAt(id, func(m shards.GroupMachine) { names = m.(*group.Machine).TopicsInDoubt(req) })
 	return names, err
 }
 
