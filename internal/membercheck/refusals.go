@@ -1,7 +1,6 @@
 package membercheck
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -74,40 +73,6 @@ func (r *Record) Refusals() (all Refusals) {
 		all.Since = time.UnixMilli(r.Resumed)
 	}
 	return all
-}
-
-// remedies returns the two ways in which a group's commits can pass the check.
-func remedies(group string) string {
-	return "To name the member, pass the consumer's group metadata to sendOffsetsToTransaction (sarama: AddOffsetsToTxnWithGroupMetadata). " +
-		"That does not work with assign(), or in libraries such as aiokafka and kafkajs. To exempt the group, " + Exemption(group) + "."
-}
-
-// Advice returns the sentences that say how to end the refusals.
-func (r *Refusals) Advice(group string) (text string) {
-	switch r.Cause {
-	case StaleMember:
-		return "Kafka refuses such commits too, so no exemption helps. Stop that instance. " +
-			"If it is the only one, let it get the consumer's group metadata again for each sendOffsetsToTransaction."
-	case NotReread:
-		return "With auto.offset.reset=latest it has skipped them: stop the application, and set all missing offsets with kcoord offsets reset."
-	case NotRestarted:
-		text = "Stop all instances of the application, and start them again, so that they read the refused records. " +
-			"If the application keeps its position outside Kafka, also set the group's offsets with kcoord offsets reset while it is stopped."
-	default:
-		text = "Stop the application first, because it may have gone past the refused records. Then choose a remedy. " + remedies(group)
-	}
-	// kcoord knows only the partitions of refused commits. An application that ends at its first refusal may read others too.
-	text += " With auto.offset.reset=latest, the application skips the records of every partition that has no offset."
-	if r.HasNoOffset {
-		text += fmt.Sprintf(" The group has no offset for %s, and may lack others.", r.Partition) +
-			" So set its offsets before the next start, in all partitions that lack one, with kcoord offsets reset."
-	} else {
-		text += " So check with kcoord groups describe that all partitions of its input have one."
-	}
-	if r.IsTxnAtBroker {
-		text += " The broker owns the transactional id, so also move the group there before the next start, with kcoord groups give-back --force."
-	}
-	return text
 }
 
 // Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".

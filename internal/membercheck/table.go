@@ -31,20 +31,8 @@ type Group struct {
 	Refusals   Refusals
 	// Denied counts the refusals of commits without a member. It is 0 once the application has gone on after a restart.
 	Denied int64
-}
-
-// NextStep says what to do about the group's commits without a member. It returns "" if they need nothing.
-func (g Group) NextStep() string {
-	switch {
-	case g.Denied > 0:
-		return g.Refusals.Advice(g.ID)
-	case g.IsExempt:
-		return ""
-	case g.IsAtBroker:
-		return "Before you take the group, choose a remedy. " + remedies(g.ID)
-	}
-	return "If that client still runs, stop it first. If kcoord groups describe shows the finding went-past-refused, " +
-		"run its undo, or records stay skipped. Then choose a remedy. " + remedies(g.ID)
+	// WasDenied means that kcoord has refused such a commit, even if the group has committed since.
+	WasDenied bool
 }
 
 // Report has the groups of some tables.
@@ -108,7 +96,7 @@ func (t *Table) NoteWithoutMember(id string, by Client, at time.Time, isAtBroker
 // NoteMember forgets the commits without a member of a producer that now names one.
 func (t *Table) NoteMember(id, transactionalID string) {
 	if r := t.rows[id]; r != nil && r.By.TransactionalID == transactionalID {
-		r.By, r.Seen = Client{}, time.Time{}
+		r.By, r.Seen, r.WasDenied = Client{}, time.Time{}, false
 		t.dropIfEmpty(r)
 	}
 }
@@ -120,6 +108,7 @@ func (t *Table) NoteRecord(id string, value []byte) {
 	}
 	r := t.row(id)
 	r.Refusals = Decode(value).Refusals()
+	r.WasDenied = r.WasDenied || r.Refusals.Cause == NoMember
 	if r.Seen.IsZero() {
 		r.By, r.Seen = r.Refusals.By, r.Refusals.Last
 	}

@@ -93,7 +93,7 @@ func (o *operator) advisedEntry(a *application) string {
 // restartAsAdvised follows the advice for an application that was exempted while it ran.
 func (o *operator) restartAsAdvised(a *application) {
 	a.t.Helper()
-	o.awaitAdvice(a, "Stop all instances of the application, and start them again")
+	o.awaitAdvice(a, "Stop all instances of the application.* Start the application")
 	a.stop()
 	a.start()
 }

@@ -57,7 +57,7 @@ func TestExemption(t *testing.T) {
 		a.startAsNewGroup()
 		a.expectRefusals()
 		entry := o.advisedEntry(a)
-		o.awaitAdvice(a, "set its offsets before the next start")
+		o.awaitAdvice(a, "has no offset for .* Set each missing one")
 		a.stop()
 		o.setEntry(a, entry)
 		_, err := o.kcoord.Admin("offsets", "reset", a.group, "--topic", a.group+"-in", "--to-earliest", "--yes")

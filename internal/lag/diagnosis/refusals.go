@@ -38,6 +38,7 @@ func (f *Facts) isRefused(now time.Time) bool {
 }
 
 func (f *Facts) explainRefusals() (text, command string) {
+	const memberCheck = "kcoord groups member-check" // it lists the steps one by one
 	r := &f.Refusals
 	command = shell.Command("kcoord groups history %s", f.Group)
 	if r.Cause == membercheck.NotReread {
@@ -48,8 +49,10 @@ func (f *Facts) explainRefusals() (text, command string) {
 	switch r.Cause {
 	case membercheck.NoMember:
 		text += "It named no member of the group. "
+		command = memberCheck
 	case membercheck.NotRestarted:
 		text += "The group is now exempt from transaction.offset.commit.legacy, but the application may have gone past the refused records. "
+		command = memberCheck
 	default:
 		text += fmt.Sprintf("It named a member or generation that is not current (%s). ", kerr.TypedErrorForCode(r.Code).Message)
 	}

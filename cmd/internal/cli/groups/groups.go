@@ -14,8 +14,8 @@ type Command struct {
 	List         listCommand          `cmd:"" help:"List groups with their members, lag and owner. The table begins with the groups that need attention, and goes on by lag."`
 	Describe     describeCommand      `cmd:"" help:"Show groups with their members, offsets and lag. During a rebalance, also show which members delay it."`
 	Watch        watchCommand         `cmd:"" help:"Show each rebalance of a group: its cause, its duration and what it changed."`
-	History      history.Group        `cmd:"" help:"Show what has happened to a group: rebalances, resets, deletions and moves."`
-	Events       history.Events       `cmd:"" help:"Show what has happened to all groups, by default in the last day."`
+	History      history.Group        `cmd:"" help:"Show a group's rebalances, resets, deletions and moves."`
+	Events       history.Events       `cmd:"" help:"Show the events of all groups, by default those of the last day."`
 	MemberCheck  memberCheckCommand   `cmd:"" help:"List the groups whose transactional commits name no group member. Also show whether kcoord refuses these commits."`
 	Take         moves.Take           `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
 	GiveBack     moves.GiveBack       `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`

@@ -53,7 +53,9 @@ func formatCheck(c *adminpb.MemberCheck) string {
 	case isAtBroker:
 		return "broker, refused if taken"
 	case isRefused && c.GetExempt():
-		return "exempt, still refused"
+		return "exempt, needs a restart"
+	case isRefused && c.GetRefusals() == 0 && c.GetWasRefused():
+		return "refused earlier"
 	case isRefused && c.GetRefusals() == 0:
 		return "would be refused"
 	}
@@ -79,14 +81,18 @@ func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string 
 			continue
 		}
 		shown[kind]++
-		step := fmt.Sprintf("Group %q: %s", c.GetGroup(), table.Plain(c.GetNextStep()))
-		fmt.Fprintf(&text, "\n%s\n", wrap(step, width))
+		fmt.Fprintf(&text, "\nGroup %q:\n", c.GetGroup())
+		for i, step := range strings.Split(c.GetNextStep(), "\n") {
+			const indent = "   "
+			lines := wrap(table.Plain(step), width-len(indent))
+			fmt.Fprintf(&text, "%d. %s\n", i+1, strings.ReplaceAll(lines, "\n", "\n"+indent))
+		}
 	}
 	if omitted > 0 {
 		fmt.Fprintf(&text, "\n%s may need other steps. Add -o yaml to see them.\n", table.Count(omitted, "more group"))
 	}
 	if len(shown) > 0 {
-		text.WriteString("\nFor an application that was refused, follow all steps in\n" +
+		text.WriteString("\nThe manual explains these steps:\n" +
 			"https://github.com/kcoord/kcoord/blob/main/docs/coordinator/transactional-commits.md#lift-a-refusal\n")
 	}
 	limits := fmt.Sprintf("The list lacks commits that bypass kcoord, and those that were accepted before its last start or election, at %s.",

@@ -23,7 +23,7 @@ type Command struct {
 	Reset   resetCommand           `cmd:"" help:"Reset offsets to a position in the topic, for example its beginning."`
 	Set     setCommand             `cmd:"" help:"Set the offsets of single partitions."`
 	Delete  deleteCommand          `cmd:"" help:"Delete committed offsets."`
-	History history.Offsets        `cmd:"" help:"Show how the offsets of a group have moved, and who has reset or deleted them."`
+	History history.Offsets        `cmd:"" help:"Show how the offsets of a group have moved, and which clients have reset or deleted them."`
 	Undo    history.Undo           `cmd:"" help:"Undo the latest reset, rewind, deletion or expiry of offsets."`
 	Restore history.RestoreOffsets `cmd:"" help:"Restore the offsets that a group had at an earlier time."`
 	Apply   applyCommand           `cmd:"" help:"Apply a plan that another offsets command printed with -o json or yaml."`
