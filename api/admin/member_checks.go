@@ -54,7 +54,7 @@ func memberCheck(g membercheck.Group) *adminpb.MemberCheck {
 		outcome = "exempt"
 	}
 	return &adminpb.MemberCheck{
-		Group: validText(g.ID), Outcome: outcome, Exempt: g.IsExempt, Refusals: g.Denied, WasRefused: g.WasDenied, NextStep: validText(g.NextStep()),
+		Group: validText(g.ID), Outcome: outcome, Exempt: g.IsExempt, Refusals: g.Denied, NextStep: validText(g.NextStep()),
 		ClientId: validText(g.By.ID), ClientHost: validText(g.By.Host), TransactionalId: validText(g.By.TransactionalID), LastSeenMs: g.Seen.UnixMilli(),
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // MemberChecks adds the groups whose transactional commits name no current member. It must not be called during a step.
 func (m *Machine) MemberChecks(report *membercheck.Report) {
-	m.checked.AddTo(report, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
+	m.checked.AddTo(report, m.now, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
 }
 
 func (e *entry) hasRefused() bool { return e.own.Record(membercheck.Label) != nil }
@@ -95,6 +95,7 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		m.noteStale(e, r, code)
 		return
 	}
+	m.checked.NoteOutcome(e.id, code == none)
 	if code == none && !e.hasRefused() {
 		return
 	}

@@ -17,6 +17,8 @@ const (
 	warningPause = time.Minute
 	// MaxStalePause is the longest time between two refusals of stale members that count together.
 	MaxStalePause = 10 * time.Minute
+	// maxDeniedAge is the time for which a refusal is reported although the group has committed outside a transaction.
+	maxDeniedAge = 24 * time.Hour
 )
 
 // Group describes the transactional commits of a group that name no current member.
@@ -31,8 +33,6 @@ type Group struct {
 	Refusals   Refusals
 	// Denied counts the refusals of commits without a member. It is 0 once the application has gone on after a restart.
 	Denied int64
-	// WasDenied means that kcoord has refused such a commit, even if the group has committed since.
-	WasDenied bool
 }
 
 // Report has the groups of some tables.
@@ -50,6 +50,8 @@ type Table struct {
 
 type row struct {
 	Group
+	// denied counts the refusals since the last accepted transactional commit. An auto-commit ends the Record, but cures nothing.
+	denied   int64
 	stale    Refusals
 	warnedAt time.Time
 	unlogged int
@@ -96,8 +98,19 @@ func (t *Table) NoteWithoutMember(id string, by Client, at time.Time, isAtBroker
 // NoteMember forgets the commits without a member of a producer that now names one.
 func (t *Table) NoteMember(id, transactionalID string) {
 	if r := t.rows[id]; r != nil && r.By.TransactionalID == transactionalID {
-		r.By, r.Seen, r.WasDenied = Client{}, time.Time{}, false
+		r.By, r.Seen = Client{}, time.Time{}
 		t.dropIfEmpty(r)
+	}
+}
+
+// NoteOutcome notes whether a transactional commit was accepted, or refused because it named no member.
+func (t *Table) NoteOutcome(id string, isAccepted bool) {
+	switch r := t.rows[id]; {
+	case r == nil:
+	case isAccepted:
+		r.denied = 0
+	default:
+		r.denied++
 	}
 }
 
@@ -108,7 +121,6 @@ func (t *Table) NoteRecord(id string, value []byte) {
 	}
 	r := t.row(id)
 	r.Refusals = Decode(value).Refusals()
-	r.WasDenied = r.WasDenied || r.Refusals.Cause == NoMember
 	if r.Seen.IsZero() {
 		r.By, r.Seen = r.Refusals.By, r.Refusals.Last
 	}
@@ -137,7 +149,7 @@ func (t *Table) NoteAccepted(id string, tp entity.TopicPartition) {
 // NoteMove notes the new owner of a group.
 func (t *Table) NoteMove(id string, isAtBroker bool) {
 	if r := t.rows[id]; r != nil {
-		r.IsAtBroker, r.stale = isAtBroker, Refusals{}
+		r.IsAtBroker, r.stale, r.denied = isAtBroker, Refusals{}, 0
 		t.dropIfEmpty(r)
 	}
 }
@@ -163,7 +175,7 @@ func (t *Table) MayWarn(id string, now time.Time) (unlogged int, isDue bool) {
 }
 
 // AddTo appends the groups to a report, in any order.
-func (t *Table) AddTo(report *Report, isExempt func(id string) bool) {
+func (t *Table) AddTo(report *Report, now time.Time, isExempt func(id string) bool) {
 	report.IsTruncated = report.IsTruncated || t.isTruncated
 	for _, r := range t.rows {
 		g := r.Group
@@ -175,6 +187,9 @@ func (t *Table) AddTo(report *Report, isExempt func(id string) bool) {
 			g.Refusals = r.stale
 		} else if g.IsExempt && g.Refusals.Cause == NoMember {
 			g.Refusals.Cause = NotRestarted
+		}
+		if g.Refusals.Cause == 0 && !g.IsExempt && now.Sub(g.Seen) < maxDeniedAge {
+			g.Denied = r.denied
 		}
 		report.Groups = append(report.Groups, g)
 	}

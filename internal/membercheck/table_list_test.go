@@ -28,10 +28,30 @@ func TestListAfterARefusal(t *testing.T) {
 		table.NoteRecord("g", record.Encode())
 		c.then(&table)
 		var report Report
-		table.AddTo(&report, func(string) bool { return true })
+		table.AddTo(&report, at, func(string) bool { return true })
 		got := report.Groups
 		if c.isGone != (len(got) == 0) || !c.isGone && (got[0].Denied != c.denied || got[0].IsAtBroker != c.isAtBroker) {
 			t.Errorf("after %s: %+v", name, got)
 		}
+	}
+}
+
+func TestRefusalOutlastsAnAutoCommit(t *testing.T) {
+	var table Table
+	at := time.Unix(1000, 0)
+	denied := func(now time.Time, isExempt bool) int64 {
+		var report Report
+		table.AddTo(&report, now, func(string) bool { return isExempt })
+		return report.Groups[0].Denied
+	}
+	table.NoteWithoutMember("g", Client{}, at, false)
+	table.NoteOutcome("g", false)
+	table.NoteRecord("g", nil)
+	if now, later, exempt := denied(at, false), denied(at.Add(maxDeniedAge), false), denied(at, true); now != 1 || later != 0 || exempt != 0 {
+		t.Errorf("%d refusals at first, %d after a day, and %d with an exemption", now, later, exempt)
+	}
+	table.NoteOutcome("g", true)
+	if got := denied(at, false); got != 0 {
+		t.Errorf("%d refusals after an accepted transaction", got)
 	}
 }

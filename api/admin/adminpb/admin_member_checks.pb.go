@@ -144,9 +144,7 @@ type MemberCheck struct {
 	// The number of refused commits. 0: there were none, or the application has gone on after a restart.
 	Refusals int64 `protobuf:"varint,8,opt,name=refusals,proto3" json:"refusals,omitempty"`
 	// What to do, with one step on each line. Empty: nothing.
-	NextStep string `protobuf:"bytes,9,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
-	// kcoord has refused such a commit. Unlike "refusals", this stays when the group commits again, as with an auto-commit.
-	WasRefused    bool `protobuf:"varint,10,opt,name=was_refused,json=wasRefused,proto3" json:"was_refused,omitempty"`
+	NextStep      string `protobuf:"bytes,9,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,13 +242,6 @@ func (x *MemberCheck) GetNextStep() string {
 	return ""
 }
 
-func (x *MemberCheck) GetWasRefused() bool {
-	if x != nil {
-		return x.WasRefused
-	}
-	return false
-}
-
 var File_admin_member_checks_proto protoreflect.FileDescriptor
 
 const file_admin_member_checks_proto_rawDesc = "" +
@@ -263,7 +254,7 @@ const file_admin_member_checks_proto_rawDesc = "" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\tR\n" +
-	"incomplete\"\xba\x02\n" +
+	"incomplete\"\x99\x02\n" +
 	"\vMemberCheck\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x16\n" +
@@ -275,10 +266,7 @@ const file_admin_member_checks_proto_rawDesc = "" +
 	"\flast_seen_ms\x18\a \x01(\x03R\n" +
 	"lastSeenMs\x12\x1a\n" +
 	"\brefusals\x18\b \x01(\x03R\brefusals\x12\x1b\n" +
-	"\tnext_step\x18\t \x01(\tR\bnextStep\x12\x1f\n" +
-	"\vwas_refused\x18\n" +
-	" \x01(\bR\n" +
-	"wasRefused2w\n" +
+	"\tnext_step\x18\t \x01(\tR\bnextStep2w\n" +
 	"\fMemberChecks\x12g\n" +
 	"\x10ListMemberChecks\x12(.kcoord.admin.v1.ListMemberChecksRequest\x1a).kcoord.admin.v1.ListMemberChecksResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 

@@ -36,7 +36,7 @@ var steps = map[ownership.Phase]string{
 	copying:   "copying members and offsets",
 	releasing: "removing the members at the broker",
 	undoing:   "undoing the take",
-	draining:  "waiting for members to give up their partitions",
+	draining:  "waiting until no member holds a partition",
 	flushing:  "updating the broker's copy",
 	deleting:  "deleting the group in kcoord",
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // The broker accepts commits without a member. So a give-back lifts kcoord's refusals, and kcoord cannot guard the next commit.
-const refusedRisk = "kcoord has refused its transactional commits, and if its application still runs, the broker lets it skip those records"
+const refusedRisk = "kcoord has refused its transactional commits, and if its application still runs, it can skip the input of these transactions after the move"
 
 // checkRefused fails if a refused application may still run. For a forced give-back, the result is a note for the plan instead.
 func checkRefused(status ownership.Status, d group.Drained, force bool) (note string, _ error) {

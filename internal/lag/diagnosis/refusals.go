@@ -72,11 +72,11 @@ func (r *Reset) explainPastRefused() string {
 	}
 	restarted := "restarted"
 	if n := r.PastRefused.WithoutOffset; n > 0 {
-		text += fmt.Sprintf(". It had no offset in %s, where an undo goes back to the start of the log", partitions(n))
+		text += fmt.Sprintf(". In %s without an earlier offset, an undo goes back to the start of the log", partitions(n))
 		restarted += " with auto.offset.reset=earliest"
 	}
 	if !r.PastRefused.IsTransactional {
-		return text + ". The commit was outside a transaction, as when a consumer stops. Stop the application, and undo the commit"
+		return text + ". The commit was outside a transaction, like an auto-commit. Stop the application, and undo the commit"
 	}
 	return text + fmt.Sprintf(". Nothing is missing if the application was %s between the last refusal and this commit. Otherwise stop it, and undo the commit", restarted)
 }

@@ -54,8 +54,6 @@ func formatCheck(c *adminpb.MemberCheck) string {
 		return "broker, refused if taken"
 	case isRefused && c.GetExempt():
 		return "exempt, needs a restart"
-	case isRefused && c.GetRefusals() == 0 && c.GetWasRefused():
-		return "refused earlier"
 	case isRefused && c.GetRefusals() == 0:
 		return "would be refused"
 	}

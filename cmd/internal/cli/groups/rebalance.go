@@ -25,7 +25,7 @@ func formatRebalance(r *adminpb.Rebalance, isAtBroker bool) string {
 	}
 	line("cause", r.GetCause())
 	if r.GetMemberId() != "" {
-		line("member", r.GetMemberId()+" at "+r.GetClientHost())
+		line("caused by", r.GetMemberId()+" at "+r.GetClientHost())
 	}
 	if r.GetReason() != "" {
 		line("client's reason", r.GetReason())
