@@ -72,7 +72,7 @@ func (r *Reset) explainPastRefused() string {
 	}
 	restarted := "restarted"
 	if n := r.PastRefused.WithoutOffset; n > 0 {
-		text += fmt.Sprintf(". It had no offset in %s. An undo takes such a partition back to the start of its log", partitions(n))
+		text += fmt.Sprintf(". It had no offset in %s. An undo takes such a partition back to the start of the log", partitions(n))
 		restarted += " with auto.offset.reset=earliest"
 	}
 	if !r.PastRefused.IsTransactional {
