@@ -12,7 +12,7 @@
 // still run.
 //
 // The servers get their load in short turns, so that a slow minute of the machine affects all of them. A value is the
-// median of the rounds. A ratio is the median of the rounds' ratios, with their quartiles in brackets. The modes node
+// median of the rounds. A ratio is the quotient of two values, with the range of the rounds in brackets. The modes node
 // and quorum report the mean CPU time instead, which includes background work.
 //
 // To check that all modes work, without measuring anything:

@@ -35,6 +35,7 @@ var scaleModes = []mode{
 
 // modes is in the order of the mode all. Modes that share a Kafka must follow each other.
 var modes = slices.Concat(scaleModes, []mode{
+	{"sustained", "commits of many groups for minutes, and after a reconnect, beside Kafka", (*bench).sustained, false},
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},
 	{"relay", "OffsetCommit beside coordinator brokers, at kcoord's leader and at a follower", (*bench).relay, false},
@@ -118,7 +119,7 @@ func parseOptions(args []string) (options, error) {
 	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale; the mode bulk has 20 times as many")
-	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last, and watch and age the last")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last, and sustained, watch and age the last")
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")

@@ -88,6 +88,7 @@ func (r row) value(column int) string {
 	return formatNumber(quantile.Median(r.values[column]))
 }
 
+// ratio returns the quotient of the printed values, and the lowest and highest ratio of a round.
 func (r row) ratio(column int) string {
 	if len(r.values[column]) != len(r.values[0]) || len(r.values[0]) == 0 || slices.Contains(r.values[0], 0) {
 		return noValue
@@ -99,8 +100,8 @@ func (r row) ratio(column int) string {
 	if len(ratios) == 1 {
 		return formatNumber(ratios[0])
 	}
-	return fmt.Sprintf("%s (%s–%s)",
-		formatNumber(quantile.Median(ratios)), formatNumber(quantile.Of(ratios, 0.25)), formatNumber(quantile.Of(ratios, 0.75)))
+	quotient := quantile.Median(r.values[column]) / quantile.Median(r.values[0])
+	return fmt.Sprintf("%s (%s–%s)", formatNumber(quotient), formatNumber(slices.Min(ratios)), formatNumber(slices.Max(ratios)))
 }
 
 // formatNumber keeps two or three significant digits of a small number, and separates the thousands of a large one.

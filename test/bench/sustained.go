@@ -1,0 +1,67 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
+)
+
+// windowTurns is the length of a window, as a multiple of -turn.
+const windowTurns = 15
+
+// sustained loads one server after the other without a pause, so that no background work can hide between turns.
+func (b *bench) sustained() {
+	servers := b.startPair(1, b.startMirrorBroker(), func() rig.Brokers { return b.startKafka(b.t, 1) })
+	servers[1].mirrorBroker = servers[0].bystander
+	groups := slices.Max(b.sizes)
+	results := comparisonOf(servers)
+	results.title = formatCount(groups) + " groups without a pause"
+	for column, s := range servers {
+		clients := b.newOffsetClients(s, b.connections, groups, b.partitions[0])
+		operations := clients.operations(changedPartitions.commit)
+		syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
+		b.checkServer(s, clients.fill())
+		if s.isKafka { // kcoord is measured from each group's second commit on
+			b.warmUp(s, operations, load{name: results.title, warmup: b.warmup, awaitsCompilers: true})
+		}
+		before := b.takeWindows(s, operations, 2*b.rounds)
+		b.checkServer(s, clients.reconnect(s))
+		after := b.takeWindows(s, operations, b.rounds)
+		b.checkServer(s, clients.verify())
+		addWindows(results, column, before, after)
+		s.kill() // its background work would slow the next server down
+	}
+	results.print(b.out)
+}
+
+func (b *bench) takeWindows(s *server, operations []operation, count int) (windows []sample) {
+	for range count {
+		w := b.measure(s, operations, func() { time.Sleep(windowTurns * b.turn) })
+		b.t.Logf("%s: %.0f commits per second, %.0f µs each", s.name, w.rate, w.cpu)
+		windows = append(windows, w)
+	}
+	return windows
+}
+
+// addWindows adds the results of the windows before and after a reconnect.
+func addWindows(results *table, column int, before, after []sample) {
+	all := slices.Concat(before, after)
+	slowest := all[0].rate
+	var rates, cpu, count, p99 float64
+	for _, w := range all {
+		rates, cpu, count = rates+w.rate, cpu+w.cpu*w.count, count+w.count
+		slowest, p99 = min(slowest, w.rate), max(p99, w.p99)
+	}
+	window := fmt.Sprint(windowTurns, " s")
+	results.add("Commits per second", column, rates/float64(len(all)))
+	results.add("In the first "+window, column, before[0].rate)
+	results.add("In the "+window+" after a reconnect", column, after[0].rate)
+	results.add("In the slowest "+window, column, slowest)
+	results.add("Highest p99 of any "+window+" (ms)", column, p99)
+	results.add("CPU for a commit (µs)", column, cpu/count)
+}
