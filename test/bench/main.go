@@ -50,6 +50,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"bulk", "a reset of all groups, and the deletion of a topic", (*bench).bulk, false},
 	{"history", "OffsetCommit, start and disk space with the history, and the views of the page", (*bench).history, false},
 	{"watch", "the first read, CPU time and memory of kcoord watch, and its views", (*bench).watch, false},
+	{"scrape", "time and CPU of /metrics by number of groups; also with -against", (*bench).scrapes, false},
 	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
 	{"dump", "kcoord log dump and kafka-dump-log with a segment of __consumer_offsets", (*bench).dump, false},
 })
@@ -119,7 +120,7 @@ func parseOptions(args []string) (options, error) {
 	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale; the mode bulk has 20 times as many")
-	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node and quorum; the mode history uses the first and the last, and sustained, watch and age the last")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node, quorum and scrape; the mode history uses the first and the last, and sustained, watch and age the last")
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")

@@ -3,13 +3,10 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/test/helpers/rawclient"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -109,48 +106,6 @@ func (b *bench) restartUnderLoad(results *table, column int, s *server, clients 
 	b.checkServer(s, clients.sample().verify())
 	results.add(fmt.Sprint("After SIGKILL under load, ", sampledGroups, " groups are served (s)"), column, time.Since(began).Seconds())
 	b.checkServer(s, clients.verify())
-}
-
-// scrape measures /metrics, beginning with the first request for the lag.
-func (b *bench) scrape(results *table, column int, s *server, clients offsetClients) {
-	once := func() (seconds float64, withLag int) {
-		began := time.Now()
-		withLag, err := countSeries(s.kcoord, `kafka_consumergroup_lag_sum{consumergroup="`+clients.prefix())
-		b.checkServer(s, err)
-		return time.Since(began).Seconds(), withLag
-	}
-	record := func(label string) int {
-		seconds, withLag := once()
-		results.add("`/metrics`, "+label+" (s)", column, seconds)
-		results.add("Groups with their lag in "+label, column, float64(withLag))
-		return withLag
-	}
-	began := time.Now()
-	for withLag := record("the first scrape"); withLag < clients.size(); _, withLag = once() {
-		if time.Since(began) > rawclient.ResponseTimeout {
-			b.t.Fatalf("%s: /metrics has the lag of only %d of %d groups", s.name, withLag, clients.size())
-		}
-	}
-	results.add("Until a scrape has all lag (s)", column, time.Since(began).Seconds())
-	for range b.repeats {
-		record("later scrapes")
-	}
-}
-
-// countSeries counts the lines of /metrics that have a prefix. It does not keep the page, so that its own allocations do not count as kcoord's time.
-func countSeries(n *rig.Node, prefix string) (count int, err error) {
-	page, err := n.OpenPage("/metrics", rawclient.ResponseTimeout)
-	if err != nil {
-		return 0, err
-	}
-	defer page.Close()
-	lines, wanted := bufio.NewScanner(page), []byte(prefix)
-	for lines.Scan() {
-		if bytes.HasPrefix(lines.Bytes(), wanted) {
-			count++
-		}
-	}
-	return count, lines.Err()
 }
 
 // list measures Kafka's request and kcoord's command for all groups or transactional ids. The lists must be complete.
