@@ -42,6 +42,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"commits", "OffsetCommit by number of partitions, beside Kafka", (*bench).commits, true},
 	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},
 	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},
+	{"transactions", "transactions with records through a gateway, beside Kafka", (*bench).transactions, false},
 	{"forwarding", "Produce and Fetch through kcoord and plain proxies, without and with TLS", (*bench).forwarding, false},
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
