@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/internal/spacefs"
 	"github.com/kcoord/kcoord/storage/recordbatch"
@@ -16,6 +17,14 @@ import (
 
 // maxCleanChunk is the size at which a cleaning writes its pebble batch and begins another.
 const maxCleanChunk = 2 << 20
+
+// Under an even load, all shards need a cleaning at the same time. So the cleaner rests between two shards, and leaves the CPU to clients.
+const (
+	restPerCleaning = 9 // as a multiple of the previous cleaning's duration
+	maxCleaningRest = 2 * time.Second
+	// maxCleaningBacklog ends the rests. It is a multiple of the growth at which a cleaning is due.
+	maxCleaningBacklog = 3
+)
 
 // needsCleaning reports whether so much was written since the last cleaning that half of the log may be superseded.
 //
@@ -31,6 +40,13 @@ func (s *shard) hasShrunk() bool {
 	return s.disposed > max(s.b.opts.CleanBytes/16, s.meta.live/2)
 }
 
+// isCleaningUrgent reports whether the cleanings have fallen behind the writes, or a deletion waits for its disk space.
+func (s *shard) isCleaningUrgent() bool {
+	s.folding.Lock()
+	defer s.folding.Unlock()
+	return s.meta.written/maxCleaningBacklog > max(s.b.opts.CleanBytes, s.meta.live) || s.hasShrunk()
+}
+
 func (b *Backend) queueClean(s *shard) {
 	if s.cleanQueued.CompareAndSwap(false, true) {
 		b.cleanQueue.add(s)
@@ -39,12 +55,16 @@ func (b *Backend) queueClean(s *shard) {
 
 func (b *Backend) cleanLoop() {
 	var shards []*shard
+	var rested time.Time
 	for {
 		var ok bool
 		if shards, ok = b.cleanQueue.take(shards); !ok {
 			return
 		}
 		for _, s := range shards {
+			if !s.isCleaningUrgent() {
+				_ = wait.Sleep(b.untilClose, time.Until(rested)) // Close also sets stopping
+			}
 			s.cleanQueued.Store(false)
 			s.folding.Lock()
 			wants, hasShrunk := s.needsCleaning(), s.hasShrunk()
@@ -52,7 +72,9 @@ func (b *Backend) cleanLoop() {
 			if !wants || b.stopping.Load() {
 				continue
 			}
+			began := time.Now()
 			err := s.cleanIfRoom(nil)
+			rested = time.Now().Add(min(restPerCleaning*time.Since(began), maxCleaningRest))
 			if err == nil && hasShrunk {
 				err = s.compact()
 			}
