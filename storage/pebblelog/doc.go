@@ -26,7 +26,8 @@
 // deletes superseded records below the fold position. A crash may undo a fold or a cleaning. Both are then repeated.
 //
 // Load and Entities read only the key table. They fold first if the tail has records that they need. Options.FoldBytes
-// and Options.DeferredBytes limit the tail, and so the time to open a shard after a crash.
+// and Options.DeferredBytes limit the tail, and so the time to open a shard after a crash. A read of orphans takes them from
+// the tail itself, because a fold up to a recent orphan would also write the rows of all busy groups.
 //
 // Most records are superseded soon, because groups commit their partitions over and over. A record names the one that it
 // replaces (storage.Record.Replaces), and the tail index marks that one. A fold skips a marked record once its replacement

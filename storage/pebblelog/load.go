@@ -78,55 +78,6 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	return nil
 }
 
-var _ storage.OrphanScanner = (*Log)(nil)
-
-// LoadOrphans implements storage.OrphanLoader. Like Load, it folds the tail only if that has such records.
-func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
-	return l.loadOrphans(prefixes, nil, visit)
-}
-
-// ScanOrphans implements storage.OrphanScanner.
-func (l *Log) ScanOrphans(prefix, from []byte, visit func(storage.Offset, storage.Record) error) error {
-	return l.loadOrphans([][]byte{prefix}, from, visit)
-}
-
-func (l *Log) loadOrphans(prefixes [][]byte, from []byte, visit func(storage.Offset, storage.Record) error) error {
-	done, err := l.beginUse("load from")
-	if err != nil {
-		return err
-	}
-	defer done()
-	s := l.shard
-	iter, err := s.foldForRead(func() storage.Offset { return s.tail.endOfOrphans(prefixes) })
-	if err != nil {
-		return fmt.Errorf("load: %w", err)
-	}
-	defer iter.Close()
-	var low, high []byte
-	for _, prefix := range prefixes {
-		low = rowKey(low[:0], s.id, nil, storage.Orphan, prefix)
-		high = prefixEnd(append(high[:0], low...))
-		keyAt := len(low) - len(prefix)
-		iter.SetBounds(low, high)
-		if bytes.Compare(from, prefix) > 0 {
-			low = append(low[:keyAt], from...)
-		}
-		for ok := iter.SeekGE(low); ok; ok = iter.Next() {
-			r, err := s.rowAt(iter)
-			if err == nil && r.value != nil {
-				err = visit(storage.Offset(r.offset), r.record(iter.Key()[keyAt:]))
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if err := iter.Error(); err != nil {
-			return fmt.Errorf("read shard %d: %w", s.id, err)
-		}
-	}
-	return nil
-}
-
 // seekPending limits an iterator to the pending records of an entity, and moves it to the first one, if there is any.
 func (s *shard) seekPending(iter *pebble.Iterator, entity []byte) bool {
 	setPrefix(iter, entityKey(nil, s.id, regionPending, entity))
