@@ -36,6 +36,7 @@ var scaleModes = []mode{
 // modes is in the order of the mode all. Modes that share a Kafka must follow each other.
 var modes = slices.Concat(scaleModes, []mode{
 	{"sustained", "commits of many groups for minutes, and after a reconnect, beside Kafka", (*bench).sustained, false},
+	{"serial", "the parts of a commit that use only one core, at the leader of a quorum", (*bench).serial, false},
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},
 	{"relay", "OffsetCommit beside coordinator brokers, at kcoord's leader and at a follower", (*bench).relay, false},
