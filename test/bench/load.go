@@ -84,7 +84,11 @@ func (b *bench) takeRounds(results *table, servers []*server, clients [][]operat
 		for position := range servers {
 			i := (round + position) % len(servers)
 			if l.reset != nil {
+				before := b.cpuTime(servers[0])
 				l.reset()
+				if servers[0].isKafka {
+					spent[0] += b.cpuTime(servers[0]) - before // Kafka is not charged for the deletion
+				}
 			} else {
 				syscall.Sync() // otherwise kcoord's syncs would wait for the pages that Kafka has written
 			}

@@ -54,6 +54,9 @@ func (b *bench) scale(title string, nodes int) {
 			b.restartUnderLoad(results, i, s, clients[s])
 		}
 	}
+	if nodes == 1 {
+		b.compare(results, servers, b.firstCommitLoad()) // last, because it adds groups
+	}
 }
 
 // shapeLoad lets groups commit without a pause. It keeps the connections of the clients.
