@@ -42,6 +42,7 @@ type lookup struct {
 	ctx     context.Context
 	kind    entity.Kind
 	cluster *cluster.Client
+	router  *cluster.Router
 	log     zerolog.Logger
 
 	// Only the queue of any broker uses these two fields.
@@ -70,21 +71,26 @@ type query struct {
 func (q query) size() int { return 128 + len(q.id) }
 
 func newLookup(ctx context.Context, kind entity.Kind, c *cluster.Client, log zerolog.Logger) *lookup {
-	return &lookup{ctx: ctx, kind: kind, cluster: c, log: log, queues: map[int32]*queue{}, warnedAt: map[string]time.Time{}}
+	return &lookup{
+		ctx: ctx, kind: kind, cluster: c, router: cluster.NewRouter(c, kind), log: log,
+		queues: map[int32]*queue{}, warnedAt: map[string]time.Time{},
+	}
 }
 
 // has reports whether the brokers had a name at some time after the call. If kcoord may not ask, the error is
 // ownership.ErrHidden.
-func (l *lookup) has(ctx context.Context, id string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
+func (l *lookup) has(ctx context.Context, deadline time.Time, id string) (bool, error) {
 	done, began := make(chan cluster.Finding, 1), time.Now()
+	timeout := time.NewTimer(min(lookupTimeout, deadline.Sub(began))) // much cheaper than a context for each new name
+	defer timeout.Stop()
 	backoff := wait.Backoff{Pause: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 	for {
 		l.enqueue(cluster.AnyBroker, query{strings.Clone(id), done})
 		var f cluster.Finding
 		select {
 		case f = <-done:
+		case <-timeout.C:
+			return false, l.giveUp(id, context.DeadlineExceeded)
 		case <-ctx.Done():
 			return false, l.giveUp(id, ctx.Err())
 		}
@@ -107,6 +113,8 @@ func (l *lookup) has(ctx context.Context, id string) (bool, error) {
 		}
 		select {
 		case <-time.After(backoff.Next()):
+		case <-timeout.C:
+			return false, l.giveUp(id, f.Err)
 		case <-ctx.Done():
 			return false, l.giveUp(id, f.Err)
 		case <-l.ctx.Done():
@@ -233,7 +241,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 			l.hasTopic = true
 		}
 	}
-	found, err := l.cluster.Locate(ctx, l.kind, ids)
+	found, err := l.router.Locate(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -257,7 +265,11 @@ func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch [
 		return err
 	}
 	for _, one := range batch {
-		one.done <- found[one.id]
+		f := found[one.id]
+		if f.Err != nil {
+			l.router.Distrust()
+		}
+		one.done <- f
 	}
 	return nil
 }

@@ -135,25 +135,28 @@ func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Ad
 // move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord owns the name without
 // asking. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
 func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer func() error) error {
+	return w.awaitUntil(ctx, time.Now().Add(maxHold), name, why, offer)
+}
+
+func (w *Owners) awaitUntil(ctx context.Context, deadline time.Time, name entity.Name, why error, offer func() error) error {
 	if !w.Covers(name) {
 		return ownership.ErrOff
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxHold)
-	defer cancel()
 	var logged <-chan struct{} // nil in the first round, because a phase may have been logged since the first offer
 	for why != nil {
 		var err error
 		switch {
 		case errors.Is(why, ownership.ErrUnknown):
-			err = w.find(ctx, name)
+			err = w.find(ctx, deadline, name)
 		case logged != nil:
 			select {
 			case <-logged:
+			case <-time.After(time.Until(deadline)):
 			case <-ctx.Done():
 			case <-w.ctx.Done():
 			}
 		}
-		if err == nil && (ctx.Err() != nil || w.ctx.Err() != nil) {
+		if err == nil && (ctx.Err() != nil || w.ctx.Err() != nil || time.Until(deadline) <= 0) {
 			err = why
 		}
 		if err != nil {
@@ -177,12 +180,12 @@ func (w *Owners) Covers(name entity.Name) bool {
 }
 
 // find finds out who gets a name that kcoord does not have, and tells its shard.
-func (w *Owners) find(ctx context.Context, name entity.Name) error {
+func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name) error {
 	left := w.left.Load()[name.Kind]
 	atBroker := left != nil && left.MatchString(name.ID)
 	if !atBroker {
 		var err error
-		if atBroker, err = w.lookups[name.Kind].has(ctx, name.ID); err != nil {
+		if atBroker, err = w.lookups[name.Kind].has(ctx, deadline, name.ID); err != nil {
 			return fmt.Errorf("%w: %w", ownership.ErrUnknown, err)
 		}
 	}
@@ -218,9 +221,7 @@ func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.N
 			q.Recheck = false // it would discard the broker's answer
 			req = q
 		}
-		waiting, cancel := context.WithDeadline(ctx, deadline)
-		defer cancel()
-		if err := w.Await(waiting, name, why, func() error { return w.o.Shards.Offer(name, req, reply) }); err != nil {
+		if err := w.awaitUntil(ctx, deadline, name, why, func() error { return w.o.Shards.Offer(name, req, reply) }); err != nil {
 			return nil, err
 		}
 	}

@@ -49,6 +49,7 @@ func (k *offsetCall) passCommit() bool {
 	}
 	q := k.Announce(req.Group, req.MemberID, req.Generation)
 	for _, t := range req.Topics {
+		q.Passage.Marks = slices.Grow(q.Passage.Marks, len(t.Partitions))
 		for _, p := range t.Partitions {
 			q.Passage.Marks = append(q.Passage.Marks, history.Mark(p.Partition, p.Offset))
 		}
