@@ -76,6 +76,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 		return s.unreadable(fmt.Errorf("listing the stored entities: %w", err))
 	}
 	s.m, s.log, s.progress, s.required, s.loads = m, log, p, first, map[string]*load{}
+	s.private = new(privateNames)
 	s.admitter, _ = m.(machine.Admitter[Req])
 	s.cache, _ = m.(machine.Cache)
 	s.replacer, _ = m.(machine.Replacer[Rec])
@@ -148,7 +149,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 
 // load reads an entity into the machine. If the shard fails meanwhile, load returns nil, and ensureLoaded tries again.
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
-	epoch, log := s.epoch, s.log
+	epoch, log, private := s.epoch, s.log, s.private
 	isStored := s.admitter == nil || s.admitter.Owns(entity) // Owns knows of no move before the load
 	recs := s.loadBuffer
 	s.loadBuffer = nil
@@ -156,7 +157,11 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	if s.o.Memory != nil {
 		s.o.Memory.misses.Add(1)
 	}
-	recs, pending, err := s.read(epoch, log, entity, isStored, recs)
+	var pending bool
+	var err error
+	if orphans, ok := log.(storage.OrphanLoader); isStored || (ok && private.mayHave(orphans, entity)) {
+		recs, pending, err = s.read(epoch, log, entity, isStored, recs)
+	}
 	s.mu.Lock()
 	if s.epoch != epoch {
 		return nil

@@ -78,6 +78,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 
 	loads    map[string]*load // by entity
 	required []string         // entities that must be in memory, and were not loaded yet since the shard opened
+	private  *privateNames    // replaced when the shard opens
 	// loadBuffer is reused between loads. It is nil while a load uses it.
 	loadBuffer []located[Rec]
 
@@ -352,6 +353,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 				recs[i].Replaces = int64(at - replaced)
 			}
 		}
+		s.private.add(recs[i].Key)
 		s.m.Apply(at, rec)
 	}
 	if err := s.log.Append(recs); err != nil {

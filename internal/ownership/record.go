@@ -39,13 +39,19 @@ func IsPrivate(key []byte) bool { return bytes.HasPrefix(key, []byte(KeyPrefix))
 
 // ParseKey splits the key of a private record. A move has no label.
 func ParseKey(key []byte) (id, label string, ok bool) {
+	rawID, rawLabel, ok := SplitKey(key)
+	return string(rawID), string(rawLabel), ok
+}
+
+// SplitKey is like ParseKey, but does not copy.
+func SplitKey(key []byte) (id, label []byte, ok bool) {
 	const at = len(RecordPrefix) + 2
 	if len(key) < at || !bytes.HasPrefix(key, []byte(RecordPrefix)) && !bytes.HasPrefix(key, []byte(MovePrefix)) {
-		return "", "", false
+		return nil, nil, false
 	}
 	end := at + int(binary.BigEndian.Uint16(key[at-2:]))
 	if end > len(key) {
-		return "", "", false
+		return nil, nil, false
 	}
-	return string(key[at:end]), string(key[end:]), true
+	return key[at:end], key[end:], true
 }
