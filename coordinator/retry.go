@@ -2,7 +2,10 @@ package coordinator
 
 import (
 	"errors"
+	"hash/maphash"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,8 +23,11 @@ const maxRetryTime = 100 * time.Millisecond
 // retryQueue holds requests that got CONCURRENT_TRANSACTIONS. They run again when the previous transaction may be
 // complete, or when their time is up.
 type retryQueue struct {
+	// wakeups counts the calls of runAll, by the hash of the id. A collision only causes another attempt.
+	wakeups [4096]atomic.Uint32
+
 	mu     sync.Mutex
-	byID   map[string]map[*retry]struct{} // by transactional id
+	byID   map[string][]*retry // by transactional id
 	closed bool
 }
 
@@ -30,53 +36,61 @@ type retry struct {
 	timer *time.Timer
 }
 
-// add queues the function run. The queue calls run once: in runAll, in close, or when the given time is over. The
-// function cancel removes run from the queue before that. It returns false if run is not in the queue any more. If the
-// queue is closed, add returns nil.
-func (q *retryQueue) add(id string, after time.Duration, run func()) (cancel func() bool) {
-	r := &retry{run: run}
+var wakeupSeed = maphash.MakeSeed()
+
+func (q *retryQueue) wakeupsOf(id string) *atomic.Uint32 {
+	return &q.wakeups[maphash.String(wakeupSeed, id)%uint64(len(q.wakeups))]
+}
+
+// add queues the function run, unless the queue is closed. The queue calls run once: in runAll, in close, or when the given
+// time is over. The argument wakeups is the id's count from before the refused attempt. If runAll was called since then, the
+// refusal may be out of date, so add calls run itself.
+func (q *retryQueue) add(id string, wakeups uint32, after time.Duration, run func()) (isAccepted bool) {
 	q.mu.Lock()
+	if !q.closed && q.wakeupsOf(id).Load() != wakeups {
+		q.mu.Unlock()
+		run()
+		return true
+	}
 	defer q.mu.Unlock()
 	if q.closed {
-		return nil
+		return false
 	}
 	if q.byID == nil {
-		q.byID = map[string]map[*retry]struct{}{}
+		q.byID = map[string][]*retry{}
 	}
-	if q.byID[id] == nil {
-		q.byID[id] = map[*retry]struct{}{}
-	}
-	q.byID[id][r] = struct{}{}
-	cancel = func() bool { return q.remove(id, r) }
+	r := &retry{run: run}
+	q.byID[id] = append(q.byID[id], r)
 	r.timer = time.AfterFunc(after, func() {
-		if cancel() {
+		if q.remove(id, r) {
 			run()
 		}
 	})
-	return cancel
+	return true
 }
 
 func (q *retryQueue) remove(id string, r *retry) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if _, queued := q.byID[id][r]; !queued {
+	i := slices.Index(q.byID[id], r)
+	if i < 0 {
 		return false
 	}
-	delete(q.byID[id], r)
+	q.byID[id] = slices.Delete(q.byID[id], i, i+1)
 	if len(q.byID[id]) == 0 {
 		delete(q.byID, id)
 	}
-	r.timer.Stop()
 	return true
 }
 
 // runAll runs the queued requests of a transactional id immediately.
 func (q *retryQueue) runAll(id string) {
 	q.mu.Lock()
+	q.wakeupsOf(id).Add(1)
 	all := q.byID[id]
 	delete(q.byID, id)
 	q.mu.Unlock()
-	for r := range all {
+	for _, r := range all {
 		r.timer.Stop()
 		r.run()
 	}
@@ -90,7 +104,7 @@ func (q *retryQueue) close() {
 	q.byID = nil
 	q.mu.Unlock()
 	for _, all := range byID {
-		for r := range all {
+		for _, r := range all {
 			r.timer.Stop()
 			r.run()
 		}
@@ -100,28 +114,23 @@ func (q *retryQueue) close() {
 // txnWithRetry sends a request, and sends it again while the previous transaction is not complete. A write also
 // waits for the end of a drain, whatever its time limit, because refusals would use up the producer's retries.
 func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Response, error)) {
+	id, _ := req.Entity()
+	wakeups := n.retries.wakeupsOf(id).Load()
 	n.txnShard(req).Do(req, func(resp txn.Response, err error) {
-		id, _ := req.Entity()
-		again := func() { n.txnWithRetry(req, until, reply) }
-		if errors.Is(err, drain.ErrHeld) && n.retries.add(id, maxRetryTime, again) != nil {
-			return
+		var limit time.Duration
+		switch {
+		case errors.Is(err, drain.ErrHeld):
+			limit = maxRetryTime
+		case err == nil && isConcurrent(resp):
+			limit = min(time.Until(until), maxRetryTime)
 		}
-		left := time.Until(until)
-		if err != nil || !isConcurrent(resp) || left <= 0 {
+		if limit <= 0 {
 			reply(n.explainMissing(req, resp), err)
 			return
 		}
-		cancel := n.retries.add(id, min(left, maxRetryTime), again)
-		if cancel == nil {
+		if !n.retries.add(id, wakeups, limit, func() { n.txnWithRetry(req, until, reply) }) {
 			reply(resp, err)
-			return
 		}
-		// Try once more, because the transaction may have become complete before the request was in the queue.
-		n.txnShard(req).Do(req, func(resp txn.Response, err error) {
-			if (err != nil || !isConcurrent(resp)) && cancel() {
-				reply(resp, err)
-			}
-		})
 	})
 }
 
