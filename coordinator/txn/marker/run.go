@@ -21,7 +21,24 @@ type cachedRoute struct {
 
 // node is a broker that got markers.
 type node struct {
-	busy bool // a request is in flight
+	busy bool        // a request is in flight
+	next chan *batch // has room for one batch, and is empty unless the node is busy
+}
+
+// newNode starts the goroutine that writes a broker's batches. A new one for each batch would have to grow its stack again.
+func (s *Sender) newNode() *node {
+	n := &node{next: make(chan *batch, 1)}
+	s.done.Go(func() {
+		for {
+			select {
+			case b := <-n.next:
+				s.write(b)
+			case <-s.ctx.Done():
+				return
+			}
+		}
+	})
+	return n
 }
 
 // run does the work of the Sender until the Sender is closed.
@@ -179,7 +196,7 @@ func (s *Sender) dispatch(now time.Time) {
 			}
 			n := s.nodes[leader]
 			if n == nil {
-				n = &node{}
+				n = s.newNode()
 				s.nodes[leader] = n
 			}
 			if n.busy {
@@ -196,8 +213,25 @@ func (s *Sender) dispatch(now time.Time) {
 	}
 	for leader, b := range batches {
 		s.nodes[leader].busy = true
-		s.done.Go(func() { s.write(b) })
+		s.nodes[leader].next <- b
 	}
+}
+
+// awaitsBusyBrokers reports whether a job has pending markers, and all of them are for brokers with a request in flight. Their
+// responses wake run, which visits all jobs each time. REQUIRES mu.
+func (s *Sender) awaitsBusyBrokers(j *job) (awaits bool) {
+	for i := range j.targets {
+		p := &j.targets[i]
+		if p.state == sent {
+			continue
+		}
+		leader, known := s.leader(p, j.began)
+		if n := s.nodes[leader]; !known || n == nil || !n.busy {
+			return false
+		}
+		awaits = true
+	}
+	return awaits
 }
 
 // mustWait reports whether a marker would commit offsets at the broker before the transaction's records. If kcoord were

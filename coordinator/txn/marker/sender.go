@@ -147,9 +147,10 @@ func (s *Sender) Send(e txn.SendMarkers) {
 	j := s.newJob(e)
 	s.jobs[e.TransactionalID] = j
 	groups, others := j.takeGroups(s.o.Groups)
+	mustWake := others && !s.awaitsBusyBrokers(j)
 	s.mu.Unlock()
 	s.writeGroups(j, groups)
-	if others {
+	if mustWake {
 		wait.Signal(s.wake)
 	}
 }
