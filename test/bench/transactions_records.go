@@ -25,6 +25,10 @@ type txnClients struct {
 	producers map[rig.TransactionVersion][]*txnProducer
 }
 
+func (c txnClients) all() []*txnProducer {
+	return slices.Concat(c.producers[rig.V1], c.producers[rig.V2])
+}
+
 // transactions compares Kafka alone with a gateway in front of another Kafka. The gateway's CPU time includes its broker's.
 //
 // A producer begins its next transaction at once, usually before the markers of the previous one are written. kcoord holds
@@ -52,7 +56,7 @@ func (b *bench) transactions() {
 		b.compareOneProducer(results, servers, clients, version)
 	}
 	for i, c := range clients {
-		b.checkServer(servers[i], b.verifyRecords(servers[i].broker, c.topic, slices.Concat(c.producers[rig.V1], c.producers[rig.V2])))
+		b.checkServer(servers[i], b.verifyRecords(servers[i].broker, c.topic, c.all()))
 	}
 	results.print(b.out)
 }
@@ -86,6 +90,7 @@ func (b *bench) newTxnClients(s *server) txnClients {
 
 // warmUpTxnBroker uses both versions at once, so that neither makes the JVM discard the other's compiled code.
 func (b *bench) warmUpTxnBroker(s *server, c txnClients) {
+	b.checkServer(s, each(c.all(), (*txnProducer).commit)) // no measured transaction is a producer's first
 	broker := kafkaServer(s.broker)
 	broker.name = "The broker of " + s.name
 	half := *b
@@ -94,22 +99,38 @@ func (b *bench) warmUpTxnBroker(s *server, c txnClients) {
 	half.warmUp(broker, commitsOf(mixed), load{name: "Transactions", warmup: b.warmup, awaitsCompilers: true})
 }
 
+// compareProducers repeats its rounds while the JIT compilers of either broker work during them.
 func (b *bench) compareProducers(results *table, servers []*server, clients []txnClients, version rig.TransactionVersion) {
+	for attempt := 1; ; attempt++ {
+		rounds := comparisonOf(servers)
+		compiling := b.takeProducerRounds(rounds, servers, clients, version)
+		if compiling < warmShare || attempt == maxAttempts {
+			results.addAll(rounds)
+			return
+		}
+		b.t.Logf("a broker's compilers took %.1f %% of the CPU time for transaction version %d, so these rounds count as warm-up", compiling, version)
+	}
+}
+
+// takeProducerRounds returns the highest share of a server's JIT compilers, in percent.
+func (b *bench) takeProducerRounds(results *table, servers []*server, clients []txnClients, version rig.TransactionVersion) (compiling float64) {
 	name := fmt.Sprintf("Transaction version %d, %d producers", version, txnProducers)
 	var operations [][]operation
 	var retries, compilers []func() float64
 	for i, c := range clients {
 		operations = append(operations, commitsOf(c.producers[version]))
-		b.takeTurn(servers[i], operations[i]) // some of these producers have not written yet
 		retries = append(retries, retriesOf(c.producers[version]))
 		compilers = append(compilers, b.compilersShare(servers[i]))
 	}
 	// Two kcoords share their broker, so its time between the turns belongs to neither.
 	b.takeRounds(results, servers, operations, load{name: name, countsBackground: b.against == ""})
 	for i := range servers {
+		share := compilers[i]()
+		compiling = max(compiling, share)
 		results.add(name+", retries of the client", i, retries[i]())
-		results.add(name+", JIT compilers (% of CPU)", i, compilers[i]())
+		results.add(name+", JIT compilers (% of CPU)", i, share)
 	}
+	return compiling
 }
 
 // compareOneProducer retries without a backoff, which would be longer than a whole transaction.
