@@ -75,9 +75,21 @@ func (c *conn) Sender() *group.Sender {
 		}
 	}
 	if c.sender == nil || c.sender.ClientID != c.clientID || c.sender.Principal != c.principal {
-		c.sender = group.NewSender(history.Actor{Principal: c.principal, ClientID: c.clientID, Host: c.host}, c.number)
+		number := c.number
+		if c.hasFetched {
+			number |= history.HasFetched
+		}
+		c.sender = group.NewSender(history.Actor{Principal: c.principal, ClientID: c.clientID, Host: c.host}, number)
 	}
 	return c.sender
+}
+
+// NoteFetch implements call.Client.
+func (c *conn) NoteFetch() {
+	if !c.hasFetched && c.sender != nil {
+		c.sender = group.NewSender(c.sender.Actor, c.number|history.HasFetched)
+	}
+	c.hasFetched = true
 }
 
 // Number implements call.Client.

@@ -65,6 +65,7 @@ type conn struct {
 	rights      access.Cache        // used by the reader
 	principal   string              // empty until an audit line or the history needs it; used by the reader
 	sender      *group.Sender       // nil until Sender is called; used by the reader
+	hasFetched  bool                // see NoteFetch; used by the reader
 	nodeKey     nodekey.Fingerprint // empty unless another kcoord has opened the connection; used by the reader
 	saslErr     error               // ends the connection after the response that reports it; used by the reader
 

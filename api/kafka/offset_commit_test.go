@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/history"
 )
 
 // showCommit returns a response on one line.
@@ -84,6 +85,29 @@ func TestCommitByVersion(t *testing.T) {
 		got = do[*kmsg.OffsetCommitResponse](c, v, commitOf(topicOf("t", id, 0), topicOf("t", id, 1)))
 		if want = name + " 0:0; " + name + " 1:0; "; showCommit(got) != want {
 			t.Errorf("v%d: %s, not %s", v, showCommit(got), want)
+		}
+	}
+}
+
+// The history must tell a consumer that has started from one that has reconnected.
+func TestCommitShowsEarlierFetch(t *testing.T) {
+	s := newTestServer(t, replyOK)
+	id := s.topic("t")
+	commit := func(c *client) group.Sender {
+		do[*kmsg.OffsetCommitResponse](c, 8, commitOf(topicOf("t", id, 0)))
+		return *s.coordinator.last().(*group.CommitBy).Sender
+	}
+	for _, commitsFirst := range []bool{true, false} {
+		number := s.srv.accepted.Load() + 1
+		c := s.client()
+		if commitsFirst {
+			if got := commit(c); got != *group.NewSender(got.Actor, number) {
+				t.Errorf("before a fetch: %+v", got)
+			}
+		}
+		do[*kmsg.OffsetFetchResponse](c, 7, &kmsg.OffsetFetchRequest{Group: "g"})
+		if got := commit(c); got != *group.NewSender(got.Actor, number|history.HasFetched) {
+			t.Errorf("after a fetch: %+v", got)
 		}
 	}
 }

@@ -19,7 +19,8 @@ func positionOf(o *state.Offset) history.Position {
 // changesOf returns the partitions whose positions the records change, in order. g is nil if the group has no records yet.
 func changesOf(g *state.Group, recs []state.Record) []history.Change {
 	var all []history.Change
-	for i := range slices.Backward(recs) { // the last record of a partition counts
+	isSorted := true // and each partition comes once
+	for i := range recs {
 		r := &recs[i]
 		if r.Kind != state.KindOffset || r.Txn.Kind == storage.Pending {
 			continue
@@ -34,12 +35,17 @@ func changesOf(g *state.Group, recs []state.Record) []history.Change {
 			}
 		}
 		if all == nil {
-			all = make([]history.Change, 0, i+1)
+			all = make([]history.Change, 0, len(recs)-i)
+		} else if compareChanges(all[len(all)-1], c) >= 0 {
+			isSorted = false
 		}
 		all = append(all, c)
 	}
-	slices.SortStableFunc(all, compareChanges)
-	all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
+	if !isSorted {
+		slices.Reverse(all) // the last record of a partition counts
+		slices.SortStableFunc(all, compareChanges)
+		all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
+	}
 	return slices.DeleteFunc(all, func(c history.Change) bool { return c.Before.IsSame(c.After) })
 }
 

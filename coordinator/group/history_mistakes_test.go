@@ -100,6 +100,12 @@ func TestMistakeCases(t *testing.T) {
 		"member app 100 110 120 10 60 130; wait 1":                                     1,
 		"member app 100 110 120; assign script 110":                                    1,
 		"member app 100 110 120; reset 110; member app 130 140":                        1,
+
+		"member app 100 200 300 restart 0":                         1,
+		"member app 100 200 300 restart; script app 301":           1,
+		"member app 100 200 300 restart 200 400; wait 1":           0,
+		"assign app 100 200 300 restart; script adminclient-1 301": 1,
+		"start 500; member app 100 200 300 restart 5000 5100":      1,
 	} {
 		s := newStory(t.Fatalf, 0)
 		s.ends, s.starts = make([]int64, 1), make([]int64, 1)

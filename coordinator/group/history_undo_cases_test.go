@@ -14,9 +14,12 @@ import (
 //
 //	member CLIENT OFFSET...  a process joins, commits and leaves
 //	assign CLIENT OFFSET...  a process commits without joining
+//	script CLIENT OFFSET...  like assign, but it fetches no offsets first
 //	reset, undo OFFSET       an operator's command
 //	start OFFSET             the log starts here
 //	wait HOURS
+//
+// The words restart (of kcoord) and reconnect may stand among the offsets of a process. A partition with the offset _ is left out.
 func TestUndoCases(t *testing.T) {
 	const exact, lists = false, true
 	for name, c := range map[string]struct {
@@ -42,6 +45,20 @@ func TestUndoCases(t *testing.T) {
 		"only one partition is overtaken":      {"member app 100/100 200/200 300/300 4800/400 4900/500; start 450/0", "300", exact},
 		"a member's burst after the accident":  {"member app 10 20; reset 900; wait 2; member app 910 920 930 5000 5010", "20", exact},
 		"each process commits once":            {"member app 10 20; reset 900; member app 910 920; wait 2" + strings.Repeat("; member app +10 +10; member app +10; wait 1", 6), "20", exact},
+
+		"a jump as the second commit":         {"assign app 100 1900 2000 2100", "100", exact},
+		"the same, far into the log":          {"assign app 900000 905000 905010 905020", "900000", exact},
+		"a jump after a reconnect":            {"assign app 100 200 300 reconnect 1900 2000", "300", exact},
+		"a script with the consumer's id":     {"assign app 100 200 300; script app 1900", "300", exact},
+		"it skips one record":                 {"assign app 280 290 300; script app 301", "300", lists},
+		"it skips a usual step later":         {"assign app 100 200 300; wait 1; script app 400", "300", lists},
+		"it fetches, and skips a usual step":  {"assign app 100 200 300; assign app 400", "300", lists},
+		"a job starts behind deleted records": {"assign app 100 200 300; start 350; assign app 480 580", "300", lists},
+		"a member's jump after a restart":     {"member app 100 200 300 restart 5000 5100", "300", lists},
+		"a jump after two restarts":           {"assign app 100 200 restart 300 400 restart 5000 5100", "400", exact},
+		"a later partition jumps":             {"assign app 100/100 200/200 restart 300/_ 400/5000 500/5100", "300/200", exact},
+		"a slow partition jumps":              {"assign app 90000/10 180000/20 restart 270000/_ 360000/5000 450000/5010", "270000/20", exact},
+		"ordinary work after a restart":       {"assign app 100 200; reset 900; assign app 1000 1100 restart 9000 17000 25000", "200", exact},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t.Fatalf, 0)
@@ -61,6 +78,9 @@ func TestUndoCases(t *testing.T) {
 func (s *story) offsets(word string) map[int32]int64 {
 	offsets := map[int32]int64{}
 	for p, text := range strings.Split(word, "/") {
+		if text == "_" {
+			continue
+		}
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
 			s.fail("%v", err)
@@ -76,16 +96,26 @@ func (s *story) offsets(word string) map[int32]int64 {
 func (s *story) play(words []string) {
 	s.h.Advance(time.Second)
 	switch words[0] {
-	case "member", "assign":
+	case "member", "assign", "script":
 		t := &task{client: words[1], connection: s.connect()}
+		if words[0] != "script" {
+			t.connection |= history.HasFetched
+		}
 		s.tasks = []*task{t}
 		if words[0] == "member" {
 			s.join(t)
 			defer s.leave(t)
 		}
-		for _, offset := range words[2:] {
+		for _, word := range words[2:] {
 			s.h.Advance(time.Second)
-			s.commit(t, s.offsets(offset), false)
+			switch word {
+			case "restart":
+				s.restart()
+			case "reconnect":
+				s.reconnect()
+			default:
+				s.commit(t, s.offsets(word), false)
+			}
 		}
 	case "reset", "undo":
 		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: s.offsets(words[1])[0]}}}

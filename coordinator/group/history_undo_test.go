@@ -47,6 +47,19 @@ func TestUndoListsSubtleAccidents(t *testing.T) {
 	}
 }
 
+// TestAccidentsDirectlyAfterRestart has each accident as the first change that a machine sees.
+func TestAccidentsDirectlyAfterRestart(t *testing.T) {
+	for seed := range slow.Pick[uint64](200, 2000) {
+		s := beginStory(t.Errorf, seed, seed%4 == 0)
+		s.restart()
+		s.haveAccident()
+		s.check()
+		if found := s.mistakes(); !s.isSubtle && s.isProvable() && len(found) != 1 {
+			s.fail("the accident has led to %d mistakes", len(found))
+		}
+	}
+}
+
 // story is the life of the group g, which reads the topic t.
 type story struct {
 	*rand.Rand
@@ -138,7 +151,7 @@ func (s *story) tell(format string, args ...any) {
 	s.told = append(s.told, fmt.Sprintf(format, args...))
 }
 
-// wait lets time pass, in which records arrive. Sometimes kcoord restarts, or evicts the group.
+// wait lets time pass, in which records arrive. Sometimes kcoord restarts, or evicts the group, or the tasks reconnect.
 func (s *story) wait(d time.Duration) {
 	s.h.Advance(d)
 	for p := range s.ends {
@@ -146,20 +159,32 @@ func (s *story) wait(d time.Duration) {
 	}
 	switch e := s.h.Machine.dir.Find("g"); s.IntN(16) {
 	case 0:
-		s.tell("kcoord restarts")
-		s.h.open()
-		for _, t := range s.tasks {
-			if t != nil {
-				t.connection = s.connect()
-			}
-		}
+		s.restart()
 	case 1:
 		if e != nil && e.InMemory && e.idle() {
 			s.tell("kcoord evicts the group")
 			s.h.Machine.Unload("g")
 		}
+	case 2:
+		if s.isSubtle { // these accidents look most like a reconnect
+			s.reconnect()
+		}
 	}
 	s.h.Take()
+}
+
+func (s *story) restart() {
+	s.tell("kcoord restarts")
+	s.h.open()
+	s.reconnect()
+}
+
+func (s *story) reconnect() {
+	for _, t := range s.tasks {
+		if t != nil {
+			t.connection = s.connect()
+		}
+	}
 }
 
 func (s *story) pause() { s.wait(pick(s, s.interval, 3*s.interval, 10*time.Minute, 3*time.Hour)) }
@@ -217,7 +242,7 @@ func (s *story) leave(tasks ...*task) {
 }
 
 func (s *story) commit(t *task, offsets map[int32]int64, inTransaction bool) {
-	s.tell("%s/%d commits %v", t.client, t.connection, offsets)
+	s.tell("%s/%d commits %v", t.client, t.connection&^history.HasFetched, offsets)
 	by, generation := history.Actor{ClientID: t.client, Host: "/app"}, s.generation
 	if t.member == "" {
 		generation = -1
@@ -251,7 +276,7 @@ func (s *story) commit(t *task, offsets map[int32]int64, inTransaction bool) {
 func (s *story) run(rounds int, before ...func(round int)) {
 	s.runs++
 	for i := range s.tasks {
-		s.tasks[i] = &task{connection: s.connect(), client: map[string]string{
+		s.tasks[i] = &task{connection: s.connect() | history.HasFetched, client: map[string]string{
 			"fixed": fmt.Sprint("app-", i), "default": "rdkafka", "fresh": fmt.Sprint("app-", s.runs, "-", i), "admin": "adminclient-1",
 		}[s.naming]}
 	}

@@ -58,20 +58,22 @@ const maxText = 1024
 // AppendEvent appends the stored form of an event. It cuts texts after maxText bytes, and leaves out the metadata of
 // offsets that exceeds maxMetadata.
 func AppendEvent(b []byte, e Event) []byte {
-	b = append(b, eventVersion)
+	const usualHeader, usualChange = 128, 16 // bytes
+	b = append(slices.Grow(b, usualHeader+usualChange*len(e.Changes)), eventVersion)
+	scratch := make([]byte, 0, 512) // on the stack
 	b = appendInt(b, fieldAt, millis(e.At))
 	b = appendInt(b, fieldKind, int64(e.Kind))
 	b = appendActor(b, &e.By)
 	b = appendText(b, fieldDetail, e.Detail)
 	b = appendInt(b, fieldCount, int64(e.Count))
 	if len(e.Changes) > 0 {
-		b = appendBytes(b, fieldChanges, appendChanges(nil, e.Changes))
+		b = appendBytes(b, fieldChanges, appendChanges(scratch, e.Changes))
 	}
 	if e.Rebalance != nil {
 		b = appendBytes(b, fieldRebalance, appendRebalance(nil, e.Rebalance))
 	}
 	if slices.ContainsFunc(e.Changes, func(c Change) bool { return c.Context != Context{} }) {
-		b = appendBytes(b, fieldContexts, appendContexts(nil, e.Changes))
+		b = appendBytes(b, fieldContexts, appendContexts(scratch, e.Changes))
 	}
 	if e.IsCommit {
 		b = appendInt(b, fieldIsCommit, 1)

@@ -46,6 +46,8 @@ type Client interface {
 	Caller() (audit.Caller, error)
 	// Sender returns the client as the history names it. It may wait for the broker.
 	Sender() *group.Sender
+	// NoteFetch tells the history that the client has fetched offsets: see history.HasFetched.
+	NoteFetch()
 	// Number tells the connections of a process apart.
 	Number() uint64
 	GroupClient() group.Client

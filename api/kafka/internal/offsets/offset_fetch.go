@@ -29,6 +29,7 @@ func offsetFetch(c *call.Call, body []byte) error {
 	if err := k.decodeFetch(body); err != nil {
 		return err
 	}
+	k.Conn.NoteFetch()
 	f := &k.fetch
 	if k.Version > 0 {
 		k.passFetch()
