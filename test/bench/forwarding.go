@@ -111,8 +111,10 @@ func (b *bench) recordLoads(kafka *rig.Broker, size string, records int) []load 
 }
 
 // newBatch returns a batch whose records have about 1,000 bytes each.
-func newBatch(count int) []byte {
-	now := time.Now().UnixMilli()
+func newBatch(count int) []byte { return newBatchAt(count, time.Now()) }
+
+func newBatchAt(count int, at time.Time) []byte {
+	now := at.UnixMilli()
 	records := make([]recordbatch.Record, count)
 	for i := range records {
 		records[i] = recordbatch.Record{Offset: int64(i), Timestamp: now, Value: bytes.Repeat([]byte{byte(i)}, 991), Headers: []byte{0}}

@@ -21,30 +21,59 @@ import (
 // scrapedRecords is the number of records in each partition in the mode scrape.
 const scrapedRecords = 500
 
-// scrapes measures /metrics while the number of groups grows. All groups lag in all partitions.
+// scrapes measures /metrics while the number of groups grows. All groups are an hour late in all partitions, which is
+// the most work for kcoord.
 func (b *bench) scrapes() {
-	upstream := b.startUpstream()
 	var servers []*server
-	if b.against != "" {
-		servers = append(servers, kcoordServer("other kcoord", b.startKcoord(upstream, 1, b.against)))
+	start := func(name, executable string) {
+		s := kcoordServer(name, b.startKcoord(b.startUpstream(), 1, executable)) // at a shared broker, it would watch the other's groups
+		b.fillPartitions(s)
+		servers = append(servers, s)
 	}
-	servers = append(servers, kcoordServer("kcoord", b.startKcoord(upstream, 1, "")))
-	b.fillPartitions(servers[0])
+	if b.against != "" {
+		start("other kcoord", b.against)
+	}
+	start("kcoord", "")
 	results := comparisonOf(servers)
 	defer results.print(b.out)
-	for column, s := range servers {
+	var scrapers []*scraper
+	for _, s := range servers {
 		clients := b.newOffsetClients(s, b.connections, 0, b.partitions[0])
-		for _, groups := range b.sizes {
-			clients.grow(groups)
-			b.checkServer(s, clients.forAllGroups((*offsetClient).commitWithLag))
-			b.scrapeUncached(results, column, s, clients)
+		b.scrapeOnce(s, clients) // the first scrape after a start has more work, which the mode capped measures
+		scrapers = append(scrapers, &scraper{server: s, clients: clients})
+	}
+	for _, groups := range b.sizes {
+		for _, s := range scrapers {
+			s.clients.grow(groups)
+			b.checkServer(s.server, s.clients.forAllGroups((*offsetClient).commitWithLag))
+			s.afterReuse(func() { b.awaitAllLag(s.server, s.clients, scraped{}) })
 		}
-		s.kill() // its background work would slow the next server
+		for range b.repeats {
+			for column, s := range scrapers {
+				s.afterReuse(func() { b.measureScrape(results, column, s.server, s.clients) })
+			}
+		}
 	}
 }
 
+// scraper keeps the scrapes of a server so far apart that each starts a computation of the lag.
+type scraper struct {
+	server  *server
+	clients offsetClients
+	next    time.Time
+}
+
+// afterReuse calls a function once kcoord no longer reuses the lag from the previous call.
+func (s *scraper) afterReuse(scrape func()) {
+	const reuseFactor = 9 // kcoord uses a result for this multiple of the time that it took
+	time.Sleep(time.Until(s.next))
+	began := time.Now()
+	scrape()
+	s.next = time.Now().Add(reuseFactor * time.Since(began))
+}
+
 func (b *bench) fillPartitions(s *server) {
-	conn, batch := b.connect(s), newBatch(scrapedRecords)
+	conn, batch := b.connect(s), newBatchAt(scrapedRecords, time.Now().Add(-time.Hour))
 	for partition := range int32(b.partitions[0]) {
 		req := &kmsg.ProduceRequest{
 			Version: 9, Acks: 1, TimeoutMillis: 30_000,
@@ -64,28 +93,20 @@ func (c *offsetClient) commitWithLag(g *group) error {
 	return c.committer.once(c.conn)
 }
 
-// scrapeUncached measures scrapes that each start a computation of the lag. A slow computation outlasts its scrape, which
-// then shows older lag. So the CPU time counts until the server is idle.
-func (b *bench) scrapeUncached(results *table, column int, s *server, clients offsetClients) {
-	const reuseFactor = 9 // kcoord uses a result for this multiple of the time that it took
-	name, began := "Scrape, "+formatCount(clients.size())+" groups", time.Now()
-	b.awaitAllLag(s, clients, b.scrapeOnce(s, clients))
-	for range b.repeats {
-		time.Sleep(reuseFactor * time.Since(began))
-		began = time.Now()
-		cpu := b.cpuTime(s)
-		got := b.scrapeOnce(s, clients)
-		if got.lagAge > got.seconds {
-			b.awaitIdle(s)
-		}
-		if got.withLag != clients.size() {
-			b.t.Fatalf("%s: /metrics has the lag of %d of %d groups", s.name, got.withLag, clients.size())
-		}
-		results.add(name+" (s)", column, got.seconds)
-		results.add(name+", CPU (s)", column, (b.cpuTime(s) - cpu).Seconds())
-		results.add(name+", age of the lag (s)", column, got.lagAge)
-		results.add(name+", uncompressed (MB)", column, float64(got.size)/1e6)
+// measureScrape also counts the CPU time of a computation that outlasts its scrape. Such a scrape shows older lag.
+func (b *bench) measureScrape(results *table, column int, s *server, clients offsetClients) {
+	name, cpu := "Scrape, "+formatCount(clients.size())+" groups", b.cpuTime(s)
+	got := b.scrapeOnce(s, clients)
+	if got.lagAge > got.seconds {
+		b.awaitIdle(s)
 	}
+	if got.withLag != clients.size() {
+		b.t.Fatalf("%s: /metrics has the lag of %d of %d groups", s.name, got.withLag, clients.size())
+	}
+	results.add(name+" (s)", column, got.seconds)
+	results.add(name+", CPU (s)", column, (b.cpuTime(s) - cpu).Seconds())
+	results.add(name+", age of the lag (s)", column, got.lagAge)
+	results.add(name+", uncompressed (MB)", column, float64(got.size)/1e6)
 }
 
 // scrape measures /metrics, beginning with the first request for the lag.
