@@ -277,19 +277,25 @@ func (q *queue) status(group string) Status {
 	return s
 }
 
+// stats releases the lock now and then, because the commits of all shards need it. It may miss groups that come or go meanwhile.
 func (q *queue) stats() (s Stats) {
-	now := time.Now()
+	const entriesPerLock = 1000
+	now, seen := time.Now(), 0
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, e := range q.entries {
 		if errors.Is(e.err, ErrBypassed) {
 			s.Bypassed++
-			continue
+		} else {
+			s.Age = max(s.Age, now.Sub(e.since))
+			s.Stalled = max(s.Stalled, e.failingFor(now))
 		}
-		s.Backlog++
-		s.Age = max(s.Age, now.Sub(e.since))
-		s.Stalled = max(s.Stalled, e.failingFor(now))
+		if seen++; seen%entriesPerLock == 0 {
+			q.mu.Unlock()
+			q.mu.Lock() // a commit that has waited for a millisecond gets the lock first
+		}
 	}
+	s.Backlog = max(len(q.entries)-s.Bypassed, 0)
 	for _, l := range q.lists() {
 		s.Stalled = max(s.Stalled, now.Sub(l.onTime))
 	}
