@@ -51,7 +51,7 @@ func (a *activity) IsShare() bool { return a.isShare }
 // RetainedSince returns Scanned.RetainedSince.
 func (a *activity) RetainedSince() time.Time { return timeOf(a.retainedSince) }
 
-// appendTo appends the numbers that readActivity reads. The commit time is relative to base, so that a recent one is short.
+// appendTo appends the numbers that activity.read reads. The commit time is relative to base, so that a recent one is short.
 func (a *activity) appendTo(v *varints, base int64) {
 	members := int64(a.Members) << 3
 	if a.IsAtBroker {
@@ -63,14 +63,14 @@ func (a *activity) appendTo(v *varints, base int64) {
 	if a.Rule.IsIgnored {
 		members |= 4
 	}
-	v.add(members, a.Rule.LateAfter.Milliseconds(), a.state, base-a.committed, a.rebalanced, a.rebalancingSince, a.retainedSince)
+	v.add(members, a.Rule.LateAfter.Milliseconds(), a.state, base-a.committed, a.rebalanced, a.rebalancingSince, a.committed-a.retainedSince)
 }
 
-func readActivity(v *varints, base int64) activity {
-	members := v.next()
-	return activity{
-		IsAtBroker: members&1 != 0, isShare: members&2 != 0, Members: int(members >> 3),
-		Rule: Rule{IsIgnored: members&4 != 0, LateAfter: duration(v.next())}, state: v.next(),
-		committed: base - v.next(), rebalanced: v.next(), rebalancingSince: v.next(), retainedSince: v.next(),
-	}
+func (a *activity) read(v *varints, base int64) {
+	var members, lateAfter int64
+	v.read(&members, &lateAfter, &a.state, &a.committed, &a.rebalanced, &a.rebalancingSince, &a.retainedSince)
+	a.IsAtBroker, a.isShare, a.Members = members&1 != 0, members&2 != 0, int(members>>3)
+	a.Rule = Rule{IsIgnored: members&4 != 0, LateAfter: duration(lateAfter)}
+	a.committed = base - a.committed
+	a.retainedSince = a.committed - a.retainedSince
 }

@@ -104,17 +104,13 @@ type wait struct {
 	isBounded bool  // it has arrived since the first look
 }
 
-// waitAt accepts unknownAge. The offset is below the end.
-func (l *log) waitAt(offset, age, now int64) wait {
-	first, isRecord := max(offset, l.Start), false
-	if l.line != nil {
-		first, isRecord = l.line.FirstWaiting(offset)
+// waitOf accepts unknownAge. Some record must wait.
+func (l *log) waitOf(records timeline.Waiting, age, now int64) wait {
+	span := l.arrivals.of(records.First)
+	if !records.IsRecord { // it may be a marker, and much older than the record after it
+		span.by = l.arrivals.of(records.First + 1).by
 	}
-	span := l.arrivals.of(first)
-	if !isRecord { // it may be a marker, and much older than the record after it
-		span.by = l.arrivals.of(first + 1).by
-	}
-	w := wait{record: first, seen: now - span.by, likely: age, isBounded: span.after > 0}
+	w := wait{record: records.First, seen: now - span.by, likely: age, isBounded: span.after > 0}
 	if age < w.seen || age > now-span.after {
 		w.likely = w.seen
 	}

@@ -37,12 +37,15 @@ type Cache struct {
 type run struct {
 	number int
 	source Source
+	began  time.Time
 	done   chan struct{}
 
 	// These fields are valid when done is closed.
 	result     *Snapshot
 	took       time.Duration
 	reuseUntil time.Time
+	// forecast is the shorter time of this run and the previous one. It is 0 if this one was small or had failures.
+	forecast time.Duration
 }
 
 // SetRules sets the rules of later computations.
@@ -88,12 +91,16 @@ func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 	return s
 }
 
-// Quick is like Recent, but does not wait long if the latest result was not cheap.
+// Quick is like Recent, but does not wait long if the latest result was not cheap. It does not wait at all for a
+// computation that will be too late anyway.
 func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
 	if old := c.latestOf(source); old != nil && !old.result.isCheap() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
+		if old.forecast-c.runningFor() > patience {
+			cancel()
+		}
 	}
 	return c.Recent(ctx, source)
 }
@@ -126,6 +133,16 @@ func (c *Cache) next() int {
 	return c.started + 1
 }
 
+// runningFor returns the age of the running computation, or 0.
+func (c *Cache) runningFor() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running == nil {
+		return 0
+	}
+	return time.Since(c.running.began)
+}
+
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
 // isCheap reports whether the result is small and has no failures. If the next computation is slow nevertheless, many groups have
@@ -151,7 +168,7 @@ func (c *Cache) await(ctx context.Context, source Source, number int) *Snapshot 
 		}
 		if c.running == nil {
 			c.started++
-			c.running = &run{number: c.started, source: source, done: make(chan struct{})}
+			c.running = &run{number: c.started, source: source, began: time.Now(), done: make(chan struct{})}
 			go c.finish(c.running)
 		}
 		done := c.running.done
@@ -169,7 +186,8 @@ func (c *Cache) finish(r *run) {
 	defer close(r.done)
 	workers := 1 // leaves the other cores to requests
 	var previous *Snapshot
-	if old := c.latestOf(r.source); old != nil {
+	old := c.latestOf(r.source)
+	if old != nil {
 		previous = old.result
 	}
 	if previous == nil || previous.isSmall() {
@@ -177,6 +195,9 @@ func (c *Cache) finish(r *run) {
 	}
 	r.result = compute(r.source, previous, c.Rules(), workers, c.KeepPartitions, !c.SkipAges)
 	r.took = time.Since(r.result.Began)
+	if old != nil && !r.result.isSmall() && !r.result.hasFailures() {
+		r.forecast = min(r.took, old.took)
+	}
 	reuse := reuseFactor * r.took
 	r.reuseUntil = time.Now().Add(reuse)
 

@@ -73,6 +73,38 @@ func TestBestDoesNotWaitInVain(t *testing.T) {
 	})
 }
 
+func TestQuickDoesNotWaitInVain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow, fast = time.Second, 100 * time.Millisecond
+		c, s := &Cache{}, &fakeSource{groups: maxFreshWork / 2}
+		expect := func(run int64, wait time.Duration) {
+			t.Helper()
+			began := time.Now()
+			expectRun(t, c.Quick(t.Context(), s), run)
+			if waited := time.Since(began); waited != wait {
+				t.Errorf("it has waited for %s, not %s", waited, wait)
+			}
+		}
+		next := func(takes time.Duration) {
+			time.Sleep(15 * time.Second)
+			synctest.Wait()
+			s.takes = takes
+		}
+		next(slow)
+		expect(1, slow)
+		next(slow)
+		expect(1, patience) // one slow computation may be an exception
+		next(slow)
+		expect(2, 0)
+		time.Sleep(slow / 2)
+		expect(3, slow/2) // the running one ends in time
+		next(fast)
+		expect(3, 0)
+		next(fast)
+		expect(5, fast)
+	})
+}
+
 func TestSmallResultsAreAlwaysFresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := &Cache{}, &fakeSource{groups: 1, takes: time.Second}

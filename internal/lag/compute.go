@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/lag/timeline"
@@ -122,6 +123,8 @@ type log struct {
 	arrivals arrivals
 	behind   []int64        // the offsets below its end
 	line     *timeline.Line // nil if there are none
+
+	hasLateGroup atomic.Bool // for Snapshot.LateEnds
 }
 
 func (c *computation) log(topic, partition int64) *log {
@@ -178,14 +181,17 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 		return err
 	}
 	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i], previous.topics) })
-	if err != nil || investigator == nil {
+	if err != nil {
 		return err
 	}
-	c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
-	if rereader != nil {
-		c.stalls = c.confirmStalls(rereader, previous.stalls)
+	c.LateEnds = c.lateEnds()
+	if investigator != nil {
+		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
+		if rereader != nil {
+			c.stalls = c.confirmStalls(rereader, previous.stalls)
+		}
 	}
-	return nil
+	return divide(len(c.shards), workers, func(_, i int) { c.diagnose(&c.shards[i]) })
 }
 
 func (c *computation) setLogs(byName Ranges) {
@@ -205,6 +211,18 @@ func (c *computation) setLogs(byName Ranges) {
 		}
 		c.work += len(byName[name])
 	}
+}
+
+func (c *computation) lateEnds() map[timeline.Partition]int64 {
+	ends := map[timeline.Partition]int64{}
+	for topic, logs := range c.logs {
+		for number, l := range logs {
+			if l != nil && l.hasLateGroup.Load() {
+				ends[timeline.Partition{Topic: c.topics[topic], Number: int32(number)}] = l.End
+			}
+		}
+	}
+	return ends
 }
 
 // findRanges asks separately for the topics of each audience, so that their failures do not affect more important groups.

@@ -111,14 +111,16 @@ func (c *computation) appendEntries(v *varints, a activity, entries []entry) {
 }
 
 // readEntries reuses the memory of spare.
-func (c *computation) readEntries(v varints, spare []entry) (activity, []entry) {
-	a, entries := readActivity(&v, millis(c.Began)), spare[:0]
-	for range v.next() {
-		e := entry{topic: v.next(), partition: v.next(), offset: v.next(), committed: a.committed - v.next(), role: role(v.next())}
+func (c *computation) readEntries(v varints, spare []entry) (a activity, entries []entry) {
+	a.read(&v, millis(c.Began))
+	entries = append(spare[:0], make([]entry, v.next())...)
+	for i := range entries {
+		e := &entries[i]
+		v.read(&e.topic, &e.partition, &e.offset, &e.committed, (*int64)(&e.role))
+		e.committed = a.committed - e.committed
 		if a.isShare {
 			e.shareLag = v.next()
 		}
-		entries = append(entries, e)
 	}
 	return a, entries
 }

@@ -49,7 +49,7 @@ type Group struct {
 
 	// late has a value of type slowest for each late partition, if the group may have consumers.
 	late varints
-	// topics has a value of type Topic for each topic, and then the value end.
+	// topics has a value of type Topic for each topic.
 	topics varints
 	names  []string
 }
@@ -63,17 +63,16 @@ type slowest struct {
 	pace                                                      pace
 }
 
-// appendTo appends the numbers that readSlowest reads. The commit time is relative to base.
+// appendTo appends the numbers that slowest.read reads. The commit time is relative to base.
 func (p *slowest) appendTo(v *varints, base int64) {
 	v.add(p.topic, p.partition, p.offset, p.record-p.offset, p.records, p.age, base-p.committed, int64(p.role))
 	p.pace.appendTo(v, base, p.records)
 }
 
-func readSlowest(v *varints, base int64) slowest {
-	p := slowest{v.next(), v.next(), v.next(), v.next(), v.next(), v.next(), base - v.next(), role(v.next()), pace{}}
-	p.record += p.offset
-	p.pace = readPace(v, base, p.records)
-	return p
+func (p *slowest) read(v *varints, base int64) {
+	v.read(&p.topic, &p.partition, &p.offset, &p.record, &p.records, &p.age, &p.committed, (*int64)(&p.role))
+	p.record, p.committed = p.offset+p.record, base-p.committed
+	p.pace.read(v, base, p.records)
 }
 
 func (p *slowest) position(names []string) Position {
@@ -109,7 +108,9 @@ func (g *Group) MayHaveConsumers() bool {
 
 func (g *Group) latePartitions(yield func(slowest) bool) {
 	for r := g.late; len(r) > 0; {
-		if !yield(readSlowest(&r, g.committed)) {
+		var p slowest
+		p.read(&r, g.committed)
+		if !yield(p) {
 			return
 		}
 	}
@@ -195,7 +196,9 @@ func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
 func (g *Group) appendTo(v *varints) {
 	g.Total.appendTo(v)
 	g.activity.appendTo(v, g.now)
-	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), g.unreadable, g.now-g.waitingSince, g.lostSince)
+	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), int64(len(g.topics)))
+	*v = append(*v, g.topics...)
+	v.add(g.unreadable, g.now-g.waitingSince, g.lostSince)
 	v.add(g.withoutWait, g.waited, g.arriving, g.unassigned, g.neverAssigned, g.offsets)
 	for _, s := range [...]sample{g.old, g.older} {
 		v.add(g.now-s.at, s.records-g.records, s.pause, g.offsets-s.offsets)
@@ -207,23 +210,32 @@ func (g *Group) appendTo(v *varints) {
 	}
 }
 
-func (s shard) group(p position, names []string) Group {
-	r, g := varints(s.data[p.at:]), Group{ID: p.id, now: s.now, names: names, watchProblem: s.watchProblem}
-	g.Total = readTotal(&r)
-	g.activity = readActivity(&r, s.now)
-	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(r.next()), int(r.next()), int(r.next()), int(r.next())
-	g.unreadable, g.waitingSince, g.lostSince = r.next(), s.now-r.next(), r.next()
-	g.withoutWait, g.waited, g.arriving = r.next(), r.next(), r.next()
-	g.unassigned, g.neverAssigned, g.offsets = r.next(), r.next(), r.next()
-	g.old = sample{s.now - r.next(), g.records + r.next(), r.next(), g.offsets - r.next()}
-	g.older = sample{s.now - r.next(), g.records + r.next(), r.next(), g.offsets - r.next()}
-	if g.recordAge > 0 {
-		g.slowest = readSlowest(&r, g.committed)
-		g.quiet, g.stillSince, g.triedSince = r.next(), s.now-r.next(), r.next()
-		size := r.next()
-		g.late, r = r[:size], r[size:]
+// readOutline sets the fields that Snapshot.Outlines promises, and returns the numbers of the other fields.
+func (s *shard) readOutline(g *Group, p position, names []string) varints {
+	r := varints(s.data[p.at:])
+	g.ID, g.now, g.names, g.watchProblem = p.id, s.now, names, s.watchProblem
+	g.Total.read(&r)
+	g.activity.read(&r, s.now)
+	var uncommitted, beyondEnd, withoutEnd, withoutAge, size int64
+	r.read(&uncommitted, &beyondEnd, &withoutEnd, &withoutAge, &size)
+	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(uncommitted), int(beyondEnd), int(withoutEnd), int(withoutAge)
+	g.topics = r.take(size)
+	return r
+}
+
+func (s *shard) group(p position, names []string) (g Group) {
+	r := s.readOutline(&g, p, names)
+	r.read(&g.unreadable, &g.waitingSince, &g.lostSince, &g.withoutWait, &g.waited, &g.arriving, &g.unassigned, &g.neverAssigned, &g.offsets)
+	g.waitingSince = s.now - g.waitingSince
+	for _, old := range [...]*sample{&g.old, &g.older} {
+		r.read(&old.at, &old.records, &old.pause, &old.offsets)
+		old.at, old.records, old.offsets = s.now-old.at, g.records+old.records, g.offsets-old.offsets
 	}
-	g.topics = r
+	if g.recordAge > 0 {
+		g.slowest.read(&r, g.committed)
+		g.quiet, g.stillSince, g.triedSince = r.next(), s.now-r.next(), r.next()
+		g.late = r.take(r.next())
+	}
 	return g
 }
 

@@ -19,15 +19,15 @@ func (p pace) follow(now, records int64) pace {
 	return p
 }
 
-// appendTo appends the numbers that readPace reads. They are relative to a time and a lag.
+// appendTo appends the numbers that pace.read reads. They are relative to a time and a lag.
 func (p pace) appendTo(v *varints, base, records int64) {
 	v.add(base-p.old.at, p.old.records-records, p.old.at-p.older.at, p.older.records-records)
 }
 
-func readPace(v *varints, base, records int64) (p pace) {
-	p.old = earlierLag{base - v.next(), records + v.next()}
-	p.older = earlierLag{p.old.at - v.next(), records + v.next()}
-	return p
+func (p *pace) read(v *varints, base, records int64) {
+	v.read(&p.old.at, &p.old.records, &p.older.at, &p.older.records)
+	p.old = earlierLag{base - p.old.at, records + p.old.records}
+	p.older = earlierLag{p.old.at - p.older.at, records + p.older.records}
 }
 
 // minutesOfSlowestPartition is described in diagnosis.Facts.

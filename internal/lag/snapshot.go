@@ -22,12 +22,15 @@ type Snapshot struct {
 	HasLost       bool      // some group has lost records, or may have
 	HasUnassigned bool      // some group has unread records in a partition that none of its members has
 	HasUnknown    bool      // the lag of some partition is not fully known
+	HasRules      bool      // some group is ignored, or has its own time
 	Denied        int       // the number of partitions with lag that the account may not read
 
 	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
 	BrokerEndsUnknown error
 	// Ranges has the known partitions of the groups' topics. It is nil without HasPartitions.
 	Ranges Ranges
+	// LateEnds has the end of each partition that Group.Late returns for a group that is not ignored.
+	LateEnds map[timeline.Partition]int64
 
 	rules    Rules
 	outage   outage
@@ -47,6 +50,7 @@ type shard struct {
 	data   []byte
 	now    int64 // the times in data are relative to this one
 
+	findings     []finding
 	watchProblem error // a BrokerError, or nil
 }
 
@@ -85,6 +89,22 @@ func (s *Snapshot) Groups() iter.Seq[Group] {
 	}
 }
 
+// Outlines is like Groups, but several times faster. An outline has only a group's exported fields, its state and its topics,
+// so it is no argument for Facts. It is valid until the next one.
+func (s *Snapshot) Outlines() iter.Seq[*Group] {
+	return func(yield func(*Group) bool) {
+		var g Group
+		for i := range s.shards {
+			for _, p := range s.shards[i].groups {
+				s.shards[i].readOutline(&g, p, s.topics)
+				if !yield(&g) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // Find returns a group of a shard. The result is false if the group is unreadable, or newer than the snapshot.
 func (s *Snapshot) Find(shard int, id string) (Group, bool) {
 	in := &s.shards[shard]
@@ -102,21 +122,36 @@ func (s *shard) search(id string) (int, bool) {
 // varints is a sequence of numbers.
 type varints []byte
 
-// end terminates a list of topics or partitions.
-const end = -1
-
 func (v *varints) add(numbers ...int64) {
+	b := *v
 	for _, n := range numbers {
-		*v = binary.AppendVarint(*v, n)
+		b = binary.AppendVarint(b, n)
 	}
+	*v = b
 }
 
-func (v *varints) next() int64 {
-	if b := *v; len(b) > 0 && b[0] < 0x80 { // most numbers have one byte
-		*v = b[1:]
-		return int64(b[0]>>1) ^ -int64(b[0]&1)
+// read is the reverse of add. A scrape reads hundreds of numbers for each group, so it avoids a call of binary.Varint for each.
+func (v *varints) read(numbers ...*int64) {
+	b, at := *v, 0
+	for _, n := range numbers {
+		zigzag := uint64(b[at] & 0x7f)
+		for shift := 7; b[at] >= 0x80; shift += 7 {
+			at++
+			zigzag |= uint64(b[at]&0x7f) << (shift & 63)
+		}
+		at++
+		*n = int64(zigzag>>1) ^ -int64(zigzag&1)
 	}
-	n, size := binary.Varint(*v)
-	*v = (*v)[size:]
+	*v = (*v)[at:]
+}
+
+func (v *varints) next() (n int64) {
+	v.read(&n)
 	return n
+}
+
+// take returns the next bytes.
+func (v *varints) take(size int64) (first varints) {
+	first, *v = (*v)[:size], (*v)[size:]
+	return first
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/lag/timeline"
 )
 
 // subtraction turns the entries of one group after the other into lags.
@@ -12,6 +13,7 @@ type subtraction struct {
 	*computation
 	group        Group
 	wasLate      []lateOffset // the late partitions in the previous computation, sorted
+	foundLate    int          // findLate has returned the items of wasLate before this index
 	isLossUnsure bool         // the group's offsets could not be read again
 	hasLeftLoss  bool         // the group has lost records in a topic that it has left
 	partitions   varints      // of the current topic
@@ -27,6 +29,7 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 		data                = make(varints, 0, len(old.data)+len(old.data)/16)
 		entries             []entry
 		hasUnknown, hasLost bool
+		hasRules            bool
 	)
 	for i, p := range s.groups {
 		*g = Group{now: c.now, names: c.topics, late: g.late[:0], topics: g.topics[:0]}
@@ -51,19 +54,18 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 			hasUnknown = hasUnknown || g.unknown() > 0 || work.isLossUnsure
 		}
 		hasLost = hasLost || g.lost+g.maybeLost > 0
+		hasRules = hasRules || g.Rule != Rule{}
 		g.followLoss(&previous, work.isLossUnsure || work.hasLeftLoss)
 		g.follow(&previous)
 		s.groups[i].at = len(data)
 		g.appendTo(&data)
-		data = append(data, g.topics...)
-		data.add(end)
 	}
 	s.data, s.now = bytes.Clone(data), c.now
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
-	c.HasUnassigned = c.HasUnassigned || work.hasUnassigned
+	c.HasUnassigned, c.HasRules = c.HasUnassigned || work.hasUnassigned, c.HasRules || hasRules
 }
 
 // lateOffset is a late partition of the previous computation.
@@ -76,11 +78,27 @@ func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset
 
 // recall notes the earliest known commit of each late offset. A consumer may commit the same offset again and again.
 func (s *subtraction) recall(previous *Group) {
-	s.wasLate = s.wasLate[:0]
+	s.wasLate, s.foundLate = s.wasLate[:0], 0
 	for p := range previous.latePartitions {
 		s.wasLate = append(s.wasLate, lateOffset{Offset{previous.names[p.topic], int32(p.partition), p.offset, p.committed}, p.pace})
 	}
 	slices.SortFunc(s.wasLate, compareLate)
+}
+
+// findLate returns nil if a partition was not late. It must be called only once for each partition.
+func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
+	rest := s.wasLate[s.foundLate:]
+	if len(rest) == 0 {
+		return nil
+	}
+	if rest[0].Partition == partition && rest[0].Topic == topic { // the partitions usually come in this order
+		s.foundLate++
+		return &rest[0]
+	}
+	if i, isFound := slices.BinarySearchFunc(rest, lateOffset{Offset: Offset{Topic: topic, Partition: partition}}, compareLate); isFound {
+		return &rest[i]
+	}
+	return nil
 }
 
 // addTopic adds the entries of one topic to the group.
@@ -89,7 +107,8 @@ func (s *subtraction) addTopic(entries []entry) {
 	unknownBefore := g.unknown()
 	t := Topic{uncommitted: int64(s.filled[topic])} // also those without a member, because a stuck consumer may have left
 	s.partitions = s.partitions[:0]
-	for _, e := range entries {
+	for i := range entries {
+		e := &entries[i]
 		if e.role == roleRest {
 			t.unassigned += s.restOf(entries)
 			continue
@@ -106,7 +125,7 @@ func (s *subtraction) addTopic(entries []entry) {
 		}
 		switch e.role {
 		case roleLeft:
-			unread := s.after(e, l)
+			unread := s.after(e, l, waitingAt(e.offset, &l.Range, l.line, s.now))
 			t.unassigned += unread.records
 			t.unassignedLost += unread.lost
 		case roleUnassigned:
@@ -148,7 +167,7 @@ func (s *subtraction) restOf(entries []entry) int64 {
 
 // lagOf returns the lag of an entry, and counts it in the group if its end or age is unknown. The result has no
 // partitions if the number of records is unknown. The log is nil if the partition has no range.
-func (s *subtraction) lagOf(e entry, l *log) (one Total) {
+func (s *subtraction) lagOf(e *entry, l *log) (one Total) {
 	switch {
 	case e.role == roleFailed:
 		s.group.WithoutEnd++
@@ -159,25 +178,26 @@ func (s *subtraction) lagOf(e entry, l *log) (one Total) {
 	case e.role == roleLeft:
 		one.partitions = 1
 	case e.offset >= 0:
-		one = s.after(e, l)
+		waiting := waitingAt(e.offset, &l.Range, l.line, s.now)
+		one = s.after(e, l, waiting)
 		if e.offset > l.End {
 			s.group.BeyondEnd++
 		} else if one.age == unknownAge && s.HasAges {
 			s.group.WithoutAge++
 		}
 		if one.records > 0 {
-			one.recordAge = s.noteWait(e, l, one)
+			one.recordAge = s.noteWait(e, l, &one, l.waitOf(waiting, one.age, s.now))
 		}
 	}
 	return one
 }
 
 // after returns the records after the offset of an entry.
-func (s *subtraction) after(e entry, l *log) Total {
+func (s *subtraction) after(e *entry, l *log, w timeline.Waiting) Total {
 	if s.group.isShare {
 		return OfShare(e.offset, e.shareLag, l.Range, l.line, s.now)
 	}
-	t := Of(e.offset, l.Range, l.line, s.now)
+	t := totalOf(e.offset, &l.Range, l.line, w)
 	if s.isLossUnsure {
 		t.lost, t.maybeLost = 0, 0
 	}
@@ -185,8 +205,8 @@ func (s *subtraction) after(e entry, l *log) Total {
 }
 
 // noteWait counts a partition with lag in the group, and returns its value for Total.recordAge.
-func (s *subtraction) noteWait(e entry, l *log, one Total) (recordAge int64) {
-	g, w := &s.group, l.waitAt(e.offset, one.age, s.now)
+func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge int64) {
+	g := &s.group
 	isLate := w.likely >= diagnosis.Late.Milliseconds()
 	mayBeMarker := one.records == 1 && one.recordAge == 0
 	switch {
@@ -206,10 +226,14 @@ func (s *subtraction) noteWait(e entry, l *log, one Total) (recordAge int64) {
 	if !s.HasAges { // without reads, aborted records would make the group look stuck
 		return 0
 	}
+	if !isLate && w.likely < g.slowest.age { // the group keeps only its late partitions and the slowest one
+		return max(w.likely, 1)
+	}
+	if isLate && !l.hasLateGroup.Load() && g.MayHaveConsumers() && !g.Rule.IsIgnored {
+		l.hasLateGroup.Store(true)
+	}
 	waiting := slowest{e.topic, e.partition, e.offset, w.record, one.records, max(w.likely, 1), e.committed, e.role, pace{}}
-	wanted := lateOffset{Offset: Offset{Topic: s.topics[e.topic], Partition: int32(e.partition)}}
-	if i, wasLate := slices.BinarySearchFunc(s.wasLate, wanted, compareLate); wasLate {
-		was := s.wasLate[i]
+	if was := s.findLate(s.topics[e.topic], int32(e.partition)); was != nil {
 		waiting.pace = was.pace
 		if was.Offset.Offset == e.offset {
 			waiting.committed = min(e.committed, was.Committed)

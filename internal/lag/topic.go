@@ -28,15 +28,11 @@ func (g *Group) Unread() iter.Seq[string] {
 func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
 
 func (g *Group) allTopics(yield func(Topic) bool) {
-	r := g.topics
-	if len(r) == 0 { // the zero Group
-		return
-	}
-	for i := r.next(); i != end; i = r.next() {
-		t := Topic{Name: g.names[i], Total: readTotal(&r), uncommitted: r.next(), unknown: r.next(), unassigned: r.next(), unassignedLost: r.next()}
-		t.offsets = r.next()
-		size := r.next()
-		t.data, r = r[:size], r[size:]
+	for r := g.topics; len(r) > 0; {
+		t, size := Topic{Name: g.names[r.next()]}, int64(0)
+		t.read(&r)
+		r.read(&t.uncommitted, &t.unknown, &t.unassigned, &t.unassignedLost, &t.offsets, &size)
+		t.data = r.take(size)
 		if !yield(t) {
 			return
 		}

@@ -22,6 +22,17 @@ const unknownAge = -1
 // Of returns the lag of an offset at a time. The line may be nil. An offset beyond the end has an unknown age, because
 // it is no position in this log: its consumer will skip records or be reset.
 func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
+	return totalOf(offset, &log, line, waitingAt(offset, &log, line, at))
+}
+
+func waitingAt(offset int64, log *Range, line *timeline.Line, at int64) timeline.Waiting {
+	if first := max(offset, log.Start); line == nil || first >= log.End {
+		return timeline.Waiting{First: first}
+	}
+	return line.Waiting(offset, at)
+}
+
+func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) Total {
 	if offset > log.End {
 		return Total{partitions: 1, age: unknownAge}
 	}
@@ -33,16 +44,14 @@ func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
 	if t.lost == 1 && !hasRecord { // many consumers commit the offset of the marker that follows their last record
 		t.lost, t.maybeLost = 0, 1
 	}
-	if first >= log.End || line != nil && !line.MayWait(offset, log.End) {
+	if w.First >= log.End {
 		return t
 	}
 	t.records, t.age = log.End-first, unknownAge
-	if line != nil {
-		if age, isKnown := line.Age(offset, at); isKnown {
-			t.age = age
-			if t.records > 1 || !line.IsDenied() { // only a read can tell a last record from a marker
-				t.recordAge = age
-			}
+	if w.HasAge {
+		t.age = w.Age
+		if t.records > 1 || !line.IsDenied() { // only a read can tell a last record from a marker
+			t.recordAge = w.Age
 		}
 	}
 	return t
@@ -75,15 +84,14 @@ func (t *Total) Add(other Total) {
 // addUnknown notes a partition with an unknown lag. The age then cannot be 0.
 func (t *Total) addUnknown() { t.Add(Total{age: unknownAge}) }
 
-// appendTo appends the numbers that readTotal reads.
+// appendTo appends the numbers that Total.read reads.
 func (t Total) appendTo(v *varints) {
 	v.add(t.partitions, t.records, t.age, t.lost, t.maybeLost, t.age-t.recordAge)
 }
 
-func readTotal(v *varints) Total {
-	t := Total{partitions: v.next(), records: v.next(), age: v.next(), lost: v.next(), maybeLost: v.next()}
-	t.recordAge = t.age - v.next()
-	return t
+func (t *Total) read(v *varints) {
+	v.read(&t.partitions, &t.records, &t.age, &t.lost, &t.maybeLost, &t.recordAge)
+	t.recordAge = t.age - t.recordAge
 }
 
 // isOlder compares ages. An unknown age is higher than 0, but lower than all others.

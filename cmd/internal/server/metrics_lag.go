@@ -11,7 +11,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/lag"
-	"github.com/kcoord/kcoord/internal/lag/diagnosis"
 )
 
 // lagGauge describes a metric that writeLag writes.
@@ -54,7 +53,9 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot, findTopic func(name string) *ups
 	})
 	writeProblems(w, s)
 	writeFindings(w, s)
-	writeRules(w, s)
+	if s.HasRules {
+		writeRules(w, s)
+	}
 	writeActivity(w, s)
 	writeGroups(w, s, gaugeGroupSeconds, func(lines, prefix []byte, g *lag.Group) []byte {
 		if _, isKnown := g.Age(); !isKnown || !s.HasAges {
@@ -89,21 +90,16 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot, findTopic func(name string) *ups
 // writeFindings writes the findings of all groups, also of those that are gone.
 func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
 	header := gaugeFindings.header()
-	write := func(id string, kind diagnosis.Kind) {
-		if utf8.ValidString(id) {
-			fmt.Fprintf(w, "%s%s{consumergroup=\"%s\",kind=\"%s\"} 1\n", header, gaugeFindings.name, labelEscaper.Replace(id), kind)
+	prefix := gaugeFindings.name + `{consumergroup="`
+	var line []byte
+	for id, kind := range s.Findings() {
+		if label, isValid := labelOf(id); isValid {
+			line = append(append(line[:0], header...), prefix...)
+			line = append(append(line, label...), `",kind="`...)
+			line = appendNumber(append(line, kind...), 1)
+			_, _ = w.Write(line)
 			header = ""
 		}
-	}
-	var g lag.Group
-	for g = range s.Groups() {
-		facts := s.Facts(&g)
-		for _, f := range diagnosis.Diagnose(&facts, g.At()) {
-			write(g.ID, f.Kind)
-		}
-	}
-	for id, kind := range s.Gone() {
-		write(id, kind)
 	}
 }
 
@@ -150,24 +146,32 @@ func writeCounts(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, count func(la
 
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// writeGroups writes the lines of each group. Each line begins with prefix, which ends with the group's id.
+// labelOf escapes the id of a group. The result is false if the id is no UTF-8, because Prometheus would refuse the whole page.
+func labelOf(id string) (_ string, isValid bool) {
+	for _, c := range []byte(id) {
+		if c <= '"' || c == '\\' || c >= utf8.RuneSelf {
+			return labelEscaper.Replace(id), utf8.ValidString(id)
+		}
+	}
+	return id, true
+}
+
+// writeGroups writes the lines of each group's outline. Each line begins with prefix, which ends with the group's id.
 func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines func(lines, prefix []byte, g *lag.Group) []byte) {
 	header, prefix := gauge.header(), []byte(gauge.name+`{consumergroup="`)
 	beforeID := len(prefix)
 	hasThrowaways := slices.Contains([]lagGauge{gaugeLagSum, gaugeLag, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLateAfter}, gauge)
-	var (
-		g     lag.Group
-		lines []byte
-	)
-	for g = range s.Groups() {
-		if g.Rule.IsIgnored && (!hasThrowaways || !s.IsThrowaway(&g)) {
+	var lines []byte
+	for g := range s.Outlines() {
+		if g.Rule.IsIgnored && (!hasThrowaways || !s.IsThrowaway(g)) {
 			continue
 		}
-		if !utf8.ValidString(g.ID) { // Prometheus would refuse the whole page for an invalid id
+		label, isValid := labelOf(g.ID)
+		if !isValid {
 			continue
 		}
-		prefix = append(prefix[:beforeID], labelEscaper.Replace(g.ID)...)
-		lines = appendLines(append(lines[:0], header...), prefix, &g)
+		prefix = append(prefix[:beforeID], label...)
+		lines = appendLines(append(lines[:0], header...), prefix, g)
 		if len(lines) == len(header) { // a metric without series has no header
 			continue
 		}

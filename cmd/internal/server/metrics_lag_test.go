@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
@@ -198,6 +200,47 @@ func TestActivityMetrics(t *testing.T) {
 		got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }, findOrders}, false)
 		if got[tc.series] != tc.want {
 			t.Errorf("%q is %v, not %v", tc.series, got[tc.series], tc.want)
+		}
+	}
+}
+
+// TestSeriesOfOddIDs puts each byte into an id, and compares all series of these groups.
+func TestSeriesOfOddIDs(t *testing.T) {
+	ids := []string{"id\\n", "id\\", `id"} 1`, "idé\u2028🙂", "id" + strings.Repeat(`"`, 32_000)}
+	for c := range 256 {
+		ids = append(ids, "id"+string([]byte{byte(c)})+"x")
+	}
+	groups, want := oddGroups{others: map[string][]lag.Offset{}}, map[string]float64{}
+	for _, id := range ids {
+		groups.others[id] = []lag.Offset{{Topic: "emptied", Offset: 3}}
+		if !utf8.ValidString(id) {
+			continue
+		}
+		want["kafka_consumergroup_lag_sum "+id+" emptied"] = 0
+		want["kafka_consumergroup_current_offset_sum "+id+" emptied"] = 3
+		want["kafka_consumergroup_members "+id] = 0
+		want["kafka_consumergroup_state "+id+" Empty"] = 1
+		want["kcoord_group_lag_seconds "+id] = 0
+		want["kcoord_group_lost_records "+id+" emptied"] = 7
+		want["kcoord_group_findings "+id+" lost-records"] = 1
+	}
+	groups.others["console-consumer-1"] = nil
+	s := groups.compute(t, false)
+	h := metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }, findOrders}
+	for _, format := range []expfmt.FormatType{expfmt.TypeTextPlain, expfmt.TypeOpenMetrics, expfmt.TypeProtoDelim} {
+		got := scrapeGauges(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Set("Accept", string(expfmt.NewFormat(format)))
+			h.ServeHTTP(w, r)
+			if got := w.Header().Get("Content-Type"); got != "text/plain; version=0.0.4; charset=utf-8" {
+				t.Errorf("the page has the type %s", got)
+			}
+		}), true)
+		if !math.IsInf(got["kcoord_group_late_after_seconds console-consumer-1"], 1) {
+			t.Error("the group of a tool can be late")
+		}
+		maps.DeleteFunc(got, func(series string, _ float64) bool { return !strings.Contains(series, " id") })
+		if !maps.Equal(got, want) {
+			t.Errorf("%.60v, not %.60v", got, want)
 		}
 	}
 }

@@ -54,6 +54,9 @@ var kinds = []Kind{
 // Rank is lower for more serious kinds.
 func (k Kind) Rank() int { return slices.Index(kinds, k) }
 
+// KindOfRank is the reverse of Kind.Rank.
+func KindOfRank(rank int) Kind { return kinds[rank] }
+
 // IsSevere reports whether records are lost, or wait for a consumer that does not read them.
 func (k Kind) IsSevere() bool {
 	return k == LostRecords || k == CommitsRefused || k == Stuck || k == NoMembers

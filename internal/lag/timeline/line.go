@@ -34,20 +34,23 @@ type Line struct {
 // knot bounds the time of an offset. Both bounds are inclusive.
 type knot struct{ offset, low, high int64 }
 
-// MayWait reports whether a record may wait from an offset on, and before an end.
-func (l *Line) MayWait(offset, end int64) bool {
-	r := l.reading(offset)
-	return r.next < end || r.untimed > 0
+// Waiting describes the records from an offset on.
+type Waiting struct {
+	First    int64 // the lowest offset at which a record may wait
+	Age      int64 // as Line.Age returns it
+	HasAge   bool
+	IsRecord bool // a read has found a record at First
 }
 
-// FirstWaiting returns the lowest offset at which a record may wait, from an offset on. The result isRecord is set if a read has
-// found one there.
-func (l *Line) FirstWaiting(offset int64) (first int64, isRecord bool) {
+// Waiting needs only one lookup, because it runs for each offset of each group.
+func (l *Line) Waiting(offset, at int64) Waiting {
 	r := l.reading(offset)
+	w := Waiting{First: r.next, IsRecord: r.time != 0}
 	if r.untimed > 0 { // the reads have passed that record
-		return max(offset, l.log.Start), false
+		w = Waiting{First: max(offset, l.log.Start)}
 	}
-	return r.next, r.time != 0
+	w.Age, w.HasAge = l.ageOf(&r, at)
+	return w
 }
 
 // Lost returns the number of deleted offsets from an offset on, without those that a read has found to be markers or
@@ -64,7 +67,12 @@ func (l *Line) IsDenied() bool { return l.deniedAt != 0 }
 // record. The result is false if the age is unknown, or less precise than the Finder demands.
 func (l *Line) Age(offset, at int64) (millis int64, isKnown bool) {
 	r := l.reading(offset)
-	switch offset = max(r.next, l.first); {
+	return l.ageOf(&r, at)
+}
+
+func (l *Line) ageOf(r *reading, at int64) (millis int64, isKnown bool) {
+	offset := max(r.next, l.first)
+	switch {
 	case r.next >= l.log.End && r.untimed == 0:
 		return 0, true
 	case r.time != 0:

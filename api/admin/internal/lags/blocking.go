@@ -96,20 +96,22 @@ func (d *Details) block(p entity.TopicPartition, by Blocking) {
 	d.Blocking = append(d.Blocking, &by)
 }
 
-// blockersAt returns the open transactions at some positions. After an error, some are missing or have no name. The
+// blockersAt returns the open transactions at the positions of late groups. After an error, some are missing or have no name. The
 // commits of a group then show that it is stuck.
-func (f blockerFinder) blockersAt(ctx context.Context, positions map[lag.Position]bool, logs lag.Ranges) map[lag.Position]*diagnosis.Blocker {
-	ends := map[entity.TopicPartition]int64{}
-	for p := range positions {
-		ends[p.Partition] = logs[p.Topic][p.Number].End
+func (f blockerFinder) blockersAt(ctx context.Context, snapshot *lag.Snapshot) map[lag.Position]*diagnosis.Blocker {
+	stable, _ := f.brokers.StableOffsets(ctx, snapshot.LateEnds)
+	if len(stable) == 0 {
+		return nil
 	}
-	stable, _ := f.brokers.StableOffsets(ctx, ends)
 	blockers := map[lag.Position]*diagnosis.Blocker{}
 	var blocked []entity.TopicPartition
-	for p := range positions {
-		if at, isOpen := stable[p.Partition]; isOpen && hasReached(p.Offset, at) {
-			blockers[p] = &diagnosis.Blocker{ProducerID: -1}
-			blocked = append(blocked, p.Partition)
+	for g := range snapshot.Groups() {
+		for late := range g.Late() {
+			p := lag.PositionOf(&late)
+			if at, isOpen := stable[p.Partition]; isOpen && hasReached(p.Offset, at) && !g.Rule.IsIgnored && blockers[p] == nil {
+				blockers[p] = &diagnosis.Blocker{ProducerID: -1}
+				blocked = append(blocked, p.Partition)
+			}
 		}
 	}
 	first, _ := f.firstOpen(ctx, blocked)

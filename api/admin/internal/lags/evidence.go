@@ -20,17 +20,16 @@ import (
 // suspects are the parts of a snapshot that need more facts.
 type suspects struct {
 	lateTopics map[string]bool
-	// late has the late groups whose history matters. positions has the late partitions of those that may have consumers.
-	late      []string
-	positions map[lag.Position]bool
-	silent    []silentGroup
+	// late has the late groups whose history matters.
+	late   []string
+	silent []silentGroup
 
 	hasMembersAtBroker, hasIdleAtBroker bool
 	mirrorProblems                      map[string]string
 }
 
 func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
-	found := &suspects{lateTopics: map[string]bool{}, positions: map[lag.Position]bool{}, mirrorProblems: map[string]string{}}
+	found := &suspects{lateTopics: map[string]bool{}, mirrorProblems: map[string]string{}}
 	retention := s.node.OffsetsRetention()
 	for g := range snapshot.Groups() {
 		if g.Rule.IsIgnored {
@@ -55,9 +54,6 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 		}
 		if g.MayHaveConsumers() {
 			found.late = append(found.late, g.ID)
-			for p := range g.Late() {
-				found.positions[lag.PositionOf(&p)] = true
-			}
 		} else if g.At().Sub(g.Rebalanced()) < diagnosis.Late {
 			found.late = append(found.late, g.ID) // its consumer may crash again and again
 		} else if !g.IsAtBroker && g.Rebalanced().IsZero() && (&diagnosis.Retention{Since: g.RetainedSince(), Time: retention}).EndsSoon(g.At()) {
@@ -92,10 +88,10 @@ func (s nodeSource) Investigate(snapshot *lag.Snapshot, logs lag.Ranges, previou
 		func() { e.Accidents, accidentErr = s.findAccidents(ctx, snapshot, logs) },
 		func() { e.Refusals = s.findRefusals() },
 		func() { e.RecordRetention = s.logs.RecordRetention(ctx, slices.Collect(maps.Keys(found.lateTopics))) },
-		func() { e.Blockers = blockerFinder{inspect.Of(s.node), s.logs}.blockersAt(ctx, found.positions, logs) },
+		func() { e.Blockers = blockerFinder{inspect.Of(s.node), s.logs}.blockersAt(ctx, snapshot) },
 		func() { e.PendingBlockers = s.pendingBlockers(ctx, found.silent) },
 		func() {
-			if len(found.positions) > 0 {
+			if len(snapshot.LateEnds) > 0 {
 				e.Bootstrap = s.logs.Bootstrap(ctx)
 			}
 		},
