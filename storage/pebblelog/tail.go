@@ -16,7 +16,7 @@ type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
 	folded   storage.Offset // the argument of the latest dropFolded
 	entities tailEntities
-	orphans  []tailOrphan // sorted by key
+	orphans  []*tailOrphan // sorted by key; with pointers, an insertion moves less memory
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control  storage.Offset
 	batches  []tailBatch // in log order, including those that are not committed yet
@@ -119,7 +119,7 @@ func (x *tailIndex) sizeBelow(to storage.Offset) (size int64) {
 // dropFolded removes everything below the fold position, which is the end of a batch.
 func (x *tailIndex) dropFolded(folded storage.Offset) {
 	x.entities.dropBelow(folded)
-	x.orphans = slices.DeleteFunc(x.orphans, func(o tailOrphan) bool { return o.lastOffset < folded })
+	x.orphans = slices.DeleteFunc(x.orphans, func(o *tailOrphan) bool { return o.lastOffset < folded })
 	if x.control < folded {
 		x.control = -1
 	}

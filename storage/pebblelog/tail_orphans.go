@@ -19,15 +19,15 @@ type tailOrphan struct {
 }
 
 func (x *tailIndex) searchOrphan(key []byte) (int, bool) {
-	return slices.BinarySearchFunc(x.orphans, key, func(o tailOrphan, key []byte) int { return bytes.Compare(o.key, key) })
+	return slices.BinarySearchFunc(x.orphans, key, func(o *tailOrphan, key []byte) int { return bytes.Compare(o.key, key) })
 }
 
 func (x *tailIndex) addOrphan(r *storage.Record, batch, at storage.Offset) {
 	i, found := x.searchOrphan(r.Key)
 	if !found {
-		x.orphans = slices.Insert(x.orphans, i, tailOrphan{key: bytes.Clone(r.Key)})
+		x.orphans = slices.Insert(x.orphans, i, &tailOrphan{key: bytes.Clone(r.Key)})
 	}
-	o := &x.orphans[i]
+	o := x.orphans[i]
 	o.batch, o.lastOffset, o.size = batch, at, int32(len(r.Value))
 	o.isPlain, o.hasEarlier = r.Txn.Kind == storage.Plain, found
 }
@@ -37,7 +37,7 @@ func (x *tailIndex) orphansIn(keys orphanKeys) iter.Seq[*tailOrphan] {
 	return func(yield func(*tailOrphan) bool) {
 		for _, prefix := range keys.prefixes {
 			for i, _ := x.searchOrphan(keys.first(prefix)); i < len(x.orphans) && bytes.HasPrefix(x.orphans[i].key, prefix); i++ {
-				if !yield(&x.orphans[i]) {
+				if !yield(x.orphans[i]) {
 					return
 				}
 			}
