@@ -99,8 +99,16 @@ func memoryMiB(p process, field string) float64 {
 	return kib / 1024
 }
 
-// startKafka starts brokers with the JVM options and the settings of a production system.
+// startKafka starts brokers that have the topics for commits.
 func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
+	brokers := b.startBrokers(t, count)
+	b.createTopic(brokers[0])
+	b.create(brokers[0], coordinatorTopic("__consumer_offsets", count))
+	return brokers
+}
+
+// startBrokers starts brokers with the JVM options and the settings of a production system.
+func (b *bench) startBrokers(t rig.T, count int) rig.Brokers {
 	brokers := rig.NewBrokers(t, count, rig.Settings{"group.initial.rebalance.delay.ms": "0"})
 	for _, broker := range brokers {
 		broker.JVM = rig.ProductionJVM
@@ -109,8 +117,6 @@ func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
 		maps.Copy(broker.Settings, b.common)
 	}
 	brokers.Start()
-	b.createTopic(brokers[0])
-	b.create(brokers[0], coordinatorTopic("__consumer_offsets", count))
 	return brokers
 }
 
