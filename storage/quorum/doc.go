@@ -13,7 +13,7 @@
 //   - Options.Lead is called only after the term's first entry is applied, so the leader has all acknowledged records.
 //   - The backend of a term is deposed before this node sends any message of a later term. It is never used again.
 //   - A proposal is appended exactly once in its term, or the term ends.
-//   - A leader resigns when it hears no majority.
+//   - A leader resigns when it hears no majority. It waits longer if recent responses were slow.
 //
 // # The lease
 //

@@ -26,8 +26,8 @@ type leadership struct {
 	followers map[uint64]*follower // all other members
 	// leaseUntil is an instant. It is read without r.mu.
 	leaseUntil atomic.Int64
-	// majorityHeardAt is when the leader last heard from a majority.
-	majorityHeardAt instant
+	// majoritySilentAt is when the leader resigns, unless more responses arrive.
+	majoritySilentAt instant
 
 	isYielding    bool // yieldInOrder is running
 	isHandingOver bool
@@ -56,6 +56,7 @@ type follower struct {
 	clockOffset time.Duration
 	hasClock    bool
 	writeTime   time.Duration
+	roundTrip   slowestRoundTrip
 	advantage   advantage
 }
 
@@ -101,7 +102,7 @@ func (r *Replica) trackMembers(l *leadership) {
 	r.countMajority(l)
 }
 
-// countMajority computes the lease, and the time at which a majority has last answered.
+// countMajority computes the lease, and the time at which a majority counts as silent.
 func (r *Replica) countMajority(l *leadership) {
 	of := func(value func(*follower) instant) instant {
 		return r.members.majority(func(id uint64) instant {
@@ -112,13 +113,7 @@ func (r *Replica) countMajority(l *leadership) {
 		})
 	}
 	l.leaseUntil.Store(int64(of(func(f *follower) instant { return f.leaseUntil })))
-	l.majorityHeardAt = of(func(f *follower) instant { return max(f.trackedAt, f.heardAt) })
-}
-
-func (r *Replica) resignWithoutMajority() {
-	if l := r.leading; l != nil && !r.isRecent(l.majorityHeardAt, r.o.FetchTimeout*3/2) {
-		r.resign("a majority of the voters has not answered")
-	}
+	l.majoritySilentAt = of(r.silentAt)
 }
 
 func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
@@ -136,6 +131,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	if m.GetType() == pb.MsgHeartbeatResp {
 		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
+		f.roundTrip.observe(instant(n.stamp), f.heardAt)
 		f.clockOffset, f.hasClock = 0, n.clock != 0
 		if f.hasClock {
 			f.clockOffset = r.clockOffset(n)

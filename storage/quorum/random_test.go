@@ -126,7 +126,7 @@ func pause(c *cluster, n *node) {
 	for range 10 {
 		n.mu.Lock()
 		if n.leading != nil {
-			n.leading.majorityHeardAt = n.now()
+			n.leading.majoritySilentAt = n.now() + n.o.FetchTimeout*3/2
 		}
 		n.mu.Unlock()
 		time.Sleep(100 * time.Millisecond)
