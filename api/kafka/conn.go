@@ -28,7 +28,7 @@ import (
 
 // conn is the connection of one client. Up to three goroutines work on it:
 //
-//   - The reader (serve) reads the requests and passes them to their handlers.
+//   - The reader (serve) reads the requests and passes them to their handlers, which run on a borrowed stack.
 //   - The writer (write) sends the responses in the order of the requests. It runs only while responses are ready.
 //   - BrokerConn.ReadResponses reads the broker's responses. It starts when the first request is forwarded. If
 //     no earlier response is pending, it runs the writer itself.
@@ -134,6 +134,8 @@ func (c *conn) serve() error {
 		return err
 	}
 	c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
+	var n int // the size of the current request
+	request := func() error { return c.request(n) }
 	for {
 		if err := cmp.Or(c.saslErr, c.endError(), c.checkQueued()); err != nil {
 			return err
@@ -141,11 +143,11 @@ func (c *conn) serve() error {
 		if err := c.readRawTokens(); err != nil {
 			return c.readError(err, 0)
 		}
-		n, err := c.nextFrame()
-		if err != nil {
+		var err error
+		if n, err = c.nextFrame(); err != nil {
 			return c.readError(err, n)
 		}
-		if err := c.request(n); err != nil {
+		if err := c.srv.stacks.Try(request); err != nil {
 			return c.readError(err, n)
 		}
 		if err := c.checkRefusals(); err != nil {
@@ -161,7 +163,7 @@ func (c *conn) readError(err error, size int) error {
 		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused),
 		errors.Is(err, errOtherKcoord):
 		return &badRequest{err, size}
-	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided):
+	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided), errors.Is(err, panics.ErrRecovered):
 		return err
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause

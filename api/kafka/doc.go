@@ -32,8 +32,8 @@
 // # Memory
 //
 // A connection does not trust the length of a request. Forwarded requests are streamed. Requests for the coordinator
-// are read into a buffer that grows with the bytes that have arrived. An idle connection uses a few hundred bytes and
-// one goroutine.
+// are read into a buffer that grows with the bytes that have arrived. An idle connection uses about 2 KiB and
+// one goroutine with a small stack.
 //
 // A call and its memory belong to the coordinator until it replies. Then another request uses them. The coordinator may
 // keep strings, except the metadata of an OffsetCommit, which it copies.

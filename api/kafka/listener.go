@@ -38,6 +38,7 @@ type port struct {
 	listener  *Listener
 	node      int32 // the broker whose clients use it; -1: kcoord's own port
 	l         net.Listener
+	dials     dialQueue
 	announced atomic.Pointer[announcement]
 	reachedAt time.Time // when followBroker last connected to the broker
 

@@ -14,7 +14,8 @@ var busyGoroutine = regexp.MustCompile(`^goroutine \d+ \[(running|runnable|sysca
 // changed then, its next request would count as queued, and keep the old role: see conn.nextFrame.
 func awaitIdleReaders() {
 	isBusyReader := func(stack string) bool {
-		return busyGoroutine.MatchString(stack) && strings.Contains(stack, "kafka.(*conn).serve(")
+		isReader := strings.Contains(stack, "kafka.(*conn).serve(") || strings.Contains(stack, "created by iter.Pull") // see package stacks
+		return isReader && busyGoroutine.MatchString(stack)
 	}
 	stacks := make([]byte, 4<<20)
 	for slices.ContainsFunc(strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n"), isBusyReader) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/regexes"
+	"github.com/kcoord/kcoord/api/kafka/internal/stacks"
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
@@ -73,6 +75,7 @@ type Server struct {
 	accepted  atomic.Uint64 // number of connections so far
 	sockets   openSockets
 	memory    memory
+	stacks    stacks.Pool
 	produce   *proxy.ProduceChecker
 	limits    atomic.Pointer[Limits]
 	sweeps    *time.Ticker // Limit sets its interval
@@ -166,6 +169,10 @@ func (s *Server) Serve(l net.Listener, listener *Listener) error {
 	return s.serve(&port{listener: listener, node: -1, l: l})
 }
 
+// acceptBatch is how many connections a port accepts before it lets the waiting goroutines run. So a burst of clients waits in the
+// kernel's backlog. In Go's run queue, it would delay the quorum's heartbeats.
+const acceptBatch = 16
+
 func (s *Server) serve(p *port) error {
 	l := accept.Retrying(p.l, s.o.Log)
 	s.mu.Lock()
@@ -179,7 +186,10 @@ func (s *Server) serve(p *port) error {
 		s.running.Go(func() { s.followBroker(p, socket) })
 	}
 	s.mu.Unlock()
-	for {
+	for count := 1; ; count++ {
+		if count%acceptBatch == 0 {
+			runtime.Gosched()
+		}
 		nc, err := l.Accept()
 		if err == nil {
 			if panics.Catch(func() { s.start(newConn(s, nc, p)) }) != nil {
@@ -347,6 +357,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		<-stopped
 	}
 	s.cancel()
+	s.stacks.Close()
 	s.shared.Regexes.Wait()
 	if s.closeWitnesses != nil {
 		s.closeWitnesses()

@@ -1,0 +1,81 @@
+// Package stacks lends large stacks to goroutines that mostly wait.
+//
+// A request grows its goroutine's stack to 16 KiB. With thousands of connections, these stacks would take more memory than
+// the groups. A borrowed stack belongs to a coroutine, because switching to one does not involve Go's scheduler.
+package stacks
+
+import (
+	"iter"
+	"sync"
+
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+const maxIdle = 256
+
+// Pool keeps unused stacks. It is safe for concurrent use, and its zero value is ready.
+type Pool struct {
+	mu       sync.Mutex
+	idle     []*stack
+	isClosed bool
+}
+
+type stack struct {
+	work   func() error
+	resume func() (error, bool)
+	stop   func()
+}
+
+// Try is like panics.Try, but runs work on another stack. The function may block: the number of stacks in use has no limit.
+func (p *Pool) Try(work func() error) error {
+	s := p.take()
+	if s == nil {
+		s = new(stack)
+		s.resume, s.stop = iter.Pull(s.run)
+	}
+	s.work = work
+	err, _ := s.resume()
+	s.work = nil
+	if !p.keep(s) {
+		s.stop()
+	}
+	return err
+}
+
+func (s *stack) run(yield func(error) bool) {
+	for {
+		if !yield(panics.Try(s.work)) {
+			return
+		}
+	}
+}
+
+// take returns the stack that was used last, or nil.
+func (p *Pool) take() (s *stack) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if last := len(p.idle) - 1; last >= 0 {
+		s, p.idle = p.idle[last], p.idle[:last]
+	}
+	return s
+}
+
+func (p *Pool) keep(s *stack) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.isClosed || len(p.idle) >= maxIdle {
+		return false
+	}
+	p.idle = append(p.idle, s)
+	return true
+}
+
+// Close frees the unused stacks, and the others when their work ends.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.idle {
+		s.stop()
+	}
+	p.idle, p.isClosed = nil, true
+}
