@@ -107,7 +107,10 @@ func (b *bench) startQuorumTrio(name, executable string) *trio {
 }
 
 func (b *bench) serveFleet(results *table, column int, t *trio) {
-	add := func(label string, value float64) { results.add(label, column, value) }
+	add := func(label string, value float64) {
+		results.add(label, column, value)
+		b.t.Logf("%s: %s: %s", t.name, label, formatNumber(value)) // an interrupted run prints no table
+	}
 	t.leader()
 	var firstTerm float64
 	if !t.isKafka() {
