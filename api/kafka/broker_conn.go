@@ -74,12 +74,12 @@ func (c *conn) readResponses(b *proxy.BrokerConn) {
 // reveals its identity only after the login.
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
-	leaveQueue := func() {}
 	if c.software.Name != upstream.SoftwareName { // the markers of other sidecars must not wait for clients
-		if leaveQueue, err = c.port.dials.enter(c.done); err != nil {
+		leave, err := c.port.dials.enter(c.done)
+		if err != nil {
 			return nil, g, err
 		}
-		defer leaveQueue()
+		defer leave()
 	}
 	if nc, err = c.dialBroker(); err != nil || !up.HasAddress() {
 		return nc, g, err
@@ -92,7 +92,6 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	}()
 	ask := upstream.AskOn(c.Context(), nc, c.clientID)
 	g, err = upstream.Greet(ask, c.software)
-	leaveQueue()
 	if c.needsCheck = c.session != nil; err == nil && !c.needsCheck {
 		err = up.CheckIdentity(ask, g, c.port.node)
 	}

@@ -10,8 +10,9 @@ import (
 const (
 	// maxDials is below the default of a broker's socket.listen.backlog.size, which is 50.
 	maxDials = 32
-	// slowDial is the time after which a dial no longer counts. So a distant or dead broker does not hold up the queue.
-	slowDial = 100 * time.Millisecond
+	// slowDial is the time after which a dial no longer counts. Its broker may be dead, and the next dial may choose another one.
+	// A much shorter time would lift the limit on a busy machine.
+	slowDial = time.Second
 	// maxDialWait keeps the queue from filling up with clients that have given up.
 	maxDialWait = 10 * time.Second
 )
@@ -26,7 +27,6 @@ type dialQueue struct {
 }
 
 // enter waits until a client may dial. The caller calls leave when the broker has answered, or the dial has failed.
-// Further calls have no effect.
 func (q *dialQueue) enter(closed <-chan struct{}) (leave func(), err error) {
 	q.once.Do(func() { q.dialing = make(chan struct{}, maxDials) })
 	select {

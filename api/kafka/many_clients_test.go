@@ -44,7 +44,7 @@ func TestBurstFitsIntoBrokersBacklog(t *testing.T) {
 
 func TestDialQueueWithSilentBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const clients = 110 * maxDials
+		const clients = 20 * maxDials
 		var q dialQueue
 		var dialing, refused atomic.Int32
 		for range clients {
