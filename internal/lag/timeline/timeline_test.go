@@ -365,7 +365,7 @@ func TestLostOffsets(t *testing.T) {
 	finder = &Finder{Brokers: f, Precision: 0.01}
 	f.find(finder, now, 0)
 	f.start = 2
-	if line := f.find(finder, now, 0); line.Waiting(0, now).First < 2 {
+	if line := f.find(finder, now, 0); line.Waiting(0, now) != (Waiting{First: 2, HasAge: true}) {
 		t.Error("deleted records wait")
 	} else if got, _ := line.Lost(0); got != 2 {
 		t.Errorf("%d records from the future are lost", got)
