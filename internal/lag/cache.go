@@ -91,18 +91,26 @@ func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 	return s
 }
 
-// Quick is like Recent, but does not wait long if the latest result was not cheap. It does not wait at all for a
-// computation that will be too late anyway.
+// Quick is like Recent, but does not wait long if the latest result was not cheap.
 func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
 	if old := c.latestOf(source); old != nil && !old.result.isCheap() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
-		if old.forecast-c.runningFor() > patience {
-			cancel()
-		}
 	}
 	return c.Recent(ctx, source)
+}
+
+// ForScrape is like Quick, but does not wait at all for a computation that will probably be too late. That forecast can be
+// wrong, so the caller must show the age of the result.
+func (c *Cache) ForScrape(ctx context.Context, source Source) *Snapshot {
+	old := c.latestOf(source)
+	if old == nil || old.forecast-c.runningFor() <= patience {
+		return c.Quick(ctx, source)
+	}
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	return cmp.Or(c.Recent(ended, source), old.result) // Recent starts the next computation if it is due
 }
 
 // Best is like Recent, but returns any older result if ctx ends first. It does not wait if that result was large, and

@@ -73,14 +73,26 @@ func TestBestDoesNotWaitInVain(t *testing.T) {
 	})
 }
 
-func TestQuickDoesNotWaitInVain(t *testing.T) {
+// The findings of a described group have no age, so a wrong forecast must not make them stale.
+func TestQuickWaitsAfterSlowComputations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &fakeSource{groups: maxFreshWork / 2, takes: time.Second}
+		c.Fresh(t.Context(), s)
+		c.Fresh(t.Context(), s)
+		time.Sleep(time.Minute)
+		s.takes = patience / 2
+		expectRun(t, c.Quick(t.Context(), s), 3)
+	})
+}
+
+func TestScrapesDoNotWaitInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow, fast = time.Second, 100 * time.Millisecond
 		c, s := &Cache{}, &fakeSource{groups: maxFreshWork / 2}
 		expect := func(run int64, wait time.Duration) {
 			t.Helper()
 			began := time.Now()
-			expectRun(t, c.Quick(t.Context(), s), run)
+			expectRun(t, c.ForScrape(t.Context(), s), run)
 			if waited := time.Since(began); waited != wait {
 				t.Errorf("it has waited for %s, not %s", waited, wait)
 			}

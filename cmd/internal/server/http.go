@@ -99,7 +99,7 @@ func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {
 			if node == nil {
 				return nil, false
 			}
-			snapshot := s.lags.Quick(ctx, admin.LagSource(node, broker))
+			snapshot := s.lags.ForScrape(ctx, admin.LagSource(node, broker))
 			return snapshot, s.nodes.open.Load() == node
 		}
 	}
