@@ -26,7 +26,7 @@ var serialParts = []struct{ name, pattern string }{
 	{"Pebble's write-ahead log", `record.\(\*LogWriter\).flushLoop`},
 	{"Folds and cleaning", `pebblelog.\(\*Backend\).(foldLoop|foldOld|cleanLoop)`},
 	{"Flushes and compactions", `pebble/v2.\(\*DB\).(flush|compact)$|sstable.\(\*RawColumnWriter\).drainWriteQueue`},
-	{"Locks of the whole node", `upstream.\(\*Topics\).Find|topicids.\(\*topicLog\)|historystore.\(\*(hints|changeLog)\).add|pebblelog.\(\*queue.*\).add`},
+	{"Locks of the whole node", `stacks.\(\*Pool\).(take|keep)|upstream.\(\*Topics\).Find|topicids.\(\*topicLog\)|historystore.\(\*(hints|changeLog)\).add|pebblelog.\(\*queue.*\).add`},
 }
 
 // serial finds the share of a commit that more cores cannot speed up.
