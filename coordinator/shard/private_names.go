@@ -35,7 +35,8 @@ func (p *privateNames) add(key []byte) {
 // mayHave returns false only if a name has no private record. It may read the log.
 func (p *privateNames) mayHave(log storage.OrphanLoader, id string) bool {
 	if p.questions.Add(1) == scanAfter {
-		err := log.LoadOrphans([][]byte{[]byte(ownership.KeyPrefix)}, func(_ storage.Offset, r storage.Record) error {
+		prefixes := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)} // KeyPrefix would include the history
+		err := log.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
 			p.add(r.Key)
 			return nil
 		})

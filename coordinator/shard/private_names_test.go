@@ -1,9 +1,11 @@
 package shard
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
+	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -16,6 +18,40 @@ func (l notedLog) LoadOrphans(_ [][]byte, visit func(storage.Offset, storage.Rec
 		visit(0, storage.Record{Key: ownership.Key(fmt.Sprint("old-", i), "note")})
 	}
 	return l.err
+}
+
+// keyLog has a record for each key, and counts its visits.
+type keyLog map[string]int
+
+func (l keyLog) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
+	for _, prefix := range prefixes {
+		for key := range l {
+			if bytes.HasPrefix([]byte(key), prefix) {
+				l[key]++
+				visit(0, storage.Record{Key: []byte(key)})
+			}
+		}
+	}
+	return nil
+}
+
+// A client waits for the scan, and the history can be most of a shard.
+func TestScanOfNamesSkipsTheHistory(t *testing.T) {
+	const event = history.KeyPrefix + "event"
+	move, _ := ownership.Move{}.Record("moving")
+	log := keyLog{event: 0, string(move): 0, string(ownership.Key("noted", "note")): 0}
+	var names privateNames
+	for range scanAfter {
+		names.mayHave(log, "new")
+	}
+	for id, want := range map[string]bool{"moving": true, "noted": true, "new": false} {
+		if got := names.mayHave(log, id); got != want {
+			t.Errorf("%s is read: %t, want %t", id, got, want)
+		}
+	}
+	if log[event] > 0 {
+		t.Error("the scan has read the history")
+	}
 }
 
 func TestNewNamesNeedNoRead(t *testing.T) {
