@@ -40,8 +40,11 @@ func (s *shard) hasShrunk() bool {
 	return s.disposed > max(s.b.opts.CleanBytes/16, s.meta.live/2)
 }
 
-// isCleaningUrgent reports whether the cleanings have fallen behind the writes, or a deletion waits for its disk space.
+// isCleaningUrgent reports whether a queued cleaning has fallen behind the writes, or would free the disk space of a deletion.
 func (s *shard) isCleaningUrgent() bool {
+	if !s.cleanQueued.Load() {
+		return false
+	}
 	s.folding.Lock()
 	defer s.folding.Unlock()
 	return s.meta.written/maxCleaningBacklog > max(s.b.opts.CleanBytes, s.meta.live) || s.hasShrunk()
@@ -62,7 +65,8 @@ func (b *Backend) cleanLoop() {
 			return
 		}
 		for _, s := range shards {
-			if !s.isCleaningUrgent() {
+			// A rest delays all queued shards, and not only the next one.
+			if time.Now().Before(rested) && !slices.ContainsFunc(b.allShards(), (*shard).isCleaningUrgent) {
 				_ = wait.Sleep(b.untilClose, time.Until(rested)) // Close also sets stopping
 			}
 			s.cleanQueued.Store(false)
