@@ -7,17 +7,23 @@ package stacks
 import (
 	"iter"
 	"sync"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-const maxIdle = 256
+const (
+	maxIdle = 256
+	// freeInterval is how often the unused stacks are freed. Each counts as a goroutine, so they would look like a leak.
+	freeInterval = time.Second
+)
 
 // Pool keeps unused stacks. It is safe for concurrent use, and its zero value is ready.
 type Pool struct {
 	mu       sync.Mutex
 	idle     []*stack
 	isClosed bool
+	willFree bool // a timer will call freeIdle
 }
 
 type stack struct {
@@ -67,15 +73,27 @@ func (p *Pool) keep(s *stack) bool {
 		return false
 	}
 	p.idle = append(p.idle, s)
+	if !p.willFree {
+		p.willFree = true
+		time.AfterFunc(freeInterval, p.freeIdle)
+	}
 	return true
+}
+
+func (p *Pool) freeIdle() {
+	p.mu.Lock()
+	idle := p.idle
+	p.idle, p.willFree = nil, false
+	p.mu.Unlock()
+	for _, s := range idle {
+		s.stop()
+	}
 }
 
 // Close frees the unused stacks, and the others when their work ends.
 func (p *Pool) Close() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, s := range p.idle {
-		s.stop()
-	}
-	p.idle, p.isClosed = nil, true
+	p.isClosed = true
+	p.mu.Unlock()
+	p.freeIdle()
 }
