@@ -75,12 +75,13 @@ func (c *conn) readResponses(b *proxy.BrokerConn) {
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
 	if c.software.Name != upstream.SoftwareName { // the markers of other sidecars must not wait for clients
-		leave, err := c.port.dials.enter(c.done)
+		leave, err := c.port.dials.enter(c.srv.stop)
 		if err != nil {
 			return nil, g, err
 		}
 		defer leave()
 	}
+	began := time.Now()
 	if nc, err = c.dialBroker(); err != nil || !up.HasAddress() {
 		return nc, g, err
 	}
@@ -91,7 +92,9 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 		}
 	}()
 	ask := upstream.AskOn(c.Context(), nc, c.clientID)
-	g, err = upstream.Greet(ask, c.software)
+	if g, err = upstream.Greet(ask, c.software); err == nil {
+		c.port.dials.noteAnswer(time.Since(began))
+	}
 	if c.needsCheck = c.session != nil; err == nil && !c.needsCheck {
 		err = up.CheckIdentity(ask, g, c.port.node)
 	}

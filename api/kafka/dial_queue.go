@@ -2,8 +2,8 @@ package kafka
 
 import (
 	"errors"
-	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,6 +13,9 @@ const (
 	// slowDial is the time after which a dial no longer counts. Its broker may be dead, and the next dial may choose another one.
 	// A much shorter time would lift the limit on a busy machine.
 	slowDial = time.Second
+	// distantDial replaces slowDial if the broker has never answered within this time. Dials then spend their time in the
+	// network, and not in the broker's backlog.
+	distantDial = 20 * time.Millisecond
 	// maxDialWait keeps the queue from filling up with clients that have given up.
 	maxDialWait = 10 * time.Second
 )
@@ -24,22 +27,48 @@ var errDialQueue = errors.New("clients connect faster than the broker accepts th
 type dialQueue struct {
 	once    sync.Once
 	dialing chan struct{}
+
+	hasFastAnswer, hasSlowAnswer atomic.Bool // compared with distantDial
 }
 
 // enter waits until a client may dial. The caller calls leave when the broker has answered, or the dial has failed.
-func (q *dialQueue) enter(closed <-chan struct{}) (leave func(), err error) {
+// After stop is closed, enter fails instead of waiting.
+func (q *dialQueue) enter(stop <-chan struct{}) (leave func(), err error) {
 	q.once.Do(func() { q.dialing = make(chan struct{}, maxDials) })
 	select {
 	case q.dialing <- struct{}{}:
+		return q.countDial(), nil
+	default:
+	}
+	select {
+	case q.dialing <- struct{}{}:
+		return q.countDial(), nil
 	case <-time.After(maxDialWait):
 		return nil, errDialQueue
-	case <-closed:
-		return nil, net.ErrClosed
+	case <-stop:
+		return nil, errDrained
 	}
-	slow := time.AfterFunc(slowDial, func() { <-q.dialing })
+}
+
+// countDial frees a dial's place when leave is called, or when the dial has taken too long.
+func (q *dialQueue) countDial() (leave func()) {
+	limit := slowDial
+	if q.hasSlowAnswer.Load() && !q.hasFastAnswer.Load() {
+		limit = distantDial
+	}
+	slow := time.AfterFunc(limit, func() { <-q.dialing })
 	return func() {
 		if slow.Stop() {
 			<-q.dialing
 		}
-	}, nil
+	}
+}
+
+// noteAnswer records the time from a dial to the broker's first answer.
+func (q *dialQueue) noteAnswer(took time.Duration) {
+	if took <= distantDial {
+		q.hasFastAnswer.Store(true)
+	} else {
+		q.hasSlowAnswer.Store(true)
+	}
 }

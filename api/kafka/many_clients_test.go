@@ -42,6 +42,51 @@ func TestBurstFitsIntoBrokersBacklog(t *testing.T) {
 	})
 }
 
+// distantDialTime is the time for TCP and TLS to another region.
+const distantDialTime = 150 * time.Millisecond
+
+// runWithDistantBroker runs a test after a burst of clients have sent their first request, which needs the broker.
+func runWithDistantBroker(t *testing.T, test func(t *testing.T, s *testServer, clients []*client)) {
+	runWithStrictBroker(t, 0, func(t *testing.T, s *testServer, _ *strictBroker, _ func() *client) {
+		dial := func(ctx context.Context, node int32, _ *x509.Certificate) (net.Conn, error) {
+			time.Sleep(distantDialTime)
+			return s.up.DialClient(ctx, node, nil)
+		}
+		distant := saslServer{s, &port{node: -1, listener: &Listener{SASL: true, Dial: dial}}}
+		clients := make([]*client, 15*maxDials)
+		for i := range clients {
+			clients[i] = distant.connect()
+			clients[i].send(1, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"})
+		}
+		synctest.Wait()
+		test(t, s, clients)
+	})
+}
+
+func TestBurstReachesDistantBroker(t *testing.T) {
+	runWithDistantBroker(t, func(t *testing.T, _ *testServer, clients []*client) {
+		began := time.Now()
+		for _, c := range clients {
+			if _, _, err := c.raw(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took > 5*distantDialTime {
+			t.Errorf("%d clients took %s", len(clients), took)
+		}
+	})
+}
+
+func TestShutdownEmptiesDialQueue(t *testing.T) {
+	runWithDistantBroker(t, func(t *testing.T, s *testServer, _ []*client) {
+		began := time.Now()
+		s.srv.Shutdown(t.Context())
+		if took := time.Since(began); took > distantDialTime+maxLastWrite {
+			t.Errorf("the shutdown took %s", took)
+		}
+	})
+}
+
 func TestDialQueueWithSilentBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const clients = 20 * maxDials
