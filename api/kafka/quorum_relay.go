@@ -61,6 +61,7 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 	defer near.Close()
 	defer context.AfterFunc(ctx, func() { near.Close() })()
 	c.principal = principal
+	c.hasFetched = true // the client's earlier requests are unknown
 	s.start(c)
 	return roundTrip(near, append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }

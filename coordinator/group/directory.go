@@ -41,6 +41,8 @@ type resident struct {
 	memberBytes int     // the group's part of Machine.MemberBytes
 	own         ownership.State
 	resets      int // state.Group.Resets at the latest report
+
+	committer history.Committer // of the latest commit that was unusual, or followed a reconnect
 }
 
 // notResident must not be changed: see residentEntry.

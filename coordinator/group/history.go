@@ -52,11 +52,6 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	if !slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return c.After.Offset != history.None }) {
 		ev.Kind = history.OffsetsDeleted
 	}
-	for i := range out.Records {
-		if r := &out.Records[i]; r.Kind == state.KindOffset && r.Txn.Kind != storage.Pending {
-			r.Offset.Habit = history.AfterChange()
-		}
-	}
 	isOfGroup := true // the event counts even without changes
 	switch r := req.(type) {
 	case Delete:

@@ -15,15 +15,12 @@ import (
 // Sender is the client of a connection, as the history names it. It never changes, so all its requests can share it.
 type Sender struct {
 	history.Actor
-	committer  history.Committer
-	onHost     history.Committer // for its commits without a member
-	hasFetched bool
+	committer history.Committer
 }
 
 // NewSender returns the sender with the given number of its connection.
 func NewSender(by history.Actor, connection uint64) *Sender {
-	c := history.NewCommitter(&by, connection)
-	return &Sender{Actor: by, committer: c, onHost: c.OnHost(by.Host), hasFetched: connection&history.HasFetched != 0}
+	return &Sender{by, history.NewCommitter(&by, connection)}
 }
 
 // IsTool reports whether the sender has the client id of an admin tool.
@@ -45,27 +42,14 @@ type txnSender struct {
 	group string
 }
 
-// follow gives the records of a commit their habits. It returns the causes for an event. The member is empty if the sender is none.
-func (m *Machine) follow(e *entry, c history.Commit, member string, recs []state.Record) (causes history.Cause) {
+// follow gives the records of a commit their habits. It returns the causes for an event.
+func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (causes history.Cause) {
 	g := m.hard.Group(e.id)
-	c.At, c.IsCoordinated = m.now, true
-	hasPace := false
+	c.At = m.now
 	for i := range recs {
 		o, last := &recs[i].Offset, committedOffset(g, &recs[i])
 		c.HasClientTime = !o.Committed.Equal(m.now)
 		c.Edit = history.EditOf(last.LeaderEpoch, o.LeaderEpoch, last.Metadata, o.Metadata)
-		hasOtherCommitter := 0 <= last.Offset && last.Offset < o.Offset && !last.Habit.IsOf(c.By)
-		switch {
-		case !hasOtherCommitter:
-			c.KeptRunning = false
-		case member != "":
-			c.KeptRunning = e.wasAssignedBefore(g, member, last.At)
-		default:
-			c.KeptRunning = m.hasOnlyReconnected(&c, &last, o)
-		}
-		if c.KeptRunning && !hasPace {
-			c.Pace, hasPace = paceOf(g, c.By, recs), true
-		}
 		var cause history.Cause
 		o.Habit, cause = last.Habit.Follow(&c, last.Offset, o.Offset, last.Committed)
 		causes |= cause
@@ -88,9 +72,9 @@ func committedOffset(g *state.Group, r *state.Record) state.Offset {
 
 // rememberCommit writes an event for an unusual commit.
 func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
-	c, member := history.Commit{By: m.sender.onHost}, ""
+	c := history.Commit{By: m.sender.committer}
 	if r.Generation >= 0 {
-		c.By, member = m.sender.committer.AsMember(r.MemberID), r.MemberID
+		c.By = c.By.AsMember(r.MemberID)
 	} else {
 		c.HadMembers = e.members != nil && e.members.ProtocolType() != ""
 	}
@@ -98,8 +82,14 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	for len(offsets) > 0 && offsets[len(offsets)-1].Kind != state.KindOffset { // see notePlainCommit
 		offsets = offsets[:len(offsets)-1]
 	}
-	causes := m.follow(e, c, member, offsets)
+	causes := m.follow(e, c, offsets)
 	if causes == 0 {
+		return
+	}
+	hasReconnected := !c.HadMembers && m.followReconnect(e, c.By, offsets)
+	e.committer = c.By
+	if hasReconnected {
+		m.follow(e, c, offsets) // with the inherited habits, the commit has no cause
 		return
 	}
 	ev := history.Event{By: withMember(m.sender.Actor, r.MemberID, r.Generation), Changes: changesOf(m.hard.Group(e.id), out.Records)}
@@ -163,11 +153,10 @@ func (m *Machine) followTxnCommit(e *entry, r TxnCommit, recs []state.Record) {
 		return
 	}
 	c := history.Commit{By: history.NewCommitter(&r.By, uint64(r.ProducerID)), IsPending: true}
-	member := ""
 	if r.Generation >= 0 {
-		c.By, member = c.By.AsMember(r.MemberID), r.MemberID
+		c.By = c.By.AsMember(r.MemberID)
 	}
-	m.follow(e, c, member, recs)
+	m.follow(e, c, recs)
 }
 
 // rememberMarker writes an event for each group in which a transaction commits unusual offsets.

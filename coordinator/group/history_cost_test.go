@@ -53,19 +53,20 @@ func TestHistoryBytesAfterInterruptions(t *testing.T) {
 	const groups, commits = 10, 4
 	const oneEvent = 180
 	phases := []struct {
-		name  string
-		begin func(*steadyApp)
+		name      string
+		begin     func(*steadyApp)
+		lacksPace bool
 	}{
-		{"the first commit", func(*steadyApp) {}},
-		{"a reconnect", (*steadyApp).reconnect},
+		{"the first commit", func(*steadyApp) {}, true},
+		{"a reconnect", (*steadyApp).reconnect, false},
 		{"an eviction", func(a *steadyApp) {
 			if !a.hasMembers() {
 				a.reconnect()
 				a.historyBytes(1)
 				a.h.Machine.Unload("g")
 			}
-		}},
-		{"a restart", (*steadyApp).restart},
+		}, false},
+		{"a restart", (*steadyApp).restart, true},
 	}
 	for _, style := range []string{"assign", "members", "transactions"} {
 		for _, pace := range []int64{1, 5000, 1 << 32} {
@@ -76,15 +77,16 @@ func TestHistoryBytesAfterInterruptions(t *testing.T) {
 					for i, phase := range phases {
 						phase.begin(a)
 						sizes[i] += a.historyBytes(commits)
+						a.historyBytes(commits) // so that the next phase has only its own events
 					}
 				}
 				for i, phase := range phases {
 					most := 0
-					if mayBeAccident := style == "assign" || pace > history.MinJump; mayBeAccident && phase.name == "a restart" {
-						most = oneEvent
+					if phase.lacksPace { // the first step may be an accident, and the second one tells
+						most = 2 * oneEvent
 					}
-					if percent < 100 { // a partition that is left out several times makes a jump, in any phase
-						most += oneEvent
+					if percent < 100 { // a partition that is left out has its events later, and can make a jump in any phase
+						most = max(2*most, oneEvent)
 					}
 					report := t.Logf
 					if sizes[i] > groups*most {

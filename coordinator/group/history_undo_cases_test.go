@@ -15,6 +15,7 @@ import (
 //	member CLIENT OFFSET...  a process joins, commits and leaves
 //	assign CLIENT OFFSET...  a process commits without joining
 //	script CLIENT OFFSET...  like assign, but it fetches no offsets first
+//	laptop CLIENT OFFSET     like script, but on another host
 //	reset, undo OFFSET       an operator's command
 //	start OFFSET             the log starts here
 //	wait HOURS
@@ -48,6 +49,11 @@ func TestUndoCases(t *testing.T) {
 
 		"a jump as the second commit":         {"assign app 100 1900 2000 2100", "100", exact},
 		"the same, far into the log":          {"assign app 900000 905000 905010 905020", "900000", exact},
+		"the same, near the first offset":     {"assign app 6000 16000 17000 18000", "6000", exact},
+		"a jump at another partition's pace":  {"assign app 100/10 200/20 restart 300/_ 400/320 500/330", "300/20", exact},
+		"a script with a default id":          {"assign rdkafka 100 200 300; script rdkafka 400", "300", lists},
+		"a script for one partition":          {"assign app 100/100 200/200 300/300; script app 400/_", "300", lists},
+		"a script on another host":            {"assign app 100 200 300; laptop app 400", "300", lists},
 		"a jump after a reconnect":            {"assign app 100 200 300 reconnect 1900 2000", "300", exact},
 		"a script with the consumer's id":     {"assign app 100 200 300; script app 1900", "300", exact},
 		"it skips one record":                 {"assign app 280 290 300; script app 301", "300", lists},
@@ -117,6 +123,8 @@ func (s *story) play(words []string) {
 				s.commit(t, s.offsets(word), false)
 			}
 		}
+	case "laptop":
+		s.commit(&task{client: words[1], connection: s.connect()}, s.offsets(words[2]), false)
 	case "reset", "undo":
 		r := SetOffsets{Group: "g", By: history.Actor{User: "bob"}, Changes: []OffsetChange{{Topic: "t", Expected: s.stored(0), New: s.offsets(words[1])[0]}}}
 		if words[0] == "undo" {

@@ -30,8 +30,18 @@ var (
 )
 
 // HasToolID reports whether the actor has the client id of an admin tool. Some applications commit with such an id, too.
-func (a *Actor) HasToolID() bool {
-	return slices.Contains(toolIDs, a.ClientID) || slices.ContainsFunc(toolPrefixes, func(p string) bool { return strings.HasPrefix(a.ClientID, p) })
+func (a *Actor) HasToolID() bool { return a.hasID(toolIDs, toolPrefixes) }
+
+// The default client ids of libraries. A consumer shares them with any script that uses the same library.
+var (
+	defaultIDs      = []string{"", "rdkafka", "sarama", "kgo", "kafkajs"}
+	defaultPrefixes = []string{"consumer-", "kafka-python-", "aiokafka-"}
+)
+
+func (a *Actor) hasDefaultID() bool { return a.hasID(defaultIDs, defaultPrefixes) }
+
+func (a *Actor) hasID(ids, prefixes []string) bool {
+	return slices.Contains(ids, a.ClientID) || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(a.ClientID, p) })
 }
 
 // IsMember reports whether the actor has committed as a member of the group.

@@ -8,16 +8,22 @@ import (
 
 // Committer identifies the sender of commits by short hashes.
 type Committer struct {
-	// client is a hash of the principal and the client id. Only OnHost adds the host.
+	// client is a hash of the principal and the client id. It lacks the host, which often changes in a restart.
 	client uint16
 	// session tells the members of one client id apart, or else its connections.
 	session          uint16
 	isMember, isTool bool
+
+	// Only MayContinue uses these fields.
+	host               uint16
+	mayHaveReconnected bool
 }
 
 // NewCommitter returns a client that commits without being a member.
 func NewCommitter(by *Actor, connection uint64) Committer {
-	return Committer{client: max(hash(by.Principal, by.ClientID), 1), session: uint16(connection), isTool: by.HasToolID()}
+	c := Committer{client: max(hash(by.Principal, by.ClientID), 1), session: uint16(connection), isTool: by.HasToolID(), host: hash(by.Host)}
+	c.mayHaveReconnected = connection&HasFetched == 0 && !c.isTool && !by.hasDefaultID()
+	return c
 }
 
 // AsMember returns the same client as a member of the group.
@@ -25,19 +31,6 @@ func (c Committer) AsMember(id string) Committer {
 	c.session, c.isMember = hash(id), true
 	return c
 }
-
-// OnHost returns a committer that is another client on any other host. Tools stay the same, because the history must
-// recognize a MirrorMaker that has moved.
-func (c Committer) OnHost(host string) Committer {
-	if !c.isTool {
-		c.client = max(c.client^hash(host), 1)
-	}
-	return c
-}
-
-// HasFetched is a bit in the number of a connection. It means that the client has fetched offsets on that connection, as a
-// consumer does when it starts, but not when it reconnects.
-const HasFetched = 1 << 63
 
 // hash is FNV-1a, folded to 16 bits.
 func hash(texts ...string) uint16 {
@@ -64,26 +57,14 @@ type Commit struct {
 	HasClientTime bool
 	// Edit matters only if the offset stays.
 	Edit Edit
-
-	// IsCoordinated means that By is the true sender, and not presumed. The fields below need it.
-	IsCoordinated bool
-	// KeptRunning means that the sender seems to have run since the partition's previous commit.
-	KeptRunning bool
-	Pace        Pace // only needed with KeptRunning
-}
-
-// Pace describes the forward steps of all partitions in a commit.
-type Pace struct {
-	Smallest int64 // in the partitions that already had this committer, or 0
-	IsUsual  bool  // most steps are usual ones
 }
 
 // Habit says who commits a partition, and how far. It selects the commits that get an event: those that move the offset
 // back, come from another committer than before, or move much further than before. It also selects a tool's Edit.
 // It judges nothing: see restore.Judge.
 //
-// In kcoord's own groups, a Habit is soft state, and the zero value means unknown. After a restart, nothing tells a first
-// large step from a jump, or a client that is no member from a tool. These commits have an event. See resumes for the others.
+// In kcoord's own groups, a Habit is soft state. The zero value means unknown, so the first commit after a restart
+// has an event.
 //
 // Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
 // cause cannot hide a rare one.
@@ -104,19 +85,8 @@ func HabitOf(b uint64) Habit {
 	return Habit{uint16(b), uint16(b >> 16), Step(b >> 32), uint8(b >> 40), uint8(b >> 48), habitFlags(b >> 56)}
 }
 
-// AfterChange returns the habit of an offset that was set by anything but a commit. The next commit that moves it has an event.
-func AfterChange() Habit { return Habit{flags: awaitsHandover} }
-
 // IsJump reports whether a step is much larger than the usual one.
 func (h Habit) IsJump(step int64) bool { return step > MinJump && step/JumpFactor > h.step.Records() }
-
-// IsUsual reports whether a step is neither much larger nor much smaller than the usual one.
-func (h Habit) IsUsual(step int64) bool { return resembles(step, h.step.Records()) }
-
-// IsOf reports whether a committer was the last one to move the offset.
-func (h Habit) IsOf(c Committer) bool {
-	return h.relationTo(c.client, c.session, c.isMember) == SameCommitter
-}
 
 type habitFlags uint8
 
@@ -129,9 +99,6 @@ const (
 	// The commit after an event shows whether the sender keeps committing, and at which pace. So the limits do not apply to it.
 	awaitsHandover // record the next commit if it has another committer
 	awaitsAny      // record the next commit in any case
-	awaitsPace     // like awaitsHandover, but also record a step of less than half the usual one
-
-	awaitsSome = awaitsHandover | awaitsAny | awaitsPace
 )
 
 const period = 30 * time.Minute
@@ -160,7 +127,6 @@ const (
 	LooksLikeTool
 	isHandover
 	isJump
-	isFirstStep  // it may be a jump, because the usual step is unknown
 	needsContext // the whole commit is recorded, but no counter grows
 )
 
@@ -180,7 +146,6 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 	}
 	var cause Cause
 	switch {
-	case h.resumes(c, from, to):
 	case from != to:
 		cause = h.causeOf(c, from, to)
 	case from >= 0 && h.isEditOfTool(c):
@@ -191,36 +156,11 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 	if 0 <= from && from < to && cause&LooksLikeTool == 0 {
 		h.step = h.step.follow(StepOf(to - from))
 	}
-	h.client, h.session, h.flags = c.By.client, c.By.session, h.flags&^(byMember|awaitsSome)|hasMoved
+	h.client, h.session, h.flags = c.By.client, c.By.session, h.flags&^(byMember|awaitsHandover|awaitsAny)|hasMoved
 	if c.By.isMember {
 		h.flags |= byMember
 	}
 	return h, cause
-}
-
-// resumes reports whether a consumer goes on as before, although it has reconnected or kcoord has forgotten it.
-func (h *Habit) resumes(c *Commit, from, to int64) bool {
-	if !c.KeptRunning || c.mayBeTool() || from < 0 || to <= from || h.flags&awaitsSome != 0 {
-		return false
-	}
-	step := to - from
-	switch relation := h.relationTo(c.By.client, c.By.session, c.By.isMember); {
-	case relation == NewSession && !c.By.isMember:
-		return c.Pace.IsUsual && h.step != 0 && !h.IsJump(step)
-	case relation != UnknownCommitter, h.step != 0 && h.IsJump(step):
-		return false
-	case step <= MinJump:
-		return c.By.isMember || c.Pace.Smallest > 0
-	}
-	return resembles(step, c.Pace.Smallest)
-}
-
-func (c *Commit) mayBeTool() bool { return c.By.isTool || c.HadMembers }
-
-// resembles reports whether two steps differ by at most JumpFactor. The second one is 0 if it is unknown.
-func resembles(step, other int64) bool {
-	small, large := min(step, other), max(step, other)
-	return small > 0 && large/JumpFactor <= small
 }
 
 // isEditOfTool judges a commit that keeps the offset. Some applications replace their metadata with each commit, also
@@ -258,38 +198,16 @@ func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
 	}
 	if to < from {
 		cause |= GoesBack
-	} else if from >= 0 {
-		cause |= h.causeOfStep(c, from, to-from)
+	} else if step := to - from; from >= 0 && step > MinJump && step>>((max(h.jumps, freeJumps)-freeJumps)/2)/JumpFactor > h.step.Records() {
+		cause |= isJump
 	}
-	if h.needsContext(relation, from, to) {
+	if h.flags&awaitsAny != 0 || relation != SameCommitter && (h.flags&awaitsHandover != 0 || to < from) {
 		cause |= needsContext
 	}
 	if isTool && cause != 0 && (relation != SameCommitter || to < from) {
 		cause |= LooksLikeTool
 	}
 	return cause
-}
-
-// causeOfStep judges the size of a forward step.
-func (h *Habit) causeOfStep(c *Commit, from, step int64) Cause {
-	switch {
-	case step <= MinJump, step>>((max(h.jumps, freeJumps)-freeJumps)/2)/JumpFactor <= h.step.Records():
-		return 0
-	case h.step != 0, !c.IsCoordinated, c.mayBeTool():
-		return isJump
-	case h.IsOf(c.By) && resembles(step, from): // it has begun at the offset 0, so its first commit was a step too
-		return 0
-	}
-	return isFirstStep
-}
-
-// needsContext reports whether restore.Judge needs a commit to judge the previous one, or a rewind.
-func (h *Habit) needsContext(relation Relation, from, to int64) bool {
-	if relation != SameCommitter {
-		return h.flags&awaitsSome != 0 || to < from
-	}
-	hasSlowed := h.flags&awaitsPace != 0 && h.step.Records() >= MinJump && to-from < h.step.Records()/2
-	return hasSlowed || h.flags&awaitsAny != 0
 }
 
 func (h *Habit) relationTo(client, session uint16, isMember bool) Relation {
@@ -310,9 +228,6 @@ func (h *Habit) Note(causes Cause) {
 	var flags habitFlags
 	if causes&isHandover != 0 {
 		h.handovers, flags = min(h.handovers+1, most), awaitsHandover
-	}
-	if causes&isFirstStep != 0 {
-		flags |= awaitsPace
 	}
 	if causes&isJump != 0 {
 		h.jumps = min(h.jumps+1, most)
@@ -335,24 +250,16 @@ func (h Habit) Context(next Habit) Context {
 
 // SharedHabit returns one habit that can stand for several.
 func SharedHabit(all iter.Seq[*Habit]) (shared Habit) {
-	isFirst, hasManySessions := true, false
-	var flagsOfAny habitFlags
+	isFirst := true
 	for h := range all {
 		if isFirst {
 			shared, isFirst = *h, false
 		}
-		if h.client != shared.client {
+		if h.client != shared.client || h.session != shared.session {
 			shared.client = 0
 		}
-		if h.session != shared.session {
-			shared.session, hasManySessions = 0, true
-		}
 		shared.step, shared.handovers, shared.jumps = max(shared.step, h.step), max(shared.handovers, h.handovers), max(shared.jumps, h.jumps)
-		shared.flags, flagsOfAny = shared.flags&h.flags, flagsOfAny|h.flags
-	}
-	shared.flags |= flagsOfAny & hasClientTime
-	if hasManySessions && flagsOfAny&(byMember|awaitsSome) != 0 { // otherwise a consumer has reconnected
-		shared.client = 0
+		shared.flags = shared.flags&h.flags | (shared.flags|h.flags)&hasClientTime
 	}
 	return shared
 }

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/history"
@@ -27,7 +26,7 @@ func (t track) findRetries() {
 		}
 		repeatsPrevious := i > 0 && t[i-1].leadsTo(m) && t[i-1].Before.Offset == m.After.Offset
 		m.isOneStep = repeatsPrevious || m.step()/2 < m.usual
-		m.mayBeRetry = m.isOneStep || m.step()/history.JumpFactor < max(m.usual, t.firstStepBefore(i))
+		m.mayBeRetry = m.isOneStep || m.step()/history.JumpFactor < m.usual
 		for _, later := range t[i:min(i+mostRetries, len(t))] {
 			if !later.event.IsCommit {
 				break
@@ -35,19 +34,6 @@ func (t track) findRetries() {
 			m.isMadeUp = m.isMadeUp || later.next.Offset >= m.Before.Offset
 		}
 	}
-}
-
-// firstStepBefore returns the step that a consumer may have kept since the offset 0, if no event up to a move has another one.
-// Otherwise it returns 0. A history.Habit selects no such steps.
-func (t track) firstStepBefore(i int) int64 {
-	first := t[0]
-	progress := first.next.Offset - first.After.Offset
-	isNew := first.isFirst() && first.event.IsCommit && first.event.Source == history.Coordinated
-	hasStep := func(m *move) bool { return m.Usual != 0 || m.hasKeptPace() }
-	if !isNew || progress < first.After.Offset/history.JumpFactor || slices.ContainsFunc(t[:i+1], hasStep) {
-		return 0
-	}
-	return min(progress, first.After.Offset)
 }
 
 // excuseRetry lowers the standing of a consumer's commit that goes back like a late retry.

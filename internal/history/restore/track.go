@@ -74,8 +74,7 @@ func (t track) link(current *history.Position) {
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
 		}
-		// Any other committer would have had an event, unless the sender has gone on first. But trimming keeps a Reset
-		// longer than the events after it.
+		// Any other committer would have had an event. But trimming keeps a Reset longer than the events after it.
 		m.wentOn = m.wentOn || m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
 	}
 }
@@ -153,6 +152,12 @@ func (t track) findConsumers(consumers map[client]bool) {
 	var visitors []client
 	var latest client
 	inRow, usualRuns, hasOne := 0, 0, false
+	wentOn := map[client]bool{}
+	for _, m := range t {
+		if m.event.IsCommit && m.wentOn {
+			wentOn[clientOf(m.event)] = true
+		}
+	}
 	for _, m := range t {
 		if !m.event.IsCommit || hasToolID(m.event) {
 			continue
@@ -170,6 +175,9 @@ func (t track) findConsumers(consumers map[client]bool) {
 		}
 		if inRow++; inRow >= runsOfOneClient {
 			consumers[c] = true
+		}
+		if wentOn[c] { // a consumer that loses its connection after one commit is no batch job
+			continue
 		}
 		if m.step()/history.JumpFactor < m.Usual.Records() {
 			visitors, usualRuns = append(visitors, c), usualRuns+1
@@ -278,11 +286,9 @@ func (t track) measure(isConsumer func(*move) bool) {
 			steady = m
 		}
 		switch progress := m.next.Offset - m.After.Offset; {
-		case m.hasKeptPace():
-			usual = m.step()
 		case m.isForward() && !m.isJump && !m.isRereading && !m.followsReset:
 			usual = cmp.Or(usual, m.step())
-		case m.isFirst() && progress > 0: // it may be larger, but a low estimate hides no jump
+		case m.isFirst() && progress > 0: // a larger first step would have had an event
 			usual = min(progress, history.MinJump)
 		}
 	}
@@ -341,20 +347,10 @@ func (t track) stepAfter(i int) int64 {
 	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
 		return t[i+1].step()
 	}
-	switch progress := max(m.next.Offset-m.After.Offset, 0); {
-	case m.hasKeptPace():
-		return min(progress, m.step())
-	case m.usual == 0:
-		return progress
+	if m.usual == 0 {
+		return max(m.next.Offset-m.After.Offset, 0)
 	}
 	return 0
-}
-
-// hasKeptPace reports whether a move is the first large step of a history.Habit, and a similar one has followed. A step of less
-// than half its size would have had an event.
-func (m *move) hasKeptPace() bool {
-	isFirstStep := m.event.Source == history.Coordinated && m.event.IsCommit && m.Usual == 0 && m.isForward() && m.step() > history.MinJump
-	return isFirstStep && m.next.Offset-m.After.Offset >= history.StepOf(m.step()).Records()/2
 }
 
 // excuseBursts clears the jumps that are common in the partition: several others are at least half as large.
