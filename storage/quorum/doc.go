@@ -14,6 +14,7 @@
 //   - The backend of a term is deposed before this node sends any message of a later term. It is never used again.
 //   - A proposal is appended exactly once in its term, or the term ends.
 //   - A leader resigns when it hears no majority. It waits longer if recent responses were slow.
+//   - A follower campaigns when it hears no leader. It waits longer if recent messages were late, and the leader is still connected.
 //
 // # The lease
 //

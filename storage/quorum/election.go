@@ -83,6 +83,9 @@ func (r *Replica) tick() time.Duration {
 		r.applies.wake.send()
 	}
 	if r.now() >= r.election.campaignAt {
+		if r.awaitsSlowLeader() {
+			return r.o.heartbeat()
+		}
 		r.delayElection()
 		_ = r.raft.ForgetLeader()
 		if r.mayLead() && r.mayElect(r.log.last) && r.appends.isIdle() {

@@ -56,7 +56,7 @@ type follower struct {
 	clockOffset time.Duration
 	hasClock    bool
 	writeTime   time.Duration
-	roundTrip   slowestRoundTrip
+	roundTrip   longestDelay // from a heartbeat to its response
 	advantage   advantage
 }
 

@@ -144,6 +144,13 @@ func (r *Replica) serveMessages(c net.Conn, from *hello) error {
 	if earlier != nil {
 		go earlier.Close() // TLS may wait for the network
 	}
+	defer func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if p.incoming == c {
+			p.incoming = nil
+		}
+	}()
 	return link.Receive(c, func(b []byte) error {
 		m, n, err := decodeMessage(b)
 		if err != nil || m.GetFrom() != from.ID || m.GetTo() != r.id || m.GetTerm() == 0 {

@@ -2,33 +2,48 @@ package quorum
 
 import "time"
 
-// Raft's messages wait for the CPU together with the clients' requests. If a busy leader resigned, all clients would connect
-// again, and the next leader would be busier still. So a leader waits longer for a follower whose responses have been slow.
-// The lease does not depend on this.
+// Raft's messages wait for the CPU together with the clients' requests. If a busy leader lost its place, all clients would connect
+// again, and the next leader would be busier still. So a leader waits longer for a follower whose responses have been slow,
+// and a follower waits longer for a leader whose messages have been late. The lease does not depend on this.
 
 const (
-	// roundTripFactor leaves room for a delay that grows quickly.
-	roundTripFactor = 8
-	// roundTripMemory is how long a slow response counts.
-	roundTripMemory = 10 * time.Second
+	// delayFactor leaves room for a delay that grows quickly.
+	delayFactor = 8
+	// delayMemory is how long a delay counts.
+	delayMemory = 10 * time.Second
 )
 
-// slowestRoundTrip is the longest recent time from a heartbeat to its response.
-type slowestRoundTrip struct {
+// longestDelay is the longest of some recent delays.
+type longestDelay struct {
 	length time.Duration
 	at     instant
 }
 
-func (s *slowestRoundTrip) observe(sent, now instant) {
-	if length := now - sent; sent != 0 && (length >= s.length || now-s.at > roundTripMemory) {
-		s.length, s.at = length, now
+// observe ignores a delay whose beginning is zero, which means unknown.
+func (d *longestDelay) observe(began, now instant) {
+	if length := now - began; began != 0 && (length >= d.length || now-d.at > delayMemory) {
+		d.length, d.at = length, now
 	}
+}
+
+func (r *Replica) patienceAfter(delay time.Duration) time.Duration {
+	return min(delayFactor*delay, r.o.StallTimeout)
 }
 
 // silentAt returns when a follower counts as silent, unless it answers again.
 func (r *Replica) silentAt(f *follower) instant {
-	patience := max(r.o.FetchTimeout*3/2, min(roundTripFactor*f.roundTrip.length, r.o.StallTimeout))
-	return max(f.trackedAt, f.heardAt) + patience
+	return max(f.trackedAt, f.heardAt) + max(r.o.FetchTimeout*3/2, r.patienceAfter(f.roundTrip.length))
+}
+
+// awaitsSlowLeader reports whether a follower postpones an election that is due. The pause between two leaders counts as a delay,
+// because all clients reconnect after it. A leader whose process has ended has no connection, and gets no extra time.
+func (r *Replica) awaitsSlowLeader() bool {
+	f := &r.following
+	if p := r.peers[r.raft.BasicStatus().Lead]; p == nil || p.incoming == nil {
+		return false
+	}
+	extra := r.patienceAfter(f.pause.length-r.o.heartbeat()) - r.o.FetchTimeout
+	return r.now() < r.election.campaignAt+extra
 }
 
 func (r *Replica) resignWithoutMajority() {
