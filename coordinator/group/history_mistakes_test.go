@@ -20,6 +20,7 @@ func TestMistakesAreFacts(t *testing.T) {
 	for seed := range slow.Pick[uint64](100, 3000) {
 		checkMistakes(t.Fatalf, seed)
 	}
+	checkMistakes(t.Fatalf, 2284) // a tool joins, and resets a busy and a quiet partition in two commits
 }
 
 func checkMistakes(fail func(string, ...any), seed uint64) {

@@ -231,6 +231,8 @@ func (c *change) includes(e *change) bool {
 		return false
 	case bothAre(history.Rewind):
 		return true
+	case bothAre(history.Rewind, history.Reset) && c.Sender().IsMember() && *c.Sender() == *e.Sender(): // a tool goes far back in only some partitions
+		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
 		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
 	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // a plan takes several requests there
