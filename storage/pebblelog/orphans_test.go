@@ -29,7 +29,7 @@ func TestOrphansAreReadWithoutAFold(t *testing.T) {
 		scanner := b.shard(id).log
 		live := map[string]string{}
 		format := func(at storage.Offset, r storage.Record) string {
-			return fmt.Sprint(r.Key, at, len(r.Value), r.Time.Unix())
+			return fmt.Sprintf("%q %d %d %d", r.Key, at, len(r.Value), r.Time.Unix())
 		}
 		for range 8 {
 			var step []storage.Record

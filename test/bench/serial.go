@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
-// serialParts are the parts of a leader that use only one core at a time. Different parts run in parallel. Each pattern
+// serialParts are the parts of a leader that use only one core at a time. Different parts mostly run in parallel. Each pattern
 // selects functions of a CPU profile, with their callees. A function that takes a lock counts whole, even for a read lock.
 var serialParts = []struct{ name, pattern string }{
 	{"Proposing entries", `pebblelog.\(\*Leader\).proposeLoop`},
