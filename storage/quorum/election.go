@@ -83,7 +83,7 @@ func (r *Replica) tick() time.Duration {
 		r.applies.wake.send()
 	}
 	if r.now() >= r.election.campaignAt {
-		if r.awaitsSlowLeader() {
+		if r.awaitsSlowLeader(r.election.campaignAt) {
 			return r.o.heartbeat()
 		}
 		r.delayElection()
@@ -129,6 +129,12 @@ func (r *Replica) learnChange(n *note) {
 // lease already.
 func (r *Replica) receiveVoteRequest(m *pb.Message) {
 	if string(m.Context) != transferVote && (r.leading != nil || r.now() < r.election.promisedUntil || !r.mayElect(m.GetIndex())) {
+		return
+	}
+	if string(m.Context) != transferVote && r.awaitsSlowLeader(r.election.promisedUntil) {
+		if m.GetFrom() == r.raft.BasicStatus().Lead { // it has resigned, so the others campaign first
+			r.following.pause = longestDelay{}
+		}
 		return
 	}
 	r.step(m)

@@ -11,6 +11,8 @@ const (
 	delayFactor = 8
 	// delayMemory is how long a delay counts.
 	delayMemory = 10 * time.Second
+	// maxSilence keeps a raised FetchTimeout from being multiplied.
+	maxSilence = 3 * time.Second
 )
 
 // longestDelay is the longest of some recent delays.
@@ -27,7 +29,7 @@ func (d *longestDelay) observe(began, now instant) {
 }
 
 func (r *Replica) patienceAfter(delay time.Duration) time.Duration {
-	return min(delayFactor*delay, r.o.StallTimeout)
+	return min(delayFactor*delay, r.o.StallTimeout, maxSilence)
 }
 
 // silentAt returns when a follower counts as silent, unless it answers again.
@@ -35,15 +37,16 @@ func (r *Replica) silentAt(f *follower) instant {
 	return max(f.trackedAt, f.heardAt) + max(r.o.FetchTimeout*3/2, r.patienceAfter(f.roundTrip.length))
 }
 
-// awaitsSlowLeader reports whether a follower postpones an election that is due. The pause between two leaders counts as a delay,
-// because all clients reconnect after it. A leader whose process has ended has no connection, and gets no extra time.
-func (r *Replica) awaitsSlowLeader() bool {
+// awaitsSlowLeader reports whether a follower postpones a campaign or a vote that has been due since some time. The pause of a
+// failover counts as a delay, because all clients reconnect after it. A leader whose process has ended has no connection, and gets
+// no extra time.
+func (r *Replica) awaitsSlowLeader(due instant) bool {
 	f := &r.following
 	if p := r.peers[r.raft.BasicStatus().Lead]; p == nil || p.incoming == nil {
 		return false
 	}
 	extra := r.patienceAfter(f.pause.length-r.o.heartbeat()) - r.o.FetchTimeout
-	return r.now() < r.election.campaignAt+extra
+	return r.now() < due+extra
 }
 
 func (r *Replica) resignWithoutMajority() {

@@ -44,22 +44,27 @@ func TestLeaderWaitsForSlowFollower(t *testing.T) {
 
 func TestFollowersWaitForSlowLeader(t *testing.T) {
 	for name, tc := range map[string]struct {
-		calm, silence    time.Duration
-		dies, isReplaced bool
+		calm, silence                   time.Duration
+		dies, isReplaced, restartsVoter bool
 	}{
-		"after late messages":   {calm: time.Second, silence: 2 * time.Second},
-		"for a limited time":    {calm: time.Second, silence: 4 * time.Second, isReplaced: true},
-		"not after timely ones": {calm: delayMemory + time.Second, silence: 1500 * time.Millisecond, isReplaced: true},
-		"not for a dead leader": {calm: time.Second, silence: 1500 * time.Millisecond, dies: true, isReplaced: true},
+		"after late messages":     {calm: time.Second, silence: 2 * time.Second},
+		"for a limited time":      {calm: time.Second, silence: 4 * time.Second, isReplaced: true},
+		"not after timely ones":   {calm: delayMemory + time.Second, silence: 1500 * time.Millisecond, isReplaced: true},
+		"with an impatient voter": {calm: time.Second, silence: 2 * time.Second, restartsVoter: true},
+		"not for a dead leader":   {calm: time.Second, silence: 1500 * time.Millisecond, dies: true, isReplaced: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 3, nil, func(c *cluster) {
-				l, _, _ := c.roles()
+				l, voter, _ := c.roles()
 				for _, delay := range []time.Duration{200 * time.Millisecond, 800 * time.Millisecond} {
 					time.Sleep(100 * time.Millisecond)
 					c.isolate(l.node)
 					time.Sleep(delay)
 					c.heal()
+				}
+				if tc.restartsVoter {
+					c.kill(voter)
+					c.start(voter)
 				}
 				time.Sleep(tc.calm)
 				if c.findLeader() != l {

@@ -66,7 +66,8 @@ func (s *soak) shutDown(n *rig.Node) {
 	n.Start()
 }
 
-// pause stops a node, and then the leader. The first pause ends at about the time of the election.
+// pause stops a node, and then the leader. The first pause ends at about the time of the election, unless a
+// recent fault makes the followers wait longer.
 func (s *soak) pause(n *rig.Node) {
 	rig.Check(s.t, n.Signal(syscall.SIGSTOP))
 	s.sleepBetween(fetchTimeout-100*time.Millisecond, fetchTimeout+400*time.Millisecond)

@@ -76,7 +76,7 @@ func quorumKeys() []Key {
 		boolean("quorum.auto.join.enable", false, func(c *Config) *bool { return &c.Quorum.AutoJoin },
 			"The node makes itself a voter once it has caught up. It first removes a voter that has the same node id and another directory id."),
 		duration("quorum.fetch.timeout.ms", 300, 50, 600_000, func(c *Config) *time.Duration { return &c.Quorum.FetchTimeout },
-			"How long a voter waits for a silent leader before an election can begin. A higher value tolerates slower networks and longer pauses, but failover takes longer."),
+			"How long a voter waits for a silent leader before an election can begin. After recent delays, it waits up to 3 s. A higher value tolerates slower networks and longer pauses, but failover takes longer."),
 		duration("quorum.election.timeout.ms", 150, 10, 600_000, func(c *Config) *time.Duration { return &c.Quorum.ElectionTimeout },
 			"The longest random delay before an election, and the shortest time between two elections."),
 		duration("quorum.request.timeout.ms", 2_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.Quorum.RequestTimeout },
