@@ -34,6 +34,18 @@ type Line struct {
 // knot bounds the time of an offset. Both bounds are inclusive.
 type knot struct{ offset, low, high int64 }
 
+// MayWait reports whether a record may wait from an offset on, and before an end.
+func (l *Line) MayWait(offset, end int64) bool {
+	r := l.reading(offset)
+	return r.next < end || r.untimed > 0
+}
+
+// FirstWaiting returns the fields First and IsRecord of Waiting.
+func (l *Line) FirstWaiting(offset int64) (first int64, isRecord bool) {
+	w := l.Waiting(offset, l.now)
+	return w.First, w.IsRecord
+}
+
 // Waiting describes the records from an offset on.
 type Waiting struct {
 	First    int64 // the lowest offset at which a record may wait

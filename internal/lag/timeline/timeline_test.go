@@ -147,7 +147,10 @@ func TestReads(t *testing.T) {
 				if first < end {
 					want = now - f.times[first]
 				}
-				if got, isKnown := line.Age(offset, now); !isKnown || got != want || (line.Waiting(offset, now).First < end) != (first < end) {
+				if w := line.Waiting(offset, now); w.Age != want || (w.First < end) != (first < end) {
+					t.Fatalf("offset %d has %+v, but the age %d", offset, w, want)
+				}
+				if got, isKnown := line.Age(offset, now); !isKnown || got != want || line.MayWait(offset, end) != (first < end) {
 					t.Fatalf("offset %d has the age %d (known: %t), not %d", offset, got, isKnown, want)
 				}
 			}
@@ -181,8 +184,8 @@ func TestReadsAreBounded(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		if line.Waiting(stalled, line.now).First < f.log().End || f.bytes.Load() != recordSize || f.requests.Load() > 20 {
-			t.Errorf("the marker waits: %t; %d bytes in %d requests", line.Waiting(stalled, line.now).First < f.log().End, f.bytes.Load(), f.requests.Load())
+		if line.MayWait(stalled, f.log().End) || f.bytes.Load() != recordSize || f.requests.Load() > 20 {
+			t.Errorf("the marker waits: %t; %d bytes in %d requests", line.MayWait(stalled, f.log().End), f.bytes.Load(), f.requests.Load())
 		}
 	})
 }
@@ -307,7 +310,7 @@ func TestReadsGrow(t *testing.T) {
 	for offset := range f.log().End {
 		f.markers[offset] = true
 	}
-	if f.find(&Finder{Brokers: f, Precision: 0.01}, now, 0).Waiting(0, now).First < f.log().End {
+	if f.find(&Finder{Brokers: f, Precision: 0.01}, now, 0).MayWait(0, f.log().End) {
 		t.Errorf("records wait after %d requests", f.requests.Load())
 	}
 }
@@ -365,7 +368,7 @@ func TestLostOffsets(t *testing.T) {
 	finder = &Finder{Brokers: f, Precision: 0.01}
 	f.find(finder, now, 0)
 	f.start = 2
-	if line := f.find(finder, now, 0); line.Waiting(0, now) != (Waiting{First: 2, HasAge: true}) {
+	if line := f.find(finder, now, 0); line.MayWait(0, 2) || line.Waiting(0, now) != (Waiting{First: 2, HasAge: true}) {
 		t.Error("deleted records wait")
 	} else if got, _ := line.Lost(0); got != 2 {
 		t.Errorf("%d records from the future are lost", got)
