@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"hash/crc32"
+	"hash/fnv"
 	"sync/atomic"
 
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -47,6 +47,8 @@ func (p *privateNames) mayHave(log storage.OrphanLoader, id string) bool {
 }
 
 func (p *privateNames) bitOf(id []byte) (word *atomic.Uint64, bit uint64) {
-	n := crc32.ChecksumIEEE(id) % filterBits
+	h := fnv.New32a()
+	h.Write(id)
+	n := h.Sum32() % filterBits
 	return &p.words[n/64], 1 << (n % 64)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/internal/spacefs"
 	"github.com/kcoord/kcoord/storage/recordbatch"
@@ -67,7 +66,10 @@ func (b *Backend) cleanLoop() {
 		for _, s := range shards {
 			// A rest delays all queued shards, and not only the next one.
 			if time.Now().Before(rested) && !slices.ContainsFunc(b.allShards(), (*shard).isCleaningUrgent) {
-				_ = wait.Sleep(b.untilClose, time.Until(rested)) // Close also sets stopping
+				select {
+				case <-time.After(time.Until(rested)):
+				case <-b.untilClose.Done():
+				}
 			}
 			s.cleanQueued.Store(false)
 			s.folding.Lock()

@@ -60,6 +60,7 @@ var smallPackages = map[string]string{
 	"coordinator/internal/brokertxns":  "it has its own lock, and must not see the shards",
 	"api/admin/internal/inprocess":     "it is a transport for any gRPC service, and knows nothing of kcoord",
 	"api/kafka/internal/featureupdate": "like other handlers, it must not see the fields of a connection",
+	"api/kafka/internal/stacks":        "it owns coroutines, and knows nothing of connections",
 	"cmd/internal/processlog":          "it owns the process's stderr",
 	"storage/internal/compactions":     "it has its own state, which pebble's goroutines share",
 	"storage/internal/directio":        "it is a file with its own buffer, and only Linux has it",
