@@ -90,7 +90,8 @@ func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, 
 	if err != nil || taken.Obstacle != "" {
 		return taken, cmp.Or(err, errors.New(taken.Obstacle))
 	}
-	if taken.Consumer == nil { // only the broker's memory knows of a classic rebalance
+	isClassic := taken.Consumer == nil || described.Type == cluster.ClassicGroup // the log can lack a change of the type
+	if isClassic { // only the broker's memory knows of a classic rebalance
 		taken.State = "Dead"
 		if described.Type == cluster.ClassicGroup {
 			taken.State = described.State
@@ -99,7 +100,7 @@ func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, 
 	if taken.State != "Stable" && taken.State != "Empty" {
 		return taken, notYet{fmt.Errorf("its state is %s: wait until it is Stable or Empty", taken.State)}
 	}
-	if taken.Consumer == nil && !sameMembers(described, taken) {
+	if isClassic && !sameMembers(described, taken) {
 		return taken, notYet{errors.New("its members are changing: try again")}
 	}
 	if err := m.checkVersion(records.Classic()); err != nil {

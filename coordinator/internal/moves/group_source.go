@@ -52,6 +52,9 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 		}
 		rec := s.codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Time: time.UnixMilli(r.Timestamp), Txn: txn})
 		rec.LegacyKey = false // both kinds of keys name the same offset, and the broker keeps the later one
+		if rec.Kind == state.KindGroup {
+			s.dropFormerType(rec.Group, storage.Offset(r.Offset))
+		}
 		s.groups.Apply(storage.Offset(r.Offset), &rec)
 		switch tp := (state.TopicPartition{Topic: rec.Topic, Partition: rec.Partition}); {
 		case rec.Kind != state.KindOffset:
@@ -62,6 +65,17 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 		}
 	}
 	return nil
+}
+
+// dropFormerType deletes the records from before a group became classic. Kafka does not always write their tombstones when a classic
+// member joins an empty group of another type. When it reads its log, the record of a classic group replaces any other group.
+func (s *source) dropFormerType(id string, at storage.Offset) {
+	if g := s.groups.Group(id); g != nil {
+		g.Others(func(r state.Record) {
+			r.Value, r.Tombstone = nil, true
+			s.groups.Apply(at, &r)
+		})
+	}
 }
 
 // producers returns the producers whose transactions have written a group's latest offsets.

@@ -94,6 +94,38 @@ func TestTakeOfAGroupWithoutRecords(t *testing.T) {
 	})
 }
 
+// Kafka 4.4.0 can turn an empty consumer group into a classic one without writing tombstones.
+func TestTakeOfAFormerConsumerGroup(t *testing.T) {
+	becomeClassic := func(w *world) member {
+		former := w.runningAtBroker(true)
+		former.generation = -1
+		do[any](w.broker, former.rejoinRequest())
+		w.mu.Lock()
+		before := len(w.fake.Logs[0].Batches)
+		w.mu.Unlock()
+		m := join(w.broker, "g", false)
+		w.mu.Lock()
+		w.fake.Logs[0].Batches = w.fake.Logs[0].Batches[:before]
+		w.mu.Unlock()
+		return m
+	}
+	inWorld(t, "the log has its generation", func(w *world) {
+		m := becomeClassic(w)
+		m.generation = do[*kmsg.JoinGroupResponse](w.broker, m.joinRequest()).Generation
+		do[any](w.broker, group.Sync{SyncGroupRequest: &kmsg.SyncGroupRequest{Group: "g", MemberID: m.id, Generation: m.generation}})
+		w.owner("g", m.id)
+		w.expect(take, "moved")
+		if offset := offsetAt(w.kcoord, "g"); offset != 1 {
+			w.t.Errorf("the offset is %d", offset)
+		}
+		w.must(m.commit(w.kcoord, 2))
+	})
+	inWorld(t, "the log has no generation yet", func(w *world) {
+		w.owner("g", becomeClassic(w).id)
+		w.expect(take, "refused: its members are changing")
+	})
+}
+
 func TestLateLeaveGroup(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		inWorld(t, fmt.Sprint("restarts=", restarts), func(w *world) {
