@@ -99,6 +99,7 @@ func (r *Replica) receive(m *pb.Message, n *note) error {
 // following is what this node has heard from leaders.
 type following struct {
 	heardAt instant
+	ledAt   instant         // when this node last led; its own term is no pause
 	pause   longestDelay    // between two messages
 	space   diskspace.Level // of the leader and its majority
 	// committed and cut are from the latest heartbeat.
@@ -112,7 +113,7 @@ type following struct {
 func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
 	if m.GetTerm() >= r.term {
 		f := &r.following
-		f.pause.observe(f.heardAt, r.now())
+		f.pause.observe(max(f.heardAt, f.ledAt), r.now())
 		f.heardAt, f.space = r.now(), diskspace.Level(n.space)
 		r.promise()
 		if m.GetType() == pb.MsgHeartbeat {

@@ -76,6 +76,7 @@ func (r *Replica) timerLoop() {
 func (r *Replica) tick() time.Duration {
 	r.resignWithoutMajority()
 	if l := r.leading; l != nil {
+		r.following.ledAt = r.now()
 		r.tickLeader(l)
 		return r.o.heartbeat()
 	}
@@ -128,14 +129,14 @@ func (r *Replica) learnChange(n *note) {
 // receiveVoteRequest ignores a request while a lease may depend on this node. In a handover, the leader has ended its
 // lease already.
 func (r *Replica) receiveVoteRequest(m *pb.Message) {
-	if string(m.Context) != transferVote && (r.leading != nil || r.now() < r.election.promisedUntil || !r.mayElect(m.GetIndex())) {
-		return
-	}
-	if string(m.Context) != transferVote && r.awaitsSlowLeader(r.election.promisedUntil) {
-		if m.GetFrom() == r.raft.BasicStatus().Lead { // it has resigned, so the others campaign first
+	if string(m.Context) != transferVote {
+		hasLeader := r.leading != nil || r.now() < r.election.promisedUntil || r.awaitsSlowLeader(r.election.promisedUntil)
+		if m.GetFrom() == r.raft.BasicStatus().Lead { // it has resigned, so it gets no more patience
 			r.following.pause = longestDelay{}
 		}
-		return
+		if hasLeader || !r.mayElect(m.GetIndex()) {
+			return
+		}
 	}
 	r.step(m)
 	r.advance()

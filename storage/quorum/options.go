@@ -62,7 +62,8 @@ type Options struct {
 	Logger zerolog.Logger
 
 	// FetchTimeout is how long a voter waits for the leader before it starts an election. A leader resigns after 1.5
-	// times as long without a majority. Both wait up to 3 s after recent delays. The default is 300 ms.
+	// times as long without a majority. After recent delays, both wait up to 3 s or StallTimeout, whichever is shorter.
+	// The default is 300 ms.
 	FetchTimeout time.Duration
 	// ElectionTimeout limits the random delay before an election, and before the next one if it fails. The default is
 	// half of FetchTimeout, and at most 1 s.

@@ -15,16 +15,34 @@ const (
 	maxSilence = 3 * time.Second
 )
 
-// longestDelay is the longest of some recent delays.
-type longestDelay struct {
+// seenDelay is a delay, and the time at which it ended.
+type seenDelay struct {
 	length time.Duration
 	at     instant
 }
 
+// longestDelay is the longest of some recent delays.
+type longestDelay struct {
+	seenDelay
+	// next takes its place after delayMemory, so that one timely message does not end the patience of a lasting overload.
+	// It is the longest delay in the second half of that time.
+	next seenDelay
+}
+
 // observe ignores a delay whose beginning is zero, which means unknown.
 func (d *longestDelay) observe(began, now instant) {
-	if length := now - began; began != 0 && (length >= d.length || now-d.at > delayMemory) {
-		d.length, d.at = length, now
+	if began == 0 {
+		return
+	}
+	if now-d.at > delayMemory {
+		*d = longestDelay{seenDelay: d.next}
+	}
+	seen, age := seenDelay{length: now - began, at: now}, now-d.at
+	switch {
+	case seen.length >= d.length || age > delayMemory:
+		*d = longestDelay{seenDelay: seen}
+	case seen.length >= d.next.length && age > delayMemory/2:
+		d.next = seen
 	}
 }
 

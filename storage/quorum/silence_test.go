@@ -83,3 +83,41 @@ func TestFollowersWaitForSlowLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestLastingDelaysKeepCounting(t *testing.T) {
+	const peak, usual, timely = time.Second, 800 * time.Millisecond, 50 * time.Millisecond
+	var d longestDelay
+	now := time.Minute
+	observe := func(length time.Duration) {
+		d.observe(now, now+length)
+		now += length
+	}
+	for observe(peak); now < 2*time.Minute; observe(usual) {
+		for range 40 {
+			if observe(timely); d.length < usual {
+				t.Fatalf("at %s, the longest delay is %s", now, d.length)
+			}
+		}
+	}
+	for end := now + delayMemory; now <= end; {
+		observe(timely)
+	}
+	if d.length != timely {
+		t.Errorf("after the overload, the longest delay is %s", d.length)
+	}
+}
+
+func TestOwnTermIsNoDelay(t *testing.T) {
+	simulate(t, 3, nil, func(c *cluster) {
+		first, second, third := c.roles()
+		must(first.Transfer(first.alive, second.node))
+		time.Sleep(2 * delayMemory)
+		must(second.Transfer(second.alive, third.node))
+		time.Sleep(time.Second)
+		c.isolate(third.node)
+		time.Sleep(1500 * time.Millisecond)
+		if l := c.findLeader(); l != first && l != second {
+			c.t.Fatalf("the silent leader was not replaced")
+		}
+	})
+}
