@@ -75,7 +75,7 @@ func (c *conn) readResponses(b *proxy.BrokerConn) {
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
 	if c.software.Name != upstream.SoftwareName { // the markers of other sidecars must not wait for clients
-		leave, err := c.port.dials.enter(c.srv.stop)
+		leave, err := c.port.dials.enter(c.srv.stop, c.done)
 		if err != nil {
 			return nil, g, err
 		}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +33,8 @@ type dialQueue struct {
 }
 
 // enter waits until a client may dial. The caller calls leave when the broker has answered, or the dial has failed.
-// After stop is closed, enter fails instead of waiting.
-func (q *dialQueue) enter(stop <-chan struct{}) (leave func(), err error) {
+// The wait ends early if the server stops, or the connection is closed.
+func (q *dialQueue) enter(stop, closed <-chan struct{}) (leave func(), err error) {
 	q.once.Do(func() { q.dialing = make(chan struct{}, maxDials) })
 	select {
 	case q.dialing <- struct{}{}:
@@ -47,6 +48,8 @@ func (q *dialQueue) enter(stop <-chan struct{}) (leave func(), err error) {
 		return nil, errDialQueue
 	case <-stop:
 		return nil, errDrained
+	case <-closed:
+		return nil, net.ErrClosed
 	}
 }
 

@@ -94,7 +94,7 @@ func TestDialQueueWithSilentBroker(t *testing.T) {
 		var dialing, refused atomic.Int32
 		for range clients {
 			go func() {
-				if _, err := q.enter(nil); errors.Is(err, errDialQueue) {
+				if _, err := q.enter(nil, nil); errors.Is(err, errDialQueue) {
 					refused.Add(1)
 				} else {
 					dialing.Add(1)
@@ -104,6 +104,11 @@ func TestDialQueueWithSilentBroker(t *testing.T) {
 		time.Sleep(slowDial * 3 / 2)
 		if n := dialing.Load(); n != 2*maxDials {
 			t.Errorf("%d clients dial, want %d", n, 2*maxDials)
+		}
+		closed := make(chan struct{})
+		close(closed)
+		if _, err := q.enter(nil, closed); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("a closed connection got %v", err)
 		}
 		time.Sleep(maxDialWait)
 		if n := clients - dialing.Load() - refused.Load(); n != 0 || refused.Load() == 0 {
