@@ -19,13 +19,7 @@ func (m *Machine) followReconnect(e *entry, by history.Committer, recs []state.R
 	if g == nil || !by.MayContinue(previous) || !m.goesOnAsUsual(g, previous, recs) {
 		return false
 	}
-	partitions := 0
-	for h := range g.Habits {
-		if h.IsOf(previous) {
-			partitions++
-		}
-	}
-	if len(recs) <= partitions/2 { // a tool may reset one partition after the other, and an undo needs them all
+	if len(recs) <= g.Offsets()/2 { // a tool may reset one partition after the other, and an undo needs them all
 		return false
 	}
 	for h := range g.Habits {

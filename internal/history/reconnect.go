@@ -12,14 +12,10 @@ func (c Committer) MayContinue(earlier Committer) bool {
 	return c.client == earlier.client && c.host == earlier.host && c.session != earlier.session
 }
 
-// IsOf reports whether a committer was the last one to move the offset.
-func (h Habit) IsOf(c Committer) bool {
-	return h.relationTo(c.client, c.session, c.isMember) == SameCommitter
-}
-
-// IsSettledWith is like IsOf, but false while restore.Judge needs the next commit to judge the latest one.
+// IsSettledWith reports whether a committer was the last one to move the offset. It is false while restore.Judge needs the next
+// commit to judge the latest one.
 func (h Habit) IsSettledWith(c Committer) bool {
-	return h.IsOf(c) && h.flags&(awaitsHandover|awaitsAny) == 0
+	return h.relationTo(c.client, c.session, c.isMember) == SameCommitter && h.flags&(awaitsHandover|awaitsAny) == 0
 }
 
 // IsUsual reports whether a forward step differs from the usual one by at most JumpFactor.
