@@ -122,6 +122,15 @@ go_test() {
     END { release(); exit hasSkipped }'
 }
 
+# without_server_logs drops the logs that a failed test prints at its end, because they would hide its reason.
+without_server_logs() {
+  awk '
+    /^ +[^ ]+\.go:[0-9]+: the log of / { isLog = 1; next }
+    isLog && /^        / { next }
+    { isLog = 0 }
+    !/^ok  |^ *\{"level"/'
+}
+
 # finish prints the results, and exits. It repeats the last lines of each failed step, because some CI systems keep only
 # the end of the output.
 finish() {
@@ -139,7 +148,7 @@ finish() {
   printf '\n'
   if [ ${#failed[@]} -gt 0 ]; then
     for i in "${failed[@]}"; do
-      grep -vE '^ok  |^ *\{"level"' "$tmp/$i.log" | tail -n 25
+      without_server_logs <"$tmp/$i.log" | tail -n 40
       list+="; ${names[i]}"
     done
     echo "ci: FAILED after $((SECONDS - began)) s: ${list:2}"
