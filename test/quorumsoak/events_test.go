@@ -144,9 +144,20 @@ func (o *operations) lose(replace func()) {
 	o.workers.pause()
 	rig.Check(o.t, o.workers.output.AllowRepeat(slices.Min(copied[:])))
 	o.workers.launch()
-	for _, command := range o.hangingCommands() {
-		o.admin(strings.Fields(command)[1:]...)
-	}
+	o.abortHanging()
 	o.workers.awaitTransactions()
 	o.workers.awaitTransactions()
+}
+
+// abortHanging runs the commands of `txns find-hanging`. After a failure it searches again, because the marker may have arrived
+// anyway. The same command would then be refused forever.
+func (o *operations) abortHanging() {
+	rig.Retry(o.t, "the aborts of hanging transactions", func() error {
+		for _, command := range o.hangingCommands() {
+			if _, err := o.tryOnce(strings.Fields(command)[1:]...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }

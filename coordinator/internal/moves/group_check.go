@@ -90,8 +90,9 @@ func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, 
 	if err != nil || taken.Obstacle != "" {
 		return taken, cmp.Or(err, errors.New(taken.Obstacle))
 	}
-	isClassic := taken.Consumer == nil || described.Type == cluster.ClassicGroup // the log can lack a change of the type
-	if isClassic { // only the broker's memory knows of a classic rebalance
+	// Only the broker's memory knows of a classic rebalance. During the first one, the log can still show a consumer group.
+	isClassic := taken.Consumer == nil || described.Type == cluster.ClassicGroup
+	if isClassic {
 		taken.State = "Dead"
 		if described.Type == cluster.ClassicGroup {
 			taken.State = described.State
