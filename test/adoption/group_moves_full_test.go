@@ -62,7 +62,7 @@ func TestMovesSurviveFailovers(t *testing.T) {
 			g.Join(p, livegroup.Libraries...)
 			g.AwaitProgress()
 			for _, round := range [][2]string{
-				{"copying", "waiting for members"}, {"removing the members", "updating"}, {"reading", "deleting"},
+				{"copying", "waiting until no member"}, {"removing the members", "updating"}, {"reading", "deleting"},
 			} {
 				g.failOverAt(admin.OwnerKcoord, round[0])
 				g.failOverAt(admin.OwnerBroker, round[1])
