@@ -92,12 +92,15 @@ func TestLastingDelaysKeepCounting(t *testing.T) {
 		d.observe(now, now+length)
 		now += length
 	}
-	for observe(peak); now < 2*time.Minute; observe(usual) {
+	observe(peak)
+	for now < 2*time.Minute {
 		for range 40 {
-			if observe(timely); d.length < usual {
+			observe(timely)
+			if d.length < usual {
 				t.Fatalf("at %s, the longest delay is %s", now, d.length)
 			}
 		}
+		observe(usual)
 	}
 	for end := now + delayMemory; now <= end; {
 		observe(timely)
@@ -118,6 +121,26 @@ func TestOwnTermIsNoDelay(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 		if l := c.findLeader(); l != first && l != second {
 			c.t.Fatalf("the silent leader was not replaced")
+		}
+	})
+}
+
+func TestNobodyWaitsForResignedLeader(t *testing.T) {
+	simulate(t, 3, nil, func(c *cluster) {
+		l, _, _ := c.roles()
+		for _, delay := range []time.Duration{200 * time.Millisecond, 800 * time.Millisecond} {
+			time.Sleep(100 * time.Millisecond)
+			c.isolate(l.node)
+			time.Sleep(delay)
+			c.heal()
+		}
+		time.Sleep(time.Second)
+		l.mu.Lock()
+		l.resign("the test asks for it")
+		l.mu.Unlock()
+		time.Sleep(1500 * time.Millisecond)
+		if c.findLeader() == nil {
+			c.t.Fatalf("the quorum has no leader")
 		}
 	})
 }
