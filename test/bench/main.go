@@ -35,7 +35,7 @@ var scaleModes = []mode{
 
 // modes is in the order of the mode all. Modes that share a Kafka must follow each other.
 var modes = slices.Concat(scaleModes, []mode{
-	{"sustained", "commits of many groups for minutes, and after a reconnect, beside Kafka", (*bench).sustained, false},
+	{"sustained", "commits of many groups for minutes, after a reconnect and after a restart, beside Kafka", (*bench).sustained, false},
 	{"serial", "the parts of a commit that use only one core, at the leader of a quorum", (*bench).serial, false},
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},

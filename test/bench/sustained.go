@@ -14,6 +14,9 @@ import (
 // windowTurns is the length of a window, as a multiple of -turn.
 const windowTurns = 15
 
+// restartWindows is the number of windows after a restart.
+const restartWindows = 6
+
 // sustained loads one server after the other without a pause, so that no background work can hide between turns.
 func (b *bench) sustained() {
 	servers := b.startPair(1, b.startMirrorBroker(), func() rig.Brokers { return b.startKafka(b.t, 1) })
@@ -34,9 +37,24 @@ func (b *bench) sustained() {
 		after := b.takeWindows(s, operations, b.rounds)
 		b.checkServer(s, clients.verify())
 		addWindows(results, column, before, after)
+		if !s.isKafka { // a restarted Kafka is not warm
+			b.measureAfterRestart(results, column, s, clients)
+		}
 		s.kill() // its background work would slow the next server down
 	}
 	results.print(b.out)
+}
+
+// measureAfterRestart kills a busy server. Afterwards each group must be read from disk.
+func (b *bench) measureAfterRestart(results *table, column int, s *server, clients offsetClients) {
+	operations := clients.operations(changedPartitions.commit)
+	b.killUnderLoad(s, operations)
+	b.relaunch(s)
+	b.checkServer(s, clients.reconnect(s))
+	for i, w := range b.takeWindows(s, operations, restartWindows) {
+		results.add(fmt.Sprintf("After a restart, seconds %d–%d", i*windowTurns, (i+1)*windowTurns), column, w.rate)
+	}
+	b.checkServer(s, clients.verify())
 }
 
 func (b *bench) takeWindows(s *server, operations []operation, count int) (windows []sample) {
