@@ -56,6 +56,32 @@ func TestUnansweredMarkers(t *testing.T) {
 	})
 }
 
+// A broker of another cluster may have a topic of the same name. It would acknowledge a marker that the right partition never gets.
+func TestNoMarkersForAnotherCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		up := b.open(t, Options{Addr: "broker:9092"})
+		<-up.Ready()
+		m := up.Markers()
+		defer m.Close()
+		write := func() error {
+			_, err := m.Write(t.Context(), 4, kmsg.NewPtrWriteTxnMarkersRequest())
+			return err
+		}
+		if err := write(); err != nil {
+			t.Fatal(err)
+		}
+		b.with(func() { b.cluster = "other" })
+		b.hangUp()
+		if err := write(); err == nil {
+			t.Error("a write on the closed connection has succeeded")
+		}
+		if err := write(); !errors.Is(err, ErrOtherBroker) {
+			t.Errorf("a write on a new connection got %v", err)
+		}
+	})
+}
+
 // TestProducers checks that each broker is asked for the producers of its partitions. A broker that is too old, hangs
 // or is down must be ignored.
 func TestProducers(t *testing.T) {

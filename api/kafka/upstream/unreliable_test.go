@@ -109,6 +109,7 @@ func (w *unreliableWorld) start(t *rapid.T) (crash func()) {
 	}
 	opened := make(chan struct{})
 	up := Open(Options{
+		Addr: "broker:9092", // a broker without an address is inside the process, so its connections are not checked
 		Dial: w.broker.dial,
 		CheckCluster: func(cluster string) error {
 			if cluster != "c" {
