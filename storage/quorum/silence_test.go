@@ -5,6 +5,16 @@ import (
 	"time"
 )
 
+// causeGrowingDelays interrupts the network twice. The second delay is too long for a node that has not seen the first.
+func (c *cluster) causeGrowingDelays(interrupt func()) {
+	for _, delay := range []time.Duration{200 * time.Millisecond, 800 * time.Millisecond} {
+		time.Sleep(100 * time.Millisecond)
+		interrupt()
+		time.Sleep(delay)
+		c.heal()
+	}
+}
+
 func TestLeaderWaitsForSlowFollower(t *testing.T) {
 	const resignation = "a majority of the voters has not answered"
 	for name, tc := range map[string]struct {
@@ -19,12 +29,7 @@ func TestLeaderWaitsForSlowFollower(t *testing.T) {
 			simulate(t, 3, nil, func(c *cluster) {
 				l, slow, dead := c.roles()
 				c.kill(dead)
-				for _, delay := range []time.Duration{200 * time.Millisecond, 800 * time.Millisecond} {
-					time.Sleep(100 * time.Millisecond)
-					c.cut(slow.node, l.node)
-					time.Sleep(delay)
-					c.heal()
-				}
+				c.causeGrowingDelays(func() { c.cut(slow.node, l.node) })
 				time.Sleep(tc.calm)
 				if c.hasLogged(resignation) {
 					c.t.Fatalf("the leader has resigned while the delay grew")
@@ -56,12 +61,7 @@ func TestFollowersWaitForSlowLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 3, nil, func(c *cluster) {
 				l, voter, _ := c.roles()
-				for _, delay := range []time.Duration{200 * time.Millisecond, 800 * time.Millisecond} {
-					time.Sleep(100 * time.Millisecond)
-					c.isolate(l.node)
-					time.Sleep(delay)
-					c.heal()
-				}
+				c.causeGrowingDelays(func() { c.isolate(l.node) })
 				if tc.restartsVoter {
 					c.kill(voter)
 					c.start(voter)
@@ -128,12 +128,7 @@ func TestOwnTermIsNoDelay(t *testing.T) {
 func TestNobodyWaitsForResignedLeader(t *testing.T) {
 	simulate(t, 3, nil, func(c *cluster) {
 		l, _, _ := c.roles()
-		for _, delay := range []time.Duration{200 * time.Millisecond, 800 * time.Millisecond} {
-			time.Sleep(100 * time.Millisecond)
-			c.isolate(l.node)
-			time.Sleep(delay)
-			c.heal()
-		}
+		c.causeGrowingDelays(func() { c.isolate(l.node) })
 		time.Sleep(time.Second)
 		l.mu.Lock()
 		l.resign("the test asks for it")
