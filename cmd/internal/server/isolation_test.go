@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -85,4 +86,26 @@ func TestCutOffGatewaySendsClientsAway(t *testing.T) {
 
 	leadersBroker.Close()
 	eventually(t, func() error { return expect("a route to a closed port", portOfBroker(n) == leadersPort, false) })
+}
+
+// The nodes of these tests resign later than maxVoterSilence, as busy ones do with the default settings.
+func TestLeaderWithoutMajorityDrawsNoClients(t *testing.T) {
+	t.Parallel()
+	brokers := must(kfake.NewCluster(kfake.NumBrokers(2)))
+	t.Cleanup(brokers.Close)
+	settings := "upstream=" + brokers.ListenAddrs()[0] + " gateway.listen=0=127.0.0.1:0,1=127.0.0.1:0"
+	leader := startQuorum(t, settings)[0]
+	portOfBroker := func() int32 {
+		listed := ask[*kmsg.MetadataResponse](t, leader, 9, kmsg.NewPtrMetadataRequest()).Brokers
+		return listed[slices.IndexFunc(listed, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })].Port
+	}
+	leadersPort := portOfBroker()
+	follower := addNode(t, []*testNode{leader}, settings)
+	eventually(t, func() error { return expect("a route to the follower", portOfBroker() != leadersPort, true) })
+
+	follower.Kill()
+	eventually(t, func() error { return expect("a route to the leader", portOfBroker(), leadersPort) })
+	if !strings.Contains(leader.logged(), "a majority of the voters has not answered") {
+		t.Error("the leader took over the broker before it had resigned and probed the other gateway")
+	}
 }

@@ -235,8 +235,10 @@ func (q *quorumNode) updateStandbys() (silent []int32) {
 	}
 	var live []quorum.Member
 	isNewTerm := time.Since(q.roles.current().since) < briefSilence
+	// Silence counts only while a majority answers. Otherwise the leader itself may be cut off, and must not draw all clients to its ports.
+	heardAt := majorityHeardAt(d.Voters)
 	for _, v := range d.Voters {
-		switch silence := time.Since(v.LastFetch); {
+		switch silence := heardAt.Sub(v.LastFetch); {
 		case v.Node == d.Leader:
 		case silence < briefSilence,
 			silence < maxVoterSilence && !infoOf(v.Member).IsLeaving,
@@ -248,6 +250,13 @@ func (q *quorumNode) updateStandbys() (silent []int32) {
 	}
 	q.standbys.Store(new(peersOf(live)))
 	return silent
+}
+
+// majorityHeardAt returns the latest time since which the leader has heard from a majority of the voters.
+func majorityHeardAt(voters []quorum.Progress) time.Time {
+	latestFirst := slices.Clone(voters)
+	slices.SortFunc(latestFirst, func(a, b quorum.Progress) int { return b.LastFetch.Compare(a.LastFetch) })
+	return latestFirst[len(voters)/2].LastFetch
 }
 
 // reachOf returns the reach of each voter. A leader cannot end transactions at a broker that it misses, and many clients

@@ -3,6 +3,7 @@ package server
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/storage/quorum"
@@ -15,6 +16,27 @@ func TestOnlyOlderReleasesLackAKey(t *testing.T) {
 	}
 	if older := (quorum.Member{Info: []byte(`{"host":"h","port":1,"level":2}`)}); !hasKey([]quorum.Member{current, older}, "") {
 		t.Error("the requests of an older release are not accepted")
+	}
+}
+
+func TestMajorityHeardAt(t *testing.T) {
+	for _, tc := range []struct {
+		fetches []int64
+		want    int64
+	}{
+		{[]int64{9}, 9},
+		{[]int64{9, 5}, 5},
+		{[]int64{1, 9, 8}, 8},
+		{[]int64{9, 1, 8, 2}, 2},
+		{[]int64{3, 9, 1, 8, 2}, 3},
+	} {
+		var voters []quorum.Progress
+		for _, second := range tc.fetches {
+			voters = append(voters, quorum.Progress{LastFetch: time.Unix(second, 0)})
+		}
+		if got := majorityHeardAt(voters).Unix(); got != tc.want {
+			t.Errorf("%v: got %d, want %d", tc.fetches, got, tc.want)
+		}
 	}
 }
 

@@ -58,8 +58,26 @@ func (w *workingPorts) set(addresses map[proxy.Address]bool) {
 	w.addresses = addresses
 }
 
-// votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent:
-// if that leader was cut off, it has heard from none.
+func (w *workingPorts) isEmpty() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.addresses) == 0
+}
+
+// refresh stores the result of a probe. If the other gateways have just lost their leader, it gives them time for an election.
+func (w *workingPorts) refresh(ctx context.Context, probe func(context.Context) map[proxy.Address]bool) {
+	found := probe(ctx)
+	if len(found) == 0 && !w.isEmpty() {
+		if wait.Sleep(ctx, maxElection) != nil {
+			return
+		}
+		found = probe(ctx)
+	}
+	w.set(found)
+}
+
+// votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent,
+// because they may have returned.
 func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +100,7 @@ func (q *quorumNode) watchOtherGateways(ctx context.Context) {
 			interval, rounds = probeInterval, 0
 			continue
 		}
-		q.workingPorts.set(q.probeGateways(ctx))
+		q.workingPorts.refresh(ctx, q.probeGateways)
 		rounds++
 		if rounds == earlyProbes {
 			interval = lateProbeInterval
@@ -96,10 +114,12 @@ func (q *quorumNode) probeGateways(ctx context.Context) map[proxy.Address]bool {
 	var probes sync.WaitGroup
 	works := map[proxy.Address]bool{}
 	probePort := func(l *clientListener, at proxy.Address) {
-		isWorking := q.reportsLeader(ctx, []peerPort{portAt(at, l)})
+		if !q.reportsLeader(ctx, []peerPort{portAt(at, l)}) {
+			return
+		}
 		mu.Lock()
 		defer mu.Unlock()
-		works[at] = isWorking
+		works[at] = true
 	}
 	status := q.replica.Status()
 	ownPorts := q.otherVoters(status)

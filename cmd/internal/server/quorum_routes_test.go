@@ -2,8 +2,10 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
@@ -67,6 +69,27 @@ func TestRoutesOfACutOffLeader(t *testing.T) {
 	want := map[int32]proxy.Address{0: {Host: "b", Port: 10}, 1: {Host: "c", Port: 11}}
 	if got := routes(working.votersToRoute(s), "L"); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestWorkingPortsOutlastAnElection(t *testing.T) {
+	ports := map[proxy.Address]bool{{Host: "b"}: true}
+	for leaderless, want := range map[time.Duration]map[proxy.Address]bool{time.Second: ports, time.Minute: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			working, electedAt := workingPorts{addresses: ports}, time.Now().Add(leaderless)
+			working.refresh(t.Context(), func(context.Context) map[proxy.Address]bool {
+				if working.isEmpty() {
+					t.Error("the ports were dropped before the last probe")
+				}
+				if time.Now().Before(electedAt) {
+					return nil
+				}
+				return ports
+			})
+			if !maps.Equal(working.addresses, want) {
+				t.Errorf("with no leader for %s: got %v, want %v", leaderless, working.addresses, want)
+			}
+		})
 	}
 }
 
