@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +66,18 @@ func TestIsolatedSidecar(t *testing.T) {
 	eventually(t, func() error { return probed.serves("/livez", "ok\n") })
 }
 
+// portOfBroker returns the port that a node's Metadata has for a broker.
+func portOfBroker(t *testing.T, n *testNode, id int32) int32 {
+	t.Helper()
+	for _, b := range ask[*kmsg.MetadataResponse](t, n, 9, kmsg.NewPtrMetadataRequest()).Brokers {
+		if b.NodeID == id {
+			return b.Port
+		}
+	}
+	t.Fatalf("Metadata lacks broker %d", id)
+	return 0
+}
+
 func TestCutOffGatewaySendsClientsAway(t *testing.T) {
 	t.Parallel()
 	newBroker := func() (_ *kfake.Cluster, settings string) {
@@ -74,37 +85,30 @@ func TestCutOffGatewaySendsClientsAway(t *testing.T) {
 		t.Cleanup(broker.Close)
 		return broker, "upstream=" + broker.ListenAddrs()[0] + " gateway.listen=0=127.0.0.1:0"
 	}
-	portOfBroker := func(n *testNode) int32 {
-		return ask[*kmsg.MetadataResponse](t, n, 9, kmsg.NewPtrMetadataRequest()).Brokers[0].Port
-	}
 	leadersBroker, settings := newBroker()
 	leader := startQuorum(t, settings)[0]
-	leadersPort := portOfBroker(leader)
+	leadersPort := portOfBroker(t, leader, 0)
 	_, settings = newBroker() // with the same ids
 	n := startNode(t, cutOff(t, leader, 1, settings))
-	eventually(t, func() error { return expect("the broker's port", portOfBroker(n), leadersPort) })
+	eventually(t, func() error { return expect("the broker's port", portOfBroker(t, n, 0), leadersPort) })
 
 	leadersBroker.Close()
-	eventually(t, func() error { return expect("a route to a closed port", portOfBroker(n) == leadersPort, false) })
+	eventually(t, func() error { return expect("a route to a closed port", portOfBroker(t, n, 0) == leadersPort, false) })
 }
 
-// The nodes of these tests resign later than maxVoterSilence, as busy ones do with the default settings.
+// With the harness's quorum.fetch.timeout.ms, a leader resigns later than maxVoterSilence. By default, only a busy one does.
 func TestLeaderWithoutMajorityDrawsNoClients(t *testing.T) {
 	t.Parallel()
 	brokers := must(kfake.NewCluster(kfake.NumBrokers(2)))
 	t.Cleanup(brokers.Close)
 	settings := "upstream=" + brokers.ListenAddrs()[0] + " gateway.listen=0=127.0.0.1:0,1=127.0.0.1:0"
 	leader := startQuorum(t, settings)[0]
-	portOfBroker := func() int32 {
-		listed := ask[*kmsg.MetadataResponse](t, leader, 9, kmsg.NewPtrMetadataRequest()).Brokers
-		return listed[slices.IndexFunc(listed, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })].Port
-	}
-	leadersPort := portOfBroker()
+	leadersPort := portOfBroker(t, leader, 1)
 	follower := addNode(t, []*testNode{leader}, settings)
-	eventually(t, func() error { return expect("a route to the follower", portOfBroker() != leadersPort, true) })
+	eventually(t, func() error { return expect("a route to the follower", portOfBroker(t, leader, 1) != leadersPort, true) })
 
 	follower.Kill()
-	eventually(t, func() error { return expect("a route to the leader", portOfBroker(), leadersPort) })
+	eventually(t, func() error { return expect("a route to the leader", portOfBroker(t, leader, 1), leadersPort) })
 	if !strings.Contains(leader.logged(), "a majority of the voters has not answered") {
 		t.Error("the leader took over the broker before it had resigned and probed the other gateway")
 	}

@@ -252,7 +252,7 @@ func (q *quorumNode) updateStandbys() (silent []int32) {
 	return silent
 }
 
-// majorityHeardAt returns the latest time since which the leader has heard from a majority of the voters.
+// majorityHeardAt returns when the leader last heard from a majority of the voters, counting itself.
 func majorityHeardAt(voters []quorum.Progress) time.Time {
 	latestFirst := slices.Clone(voters)
 	slices.SortFunc(latestFirst, func(a, b quorum.Progress) int { return b.LastFetch.Compare(a.LastFetch) })

@@ -64,14 +64,24 @@ func (w *workingPorts) isEmpty() bool {
 	return len(w.addresses) == 0
 }
 
-// refresh stores the result of a probe. If the other gateways have just lost their leader, it gives them time for an election.
-func (w *workingPorts) refresh(ctx context.Context, probe func(context.Context) map[proxy.Address]bool) {
-	found := probe(ctx)
+// refresh replaces the ports by those that a probe finds. Each one counts at once, because a silent voter delays the end of the probe.
+// If the other gateways have just lost their leader, they get time for an election.
+func (w *workingPorts) refresh(ctx context.Context, probe func(ctx context.Context, report func(proxy.Address))) {
+	found := map[proxy.Address]bool{}
+	report := func(at proxy.Address) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.addresses == nil {
+			w.addresses = map[proxy.Address]bool{}
+		}
+		found[at], w.addresses[at] = true, true
+	}
+	probe(ctx, report)
 	if len(found) == 0 && !w.isEmpty() {
 		if wait.Sleep(ctx, maxElection) != nil {
 			return
 		}
-		found = probe(ctx)
+		probe(ctx, report)
 	}
 	w.set(found)
 }
@@ -109,17 +119,12 @@ func (q *quorumNode) watchOtherGateways(ctx context.Context) {
 }
 
 // probeGateways tries each port of the voters that have a leader, because a gateway closes the port of a broker that it misses.
-func (q *quorumNode) probeGateways(ctx context.Context) map[proxy.Address]bool {
-	var mu sync.Mutex
+func (q *quorumNode) probeGateways(ctx context.Context, report func(proxy.Address)) {
 	var probes sync.WaitGroup
-	works := map[proxy.Address]bool{}
 	probePort := func(l *clientListener, at proxy.Address) {
-		if !q.reportsLeader(ctx, []peerPort{portAt(at, l)}) {
-			return
+		if q.reportsLeader(ctx, []peerPort{portAt(at, l)}) {
+			report(at)
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		works[at] = true
 	}
 	status := q.replica.Status()
 	ownPorts := q.otherVoters(status)
@@ -137,5 +142,4 @@ func (q *quorumNode) probeGateways(ctx context.Context) map[proxy.Address]bool {
 		})
 	}
 	probes.Wait()
-	return works
 }

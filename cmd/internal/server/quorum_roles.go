@@ -88,8 +88,8 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 // Role implements kafka.Quorum.
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
-// maxElection is how long after the loss of a leader FindCoordinator waits for the next one. Later it does not wait,
-// because it would delay the requests for the broker on the same connection.
+// maxElection is how long FindCoordinator and the routes wait for the next leader. The election of a busy quorum can take longer.
+// But without a majority, both waits delay the requests for the brokers.
 const maxElection = 2 * time.Second
 
 // AwaitLeader implements kafka.Quorum.

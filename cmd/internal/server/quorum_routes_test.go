@@ -76,20 +76,34 @@ func TestWorkingPortsOutlastAnElection(t *testing.T) {
 	ports := map[proxy.Address]bool{{Host: "b"}: true}
 	for leaderless, want := range map[time.Duration]map[proxy.Address]bool{time.Second: ports, time.Minute: nil} {
 		synctest.Test(t, func(t *testing.T) {
-			working, electedAt := workingPorts{addresses: ports}, time.Now().Add(leaderless)
-			working.refresh(t.Context(), func(context.Context) map[proxy.Address]bool {
+			working, electedAt := workingPorts{addresses: maps.Clone(ports)}, time.Now().Add(leaderless)
+			working.refresh(t.Context(), func(_ context.Context, report func(proxy.Address)) {
 				if working.isEmpty() {
 					t.Error("the ports were dropped before the last probe")
 				}
-				if time.Now().Before(electedAt) {
-					return nil
+				if time.Now().After(electedAt) {
+					report(proxy.Address{Host: "b"})
 				}
-				return ports
 			})
 			if !maps.Equal(working.addresses, want) {
 				t.Errorf("with no leader for %s: got %v, want %v", leaderless, working.addresses, want)
 			}
 		})
+	}
+}
+
+func TestWorkingPortCountsBeforeTheProbeEnds(t *testing.T) {
+	var working workingPorts
+	for _, at := range []proxy.Address{{Host: "b"}, {Host: "c"}} {
+		working.refresh(t.Context(), func(_ context.Context, report func(proxy.Address)) {
+			report(at)
+			if !working.addresses[at] {
+				t.Errorf("%v does not count yet", at)
+			}
+		})
+		if want := map[proxy.Address]bool{at: true}; !maps.Equal(working.addresses, want) {
+			t.Errorf("got %v, want %v", working.addresses, want)
+		}
 	}
 }
 
