@@ -105,7 +105,9 @@ func TestLeaderWithoutMajorityDrawsNoClients(t *testing.T) {
 	leader := startQuorum(t, settings)[0]
 	leadersPort := portOfBroker(t, leader, 1)
 	follower := addNode(t, []*testNode{leader}, settings)
-	eventually(t, func() error { return expect("a route to the follower", portOfBroker(t, leader, 1) != leadersPort, true) })
+	eventually(t, func() error {
+		return expect("a route to the follower", portOfBroker(t, leader, 1) != leadersPort, true)
+	})
 
 	follower.Kill()
 	eventually(t, func() error { return expect("a route to the leader", portOfBroker(t, leader, 1), leadersPort) })
