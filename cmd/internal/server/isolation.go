@@ -2,12 +2,11 @@ package server
 
 import (
 	"context"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/sidecars"
@@ -58,7 +57,7 @@ func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 	witnesses := q.witnesses(status)
 	answers := make(chan bool, len(witnesses))
 	for _, ports := range witnesses {
-		probes.Go(func() { answers <- q.reportsLeader(ctx, ports) })
+		probes.Go(func() { answers <- reportsLeader(ctx, q.probe, ports) })
 	}
 	missing := neededWitnesses(status)
 	for range witnesses {
@@ -88,7 +87,7 @@ type peerPort struct {
 }
 
 func portAt(at proxy.Address, l *clientListener) peerPort {
-	return peerPort{net.JoinHostPort(at.Host, strconv.Itoa(at.Port)), l.config}
+	return peerPort{at.String(), l.config}
 }
 
 // otherVoters returns the ports of each other voter.
@@ -119,10 +118,19 @@ func (q *quorumNode) witnesses(status quorum.Status) map[int32][]peerPort {
 	return all
 }
 
+// A probeFunc returns the answer of a port, or the zero value if no node of this quorum answers there.
+type probeFunc func(context.Context, peerPort) upstream.Responder
+
+// probe is a probeFunc.
+func (q *quorumNode) probe(ctx context.Context, p peerPort) upstream.Responder {
+	r, err := account.Probe(ctx, p.address, account.ThroughSidecar(p.listener.Upstream, p.listener))
+	if err != nil || r.Instance != q.s.instance {
+		return upstream.Responder{}
+	}
+	return r
+}
+
 // reportsLeader reports whether a node belongs to this quorum, and leads it or reaches its leader.
-func (q *quorumNode) reportsLeader(ctx context.Context, ports []peerPort) bool {
-	return slices.ContainsFunc(ports, func(p peerPort) bool {
-		r, err := account.Probe(ctx, p.address, account.ThroughSidecar(p.listener.Upstream, p.listener))
-		return err == nil && r.Instance == q.s.instance && r.HasLeader
-	})
+func reportsLeader(ctx context.Context, probe probeFunc, ports []peerPort) bool {
+	return slices.ContainsFunc(ports, func(p peerPort) bool { return probe(ctx, p).HasLeader })
 }

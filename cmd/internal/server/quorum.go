@@ -44,7 +44,7 @@ type quorumNode struct {
 	reportedSilent []int32 // by the latest leader that this node has followed; only watch uses it
 
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
-	workingPorts                 workingPorts  // only for gateways
+	workingPorts                 *workingPorts // only for gateways
 	wakeWatch                    chan struct{} // has room for the single signal of a shutdown
 }
 
@@ -105,13 +105,14 @@ func (q *quorumNode) join() error {
 	if q.replica, err = quorum.Open(o); err != nil {
 		return err
 	}
+	q.workingPorts = newWorkingPorts(q.probe, q.electionWait())
 	close(q.opened)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { q.followLeaders(ctx) })
 	running.Go(func() { q.watch(ctx) })
 	if s.isGateway() {
-		running.Go(func() { q.watchOtherGateways(ctx) })
+		running.Go(func() { q.workingPorts.watch(ctx, q.gatewaysToProbe) })
 	}
 	s.onClose(func(context.Context) error {
 		cancel()

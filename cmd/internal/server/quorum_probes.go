@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -46,71 +48,72 @@ func (i info) portsClosedSince(earlier info) map[string]map[int32]proxy.Address 
 	return closed
 }
 
+// otherGateway has the client ports of another voter.
+type otherGateway struct {
+	node           int32
+	bootstrapPorts []peerPort
+	brokerPorts    []peerPort
+}
+
+// gatewaysToProbe returns the other voters, but only while this node has no leader.
+func (q *quorumNode) gatewaysToProbe() (gateways []otherGateway) {
+	if q.roles.hasLeader() {
+		return nil
+	}
+	status := q.replica.Status()
+	bootstrapPorts := q.otherVoters(status)
+	for _, v := range status.Voters {
+		if v.Node == status.Self.Node {
+			continue
+		}
+		g := otherGateway{node: v.Node, bootstrapPorts: bootstrapPorts[v.Node]}
+		ports := infoOf(v).allPorts()
+		for _, l := range q.s.clientListeners {
+			for _, at := range ports[l.Name] {
+				g.brokerPorts = append(g.brokerPorts, portAt(at, l))
+			}
+		}
+		gateways = append(gateways, g)
+	}
+	return gateways
+}
+
 // workingPorts has the brokers' ports at other gateways that report a leader, while this gateway has none.
 type workingPorts struct {
-	mu        sync.Mutex
-	addresses map[proxy.Address]bool
+	probe        probeFunc
+	electionWait time.Duration
+
+	mu sync.Mutex
+	// leaderlessSince has the address of each working port. The time is zero unless its gateway has just lost its leader.
+	leaderlessSince map[string]time.Time
 }
 
-func (w *workingPorts) set(addresses map[proxy.Address]bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.addresses = addresses
+func newWorkingPorts(probe probeFunc, electionWait time.Duration) *workingPorts {
+	return &workingPorts{probe: probe, electionWait: electionWait, leaderlessSince: map[string]time.Time{}}
 }
 
-func (w *workingPorts) isEmpty() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.addresses) == 0
-}
-
-// refresh replaces the ports by those that a probe finds. Each one counts at once, because a silent voter delays the end of the probe.
-// If the other gateways have just lost their leader, they get time for an election.
-func (w *workingPorts) refresh(ctx context.Context, probe func(ctx context.Context, report func(proxy.Address))) {
-	found := map[proxy.Address]bool{}
-	report := func(at proxy.Address) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.addresses == nil {
-			w.addresses = map[proxy.Address]bool{}
-		}
-		found[at], w.addresses[at] = true, true
-	}
-	probe(ctx, report)
-	if len(found) == 0 && !w.isEmpty() {
-		if wait.Sleep(ctx, maxElection) != nil {
-			return
-		}
-		probe(ctx, report)
-	}
-	w.set(found)
-}
-
-// votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent,
-// because they may have returned.
-func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, v := range s.Voters {
-		i := info{Ports: infoOf(v).allPorts()}
-		for _, ports := range i.Ports {
-			maps.DeleteFunc(ports, func(_ int32, at proxy.Address) bool { return !w.addresses[at] })
-		}
-		voters = append(voters, i)
-	}
-	return voters
-}
-
-// watchOtherGateways keeps workingPorts up to date until ctx ends.
-func (q *quorumNode) watchOtherGateways(ctx context.Context) {
+// watch keeps the ports up to date until ctx ends. A silent gateway does not delay the probes of the others.
+func (w *workingPorts) watch(ctx context.Context, gatewaysToProbe func() []otherGateway) {
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	var pendingNodes sync.Map
 	interval, rounds := probeInterval, 0
 	for wait.Sleep(ctx, interval) == nil {
-		if q.roles.hasLeader() {
-			q.workingPorts.set(nil)
+		gateways := gatewaysToProbe()
+		if len(gateways) == 0 {
+			w.forgetAll()
 			interval, rounds = probeInterval, 0
 			continue
 		}
-		q.workingPorts.refresh(ctx, q.probeGateways)
+		for _, g := range gateways {
+			if _, isPending := pendingNodes.LoadOrStore(g.node, true); isPending {
+				continue
+			}
+			probes.Go(func() {
+				defer pendingNodes.Delete(g.node)
+				w.probeGateway(ctx, g)
+			})
+		}
 		rounds++
 		if rounds == earlyProbes {
 			interval = lateProbeInterval
@@ -118,28 +121,60 @@ func (q *quorumNode) watchOtherGateways(ctx context.Context) {
 	}
 }
 
-// probeGateways tries each port of the voters that have a leader, because a gateway closes the port of a broker that it misses.
-func (q *quorumNode) probeGateways(ctx context.Context, report func(proxy.Address)) {
-	var probes sync.WaitGroup
-	probePort := func(l *clientListener, at proxy.Address) {
-		if q.reportsLeader(ctx, []peerPort{portAt(at, l)}) {
-			report(at)
-		}
+// probeGateway tries each broker's port, because a gateway closes the port of a broker that it misses. To save connections,
+// a gateway without working ports must first report a leader on a bootstrap port.
+func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
+	hasWorkingPort := slices.ContainsFunc(g.brokerPorts, func(p peerPort) bool { return w.has(p.address) })
+	if !hasWorkingPort && !reportsLeader(ctx, w.probe, g.bootstrapPorts) {
+		return
 	}
-	status := q.replica.Status()
-	ownPorts := q.otherVoters(status)
-	for _, v := range status.Voters {
-		probes.Go(func() {
-			if !q.reportsLeader(ctx, ownPorts[v.Node]) {
-				return
-			}
-			ports := infoOf(v).allPorts()
-			for _, l := range q.s.clientListeners {
-				for _, at := range ports[l.Name] {
-					probes.Go(func() { probePort(l, at) })
-				}
-			}
-		})
+	var probes sync.WaitGroup
+	for _, p := range g.brokerPorts {
+		probes.Go(func() { w.record(p.address, w.probe(ctx, p)) })
 	}
 	probes.Wait()
+}
+
+// record drops a port that did not answer. A working port that has lost its leader stays for the time of an election.
+func (w *workingPorts) record(address string, answer upstream.Responder) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	since, wasWorking := w.leaderlessSince[address]
+	switch {
+	case answer.HasLeader:
+		w.leaderlessSince[address] = time.Time{}
+	case !wasWorking:
+	case !answer.LacksLeader: // no answer
+		delete(w.leaderlessSince, address)
+	case since.IsZero():
+		w.leaderlessSince[address] = time.Now()
+	case time.Since(since) >= w.electionWait:
+		delete(w.leaderlessSince, address)
+	}
+}
+
+func (w *workingPorts) forgetAll() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	clear(w.leaderlessSince)
+}
+
+func (w *workingPorts) has(address string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, isWorking := w.leaderlessSince[address]
+	return isWorking
+}
+
+// votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent,
+// because they may have returned.
+func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
+	for _, v := range s.Voters {
+		i := info{Ports: infoOf(v).allPorts()}
+		for _, ports := range i.Ports {
+			maps.DeleteFunc(ports, func(_ int32, at proxy.Address) bool { return !w.has(at.String()) })
+		}
+		voters = append(voters, i)
+	}
+	return voters
 }

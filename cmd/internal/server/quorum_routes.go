@@ -53,6 +53,11 @@ func (r *rosterAge) update(s quorum.Status, now time.Time) time.Duration {
 	return now.Sub(r.currentAt)
 }
 
+// electionWait is how long the routes outlast a leader. The voters need up to two fetch timeouts to begin an election.
+func (q *quorumNode) electionWait() time.Duration {
+	return 2*q.s.config.Quorum.FetchTimeout + maxElection
+}
+
 // updateRoutes keeps the routes for the time of an election. Later its roster may be out of date, so it names only those ports of
 // other gateways that report a leader. Brokers without such a port get this gateway's own.
 func (q *quorumNode) updateRoutes(roster *rosterAge) {
@@ -62,7 +67,7 @@ func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	s := q.replica.Status()
 	voters, agrees := votersToRoute(s)
 	switch age := roster.update(s, time.Now()); {
-	case age >= maxElection+2*q.s.config.Quorum.FetchTimeout:
+	case age >= q.electionWait():
 		if agrees { // otherwise each gateway names only its own ports
 			voters = q.workingPorts.votersToRoute(s)
 		}

@@ -2,10 +2,8 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
@@ -64,46 +62,10 @@ func TestRoutesOfACutOffLeader(t *testing.T) {
 		s.Voters = append(s.Voters, quorum.Member{Node: int32(node), Info: i.encode()})
 	}
 	s.Leader = quorum.Member{Info: info{Silent: []int32{1, 2}}.encode()}
-	var working workingPorts
-	working.set(map[proxy.Address]bool{{Host: "b", Port: 10}: true, {Host: "c", Port: 11}: true})
+	working := workingPorts{leaderlessSince: map[string]time.Time{"b:10": {}, "c:11": {}}}
 	want := map[int32]proxy.Address{0: {Host: "b", Port: 10}, 1: {Host: "c", Port: 11}}
 	if got := routes(working.votersToRoute(s), "L"); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-func TestWorkingPortsOutlastAnElection(t *testing.T) {
-	ports := map[proxy.Address]bool{{Host: "b"}: true}
-	for leaderless, want := range map[time.Duration]map[proxy.Address]bool{time.Second: ports, time.Minute: nil} {
-		synctest.Test(t, func(t *testing.T) {
-			working, electedAt := workingPorts{addresses: maps.Clone(ports)}, time.Now().Add(leaderless)
-			working.refresh(t.Context(), func(_ context.Context, report func(proxy.Address)) {
-				if working.isEmpty() {
-					t.Error("the ports were dropped before the last probe")
-				}
-				if time.Now().After(electedAt) {
-					report(proxy.Address{Host: "b"})
-				}
-			})
-			if !maps.Equal(working.addresses, want) {
-				t.Errorf("with no leader for %s: got %v, want %v", leaderless, working.addresses, want)
-			}
-		})
-	}
-}
-
-func TestWorkingPortCountsBeforeTheProbeEnds(t *testing.T) {
-	var working workingPorts
-	for _, at := range []proxy.Address{{Host: "b"}, {Host: "c"}} {
-		working.refresh(t.Context(), func(_ context.Context, report func(proxy.Address)) {
-			report(at)
-			if !working.addresses[at] {
-				t.Errorf("%v does not count yet", at)
-			}
-		})
-		if want := map[proxy.Address]bool{at: true}; !maps.Equal(working.addresses, want) {
-			t.Errorf("got %v, want %v", working.addresses, want)
-		}
 	}
 }
 
