@@ -97,7 +97,7 @@ func TestCutOffGatewaySendsClientsAway(t *testing.T) {
 }
 
 // With the harness's quorum.fetch.timeout.ms, a leader resigns later than maxVoterSilence. By default, only a busy one does.
-func TestLeaderWithoutMajorityDrawsNoClients(t *testing.T) {
+func TestLeaderWithoutMajorityResignsBeforeItTakesOverBrokers(t *testing.T) {
 	t.Parallel()
 	brokers := must(kfake.NewCluster(kfake.NumBrokers(2)))
 	t.Cleanup(brokers.Close)

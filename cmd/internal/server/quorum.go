@@ -105,7 +105,7 @@ func (q *quorumNode) join() error {
 	if q.replica, err = quorum.Open(o); err != nil {
 		return err
 	}
-	q.workingPorts = newWorkingPorts(q.probe, q.electionWait())
+	q.workingPorts = &workingPorts{probe: q.probe, electionWait: q.electionWait()}
 	close(q.opened)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -18,7 +17,8 @@ import (
 
 const (
 	probeInterval = time.Second
-	// lateProbeInterval follows the first earlyProbes rounds. Gateways that refuse this one's certificate log each probe.
+	// lateProbeInterval follows the first earlyProbes rounds. Each probe costs a connection, and gateways that refuse this one's
+	// certificate log it.
 	lateProbeInterval = 5 * time.Second
 	earlyProbes       = 10
 )
@@ -78,47 +78,52 @@ func (q *quorumNode) gatewaysToProbe() (gateways []otherGateway) {
 	return gateways
 }
 
-// workingPorts has the brokers' ports at other gateways that report a leader, while this gateway has none.
+// workingPorts has the brokers' ports at other gateways, while this gateway has no leader. A port works if it reports a leader,
+// or has lost it within electionWait.
 type workingPorts struct {
 	probe        probeFunc
 	electionWait time.Duration
 
-	mu sync.Mutex
-	// leaderlessSince has the address of each working port. The time is zero unless its gateway has just lost its leader.
-	leaderlessSince map[string]time.Time
+	addresses sync.Map // a set
+	pending   sync.Map // the set of nodes and addresses with a running probe
+	probes    sync.WaitGroup
 }
 
-func newWorkingPorts(probe probeFunc, electionWait time.Duration) *workingPorts {
-	return &workingPorts{probe: probe, electionWait: electionWait, leaderlessSince: map[string]time.Time{}}
+func (w *workingPorts) has(address string) bool {
+	_, isWorking := w.addresses.Load(address)
+	return isWorking
 }
 
-// watch keeps the ports up to date until ctx ends. A silent gateway does not delay the probes of the others.
+// watch keeps the ports up to date until ctx ends.
 func (w *workingPorts) watch(ctx context.Context, gatewaysToProbe func() []otherGateway) {
-	var probes sync.WaitGroup
-	defer probes.Wait()
-	var pendingNodes sync.Map
+	defer w.probes.Wait()
 	interval, rounds := probeInterval, 0
 	for wait.Sleep(ctx, interval) == nil {
 		gateways := gatewaysToProbe()
 		if len(gateways) == 0 {
-			w.forgetAll()
+			w.addresses.Clear()
 			interval, rounds = probeInterval, 0
 			continue
 		}
 		for _, g := range gateways {
-			if _, isPending := pendingNodes.LoadOrStore(g.node, true); isPending {
-				continue
-			}
-			probes.Go(func() {
-				defer pendingNodes.Delete(g.node)
-				w.probeGateway(ctx, g)
-			})
+			w.startUnlessPending(g.node, func() { w.probeGateway(ctx, g) })
 		}
 		rounds++
 		if rounds == earlyProbes {
 			interval = lateProbeInterval
 		}
 	}
+}
+
+// startUnlessPending runs a probe in the background, so that a silent node or port does not delay the others.
+func (w *workingPorts) startUnlessPending(nodeOrAddress any, probe func()) {
+	if _, isPending := w.pending.LoadOrStore(nodeOrAddress, true); isPending {
+		return
+	}
+	w.probes.Go(func() {
+		defer w.pending.Delete(nodeOrAddress)
+		probe()
+	})
 }
 
 // probeGateway tries each broker's port, because a gateway closes the port of a broker that it misses. To save connections,
@@ -128,42 +133,26 @@ func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	if !hasWorkingPort && !reportsLeader(ctx, w.probe, g.bootstrapPorts) {
 		return
 	}
-	var probes sync.WaitGroup
 	for _, p := range g.brokerPorts {
-		probes.Go(func() { w.record(p.address, w.probe(ctx, p)) })
-	}
-	probes.Wait()
-}
-
-// record drops a port that did not answer. A working port that has lost its leader stays for the time of an election.
-func (w *workingPorts) record(address string, answer upstream.Responder) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	since, wasWorking := w.leaderlessSince[address]
-	switch {
-	case answer.HasLeader:
-		w.leaderlessSince[address] = time.Time{}
-	case !wasWorking:
-	case !answer.LacksLeader: // no answer
-		delete(w.leaderlessSince, address)
-	case since.IsZero():
-		w.leaderlessSince[address] = time.Now()
-	case time.Since(since) >= w.electionWait:
-		delete(w.leaderlessSince, address)
+		w.startUnlessPending(p.address, func() { w.probePort(ctx, p) })
 	}
 }
 
-func (w *workingPorts) forgetAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	clear(w.leaderlessSince)
-}
-
-func (w *workingPorts) has(address string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	_, isWorking := w.leaderlessSince[address]
-	return isWorking
+// probePort gives a port without a leader the time of an election. A port that does not answer is dropped at once.
+func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
+	answer := w.probe(ctx, p)
+	deadline := time.Now().Add(w.electionWait)
+	for answer.LacksLeader && time.Now().Before(deadline) {
+		if wait.Sleep(ctx, probeInterval) != nil {
+			return
+		}
+		answer = w.probe(ctx, p)
+	}
+	if answer.HasLeader {
+		w.addresses.Store(p.address, true)
+	} else {
+		w.addresses.Delete(p.address)
+	}
 }
 
 // votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent,

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,7 +36,10 @@ func TestWorkingPorts(t *testing.T) {
 		"vanishes late":                {self: "n", gateway: "LLLLLLLLLLLs", other: "s", want: "-+++++++++++++++++--"},
 		"returns":                      {self: "n", gateway: "LLssL", other: "L", want: "-++++-+++"},
 		"elected beside a silent node": {self: "n", gateway: "nnL", other: "s", want: "--++++"},
-		"has a silent port":            {self: "n", gateway: "L", sibling: "s", other: "L", want: "-+++++"},
+		"has a silent port":            {self: "n", gateway: "LLxL", sibling: "s", other: "L", want: "-+-++"},
+		"late election":                {self: "n", gateway: "LLLLLLLLLLLLLLLnnnL", other: "L", want: "-++++++++++++++++++++"},
+		"loses its leader late":        {self: "n", gateway: "LLLLLLLLLLLn", other: "L", want: "-+++++++++++++++++--"},
+		"this node is cut off twice":   {self: "nnnnnnnnnnnLLLLLn", gateway: "L", other: "L", want: "-++++++++++++++-++"},
 		"opens a port in an election":  {self: "n", gateway: "LLxn", sibling: "LLLn", other: "L", want: "-+----"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -51,7 +55,7 @@ func TestWorkingPorts(t *testing.T) {
 				}
 				return upstream.Responder{HasLeader: state == 'L', LacksLeader: state == 'n'}
 			}
-			working := newWorkingPorts(probe, 2600*time.Millisecond)
+			working := &workingPorts{probe: probe, electionWait: 2600 * time.Millisecond}
 			go working.watch(t.Context(), func() []otherGateway {
 				if tc.self.at(time.Since(start)) == 'L' {
 					return nil
@@ -71,5 +75,18 @@ func TestWorkingPorts(t *testing.T) {
 				t.Errorf("%s: got %s, want %s", name, got, tc.want)
 			}
 		})
+	}
+}
+
+func TestGatewayWithoutLeaderGetsOneProbe(t *testing.T) {
+	var probes atomic.Int32
+	working := workingPorts{probe: func(context.Context, peerPort) upstream.Responder {
+		probes.Add(1)
+		return upstream.Responder{LacksLeader: true}
+	}}
+	working.probeGateway(t.Context(), otherGateway{bootstrapPorts: []peerPort{{address: "b:1"}}, brokerPorts: []peerPort{{address: "b:10"}, {address: "b:11"}}})
+	working.probes.Wait()
+	if got := probes.Load(); got != 1 {
+		t.Errorf("got %d probes, want 1", got)
 	}
 }

@@ -89,7 +89,7 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
 // maxElection is how long FindCoordinator waits for the next leader, and part of the routes' electionWait. The election of a
-// busy quorum can take longer. But without a majority, both waits delay the requests for the brokers.
+// busy quorum can take longer. The wait is short because, without a majority, it delays the requests for the brokers.
 const maxElection = 2 * time.Second
 
 // AwaitLeader implements kafka.Quorum.

@@ -58,8 +58,8 @@ func (q *quorumNode) electionWait() time.Duration {
 	return 2*q.s.config.Quorum.FetchTimeout + maxElection
 }
 
-// updateRoutes keeps the routes for the time of an election. Later its roster may be out of date, so it names only those ports of
-// other gateways that report a leader. Brokers without such a port get this gateway's own.
+// updateRoutes keeps the routes for the time of an election. Later its roster may be out of date, so it names only the
+// workingPorts of other gateways. Brokers without such a port get this gateway's own.
 func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	if !q.s.isGateway() {
 		return

@@ -62,7 +62,9 @@ func TestRoutesOfACutOffLeader(t *testing.T) {
 		s.Voters = append(s.Voters, quorum.Member{Node: int32(node), Info: i.encode()})
 	}
 	s.Leader = quorum.Member{Info: info{Silent: []int32{1, 2}}.encode()}
-	working := workingPorts{leaderlessSince: map[string]time.Time{"b:10": {}, "c:11": {}}}
+	var working workingPorts
+	working.addresses.Store("b:10", true)
+	working.addresses.Store("c:11", true)
 	want := map[int32]proxy.Address{0: {Host: "b", Port: 10}, 1: {Host: "c", Port: 11}}
 	if got := routes(working.votersToRoute(s), "L"); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
