@@ -121,7 +121,6 @@ func (q *quorumNode) witnesses(status quorum.Status) map[int32][]peerPort {
 // A probeFunc returns the answer of a port, or the zero value if no node of this quorum answers there.
 type probeFunc func(context.Context, peerPort) upstream.Responder
 
-// probe is a probeFunc.
 func (q *quorumNode) probe(ctx context.Context, p peerPort) upstream.Responder {
 	r, err := account.Probe(ctx, p.address, account.ThroughSidecar(p.listener.Upstream, p.listener))
 	if err != nil || r.Instance != q.s.instance {

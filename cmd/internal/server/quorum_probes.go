@@ -79,12 +79,12 @@ func (q *quorumNode) gatewaysToProbe() (gateways []otherGateway) {
 }
 
 // workingPorts has the brokers' ports at other gateways, while this gateway has no leader. A port works if it reports a leader,
-// or has lost it within electionWait.
+// or if probePort still waits for its election.
 type workingPorts struct {
 	probe        probeFunc
 	electionWait time.Duration
 
-	addresses sync.Map // a set
+	addresses sync.Map // the set of working ports, as host:port strings
 	pending   sync.Map // the set of nodes and addresses with a running probe
 	probes    sync.WaitGroup
 }
@@ -138,7 +138,8 @@ func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	}
 }
 
-// probePort gives a port without a leader the time of an election. A port that does not answer is dropped at once.
+// probePort gives a port without a leader the time of an election. It does so even if another gateway reports a leader,
+// because the nodes notice an election at different times. A failed probe drops the port.
 func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
 	answer := w.probe(ctx, p)
 	deadline := time.Now().Add(w.electionWait)

@@ -42,7 +42,7 @@ func TestWorkingPorts(t *testing.T) {
 		"this node is cut off twice":   {self: "nnnnnnnnnnnLLLLLn", gateway: "L", other: "L", want: "-++++++++++++++-++"},
 		"opens a port in an election":  {self: "n", gateway: "LLxn", sibling: "LLLn", other: "L", want: "-+----"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		run := func(t *testing.T) {
 			start := time.Now()
 			ports := map[string]portStates{"b:1": tc.gateway, "b:2": tc.gateway, "b:10": tc.gateway, "b:11": tc.gateway, "c:1": tc.other, "c:10": tc.other}
 			if tc.sibling != "" {
@@ -72,9 +72,10 @@ func TestWorkingPorts(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 			if got != tc.want {
-				t.Errorf("%s: got %s, want %s", name, got, tc.want)
+				t.Errorf("got %s, want %s", got, tc.want)
 			}
-		})
+		}
+		t.Run(name, func(t *testing.T) { synctest.Test(t, run) })
 	}
 }
 
