@@ -81,6 +81,7 @@ type Server struct {
 	sweeps    *time.Ticker // Limit sets its interval
 
 	workarounds *workarounds.Server
+	isGateway   atomic.Bool // set by Serve
 
 	followerWitnesses func() (*cluster.Client, error) // calls openWitnesses once
 	closeWitnesses    func()                          // nil until then
@@ -164,6 +165,7 @@ func (s *Server) serveBroker(listener *Listener, socket *proxy.Port) {
 // Serve accepts the connections of a listener until its socket l fails or the server is shut down.
 func (s *Server) Serve(l net.Listener, listener *Listener) error {
 	if listener.Gateway != nil {
+		s.isGateway.Store(true)
 		listener.Gateway.Serve(func(p *proxy.Port) { s.serveBroker(listener, p) })
 	}
 	return s.serve(&port{listener: listener, node: -1, l: l})

@@ -34,11 +34,16 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 	if q := s.o.Quorum; q != nil {
 		role := q.Role()
 		view.Role, view.LacksLeader = role, role.Node == nil && role.Leader == nil
-		if leader, ok := q.Leader(); ok {
+		leader, hasLeader := q.Leader()
+		if hasLeader {
 			ids = append(ids, leader.asBroker().ID)
 		}
+		listsOnlyLeader := s.isGateway.Load() && !s.agreesOnAddresses()
 		for _, p := range q.Standbys() {
 			ids = append(ids, p.asBroker().ID)
+			if leads := hasLeader && p.Node == leader.Node; listsOnlyLeader && !leads {
+				view.Unlisted = append(view.Unlisted, p.asBroker().ID)
+			}
 		}
 	}
 	slices.Sort(ids)

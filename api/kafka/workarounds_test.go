@@ -170,6 +170,30 @@ func disagreeingGateways(t *testing.T) (*Server, bool) {
 	return gateway.srv, slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.Host == "standby" })
 }
 
+type agreeingQuorum struct{ *quorumWithStandby }
+
+func (agreeingQuorum) AgreesOnAddresses() bool { return true }
+
+func TestWakeUpsKnowWhatMetadataLists(t *testing.T) {
+	q := &quorumWithStandby{}
+	q.follow()
+	for name, quorum := range map[string]Quorum{"disagreeing": q, "agreeing": agreeingQuorum{q}} {
+		gateway := newClusterWith(t, quorum, nil, 1, 2, 3)
+		brokers := do[*kmsg.MetadataResponse](greetedAs(gateway.client(-1), "librdkafka"), 9, &kmsg.MetadataRequest{}).Brokers
+		view := gateway.srv.clusterView()
+		omitted := slices.DeleteFunc(view.Brokers, func(id int32) bool {
+			return slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })
+		})
+		if !slices.Equal(view.Unlisted, omitted) {
+			t.Errorf("%s gateways: unlisted are %v, but Metadata omits %v", name, view.Unlisted, omitted)
+		}
+	}
+	sidecar := newTestServer(t, replyOK, func(o *Options) { o.Quorum = q })
+	if unlisted := sidecar.srv.clusterView().Unlisted; len(unlisted) > 0 {
+		t.Errorf("a sidecar: unlisted are %v, so each election would count as a departure", unlisted)
+	}
+}
+
 // misdirectedClient lets the first DNS answer for the leader's name lead franz-go to a follower.
 func misdirectedClient(t *testing.T) (*Server, bool) {
 	q := &fakeQuorum{}

@@ -12,12 +12,13 @@ type Conn struct {
 	server *Server
 	traits atomic.Uint32
 
-	isNamed     bool
-	hasResponse atomic.Bool               // besides those to ApiVersions
-	unusedSince atomic.Pointer[time.Time] // nil once the connection is used
-	producer    atomic.Pointer[producer]  // set from AddOffsetsToTxn to the end of its transaction
-	lookups     lookupSeries
-	refusals    refusals
+	isNamed       bool
+	hasResponse   atomic.Bool               // besides those to ApiVersions
+	unusedSince   atomic.Pointer[time.Time] // nil once the connection is used
+	producer      atomic.Pointer[producer]  // set from AddOffsetsToTxn to the end of its transaction
+	mayRepeatWake atomic.Bool               // it follows a wake-up, and has carried no lookup
+	lookups       lookupSeries
+	refusals      refusals
 }
 
 // NewConn returns the state of a new connection.
@@ -34,6 +35,7 @@ func (c *Conn) NoteGreeting(now time.Time, req *kmsg.ApiVersionsRequest, clientI
 	c.traits.Store(recognize(req.ClientSoftwareName, clientID))
 	c.NoteRequest(kmsg.ApiVersions, req.Version)
 	c.unusedSince.Store(&now)
+	c.mayRepeatWake.Store(c.server.changes.followsWake(now))
 }
 
 // NoteRequest is called before each request.

@@ -45,8 +45,8 @@ var Table = []Row{
 	{
 		Name:    WakeUnused,
 		Library: "librdkafka 2.16",
-		Fault:   "If that connection ends too early, the producer opens another one, and hangs without using it.",
-		Action:  "Close new unused connections after a broker has left, and on a node without a leader.",
+		Fault:   "If that connection ends too early, or the lookup fails, the producer opens another one, and hangs without using it.",
+		Action:  "Close new unused connections after a broker has left, after a wake-up, and on a node without a leader.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 	{

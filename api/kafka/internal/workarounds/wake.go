@@ -12,11 +12,18 @@ import (
 // A hanging producer of librdkafka looks for its group's coordinator again whenever one of its connections ends.
 //
 // Its TxnOffsetCommit may have gone to another node, so a silent producer may merely be slow. Reconnecting does not harm its
-// transaction, but librdkafka logs it. So a producer is woken at most once after each change of the cluster.
+// transaction, but librdkafka logs it. So silence causes at most one wake-up for each producer and change of the cluster.
+//
+// That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new address.
+// librdkafka does not retry: it reconnects to its transaction's coordinator, and leaves that connection unused. So the unused
+// connections that follow a wake-up are closed too. Those that have carried a lookup stay open, to carry the next one.
 
 const (
 	// WakeDelay must exceed one second, because librdkafka does not look for the coordinator sooner.
 	WakeDelay = 2 * time.Second
+	// repeatPeriod is how long new connections count as following a wake-up. It allows three repeats. A producer that meets
+	// both causes of a failed lookup needs two.
+	repeatPeriod = 3 * WakeDelay
 	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
 	wakePeriod = 15 * time.Minute
 	// maxUnusedAge tells the connections that a change has caused from those of idle clients.
@@ -28,8 +35,18 @@ const (
 // Cluster is a node's view of its cluster.
 type Cluster struct {
 	Role        any     // a comparable value that changes with each term
-	Brokers     []int32 // the sorted ids in Metadata
+	Brokers     []int32 // the sorted ids of the running brokers and voters
+	Unlisted    []int32 // those of them that Metadata omits for librdkafka
 	LacksLeader bool
+}
+
+// hasDepartureSince reports whether a node has stopped, or has left Metadata while it runs.
+func (c Cluster) hasDepartureSince(earlier Cluster) bool {
+	return slices.ContainsFunc(earlier.Brokers, func(id int32) bool {
+		hasStopped := !slices.Contains(c.Brokers, id)
+		isNewlyUnlisted := slices.Contains(c.Unlisted, id) && !slices.Contains(earlier.Unlisted, id)
+		return hasStopped || isNewlyUnlisted
+	})
 }
 
 // changes tracks the cluster's latest change. The server's start counts as one.
@@ -39,6 +56,7 @@ type changes struct {
 	changedAt time.Time
 	leftAt    time.Time       // when an id has last left Metadata
 	owesRound bool            // no round has woken the unused connections since leftAt
+	wokenAt   time.Time       // the latest wake-up that was not a repeat
 	helped    map[uint64]bool // the woken producers and the refused lookups since changedAt
 }
 
@@ -64,12 +82,14 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	ch := &s.changes
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	if slices.ContainsFunc(ch.cluster.Brokers, func(id int32) bool { return !slices.Contains(cluster.Brokers, id) }) {
+	hasDeparture := cluster.hasDepartureSince(ch.cluster)
+	if hasDeparture {
 		ch.leftAt, ch.owesRound = now, true
 	}
-	if ch.helped == nil || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
-		ch.cluster, ch.changedAt, ch.helped = cluster, now, map[uint64]bool{}
+	if ch.helped == nil || hasDeparture || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
+		ch.changedAt, ch.helped = now, map[uint64]bool{}
 	}
+	ch.cluster = cluster
 	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
 	isDepartureDue := ch.owesRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
@@ -83,6 +103,18 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	return now.Sub(ch.leftAt) <= maxLookupGap
+}
+
+func (ch *changes) noteWake(now time.Time) {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	ch.wokenAt = now
+}
+
+func (ch *changes) followsWake(now time.Time) bool {
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	return now.Sub(ch.wokenAt) < repeatPeriod
 }
 
 // markHelped returns true only once for a producer or a lookup, until the cluster changes again.
@@ -110,8 +142,11 @@ func (c *Conn) NoteOffsetsAdded(now time.Time) {
 
 func (c *Conn) noteUse(key kmsg.Key) {
 	switch key {
-	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
+	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
 		return // librdkafka sends these over any connection
+	case kmsg.FindCoordinator:
+		c.mayRepeatWake.Store(false)
+		return
 	case kmsg.EndTxn, kmsg.InitProducerID:
 		c.producer.Store(nil)
 	}
@@ -125,13 +160,26 @@ func (c *Conn) ShouldWake(r Round) bool {
 	if !c.MayBeLibrdkafka() {
 		return false
 	}
+	if c.shouldWakeFirst(r) {
+		c.server.changes.noteWake(r.now)
+		return true
+	}
+	return c.mayRepeatWake.Load() && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)
+}
+
+func (c *Conn) shouldWakeFirst(r Round) bool {
 	if p := c.producer.Load(); p != nil && r.wakesProducers {
 		isSilent := !p.silentSince.IsZero() && r.now.Sub(p.silentSince) >= WakeDelay
 		return isSilent && c.server.changes.markHelped(p.id) && c.server.use(WakeProducer)
 	}
-	if since := c.unusedSince.Load(); since != nil && r.wakesUnused {
-		age := r.now.Sub(*since)
-		return age >= WakeDelay && age < maxUnusedAge && c.server.use(WakeUnused)
+	return r.wakesUnused && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)
+}
+
+func (c *Conn) isNewAndUnused(now time.Time) bool {
+	since := c.unusedSince.Load()
+	if since == nil {
+		return false
 	}
-	return false
+	age := now.Sub(*since)
+	return age >= WakeDelay && age < maxUnusedAge
 }

@@ -131,8 +131,65 @@ func TestNewUnusedConnectionsAreWokenOnceAfterADeparture(t *testing.T) {
 		for age, want := range map[time.Duration]bool{WakeDelay - 1: false, WakeDelay: step.want, maxUnusedAge: false} {
 			c := librdkafka(s, now.Add(-age))
 			c.NoteRequest(kmsg.Metadata, 12)
+			c.NoteRequest(kmsg.FindCoordinator, 2) // such a connection gets no repeat
 			if got := c.ShouldWake(round); got != want {
 				t.Errorf("step %d, age %s: woken: %t", i, age, got)
+			}
+		}
+	}
+}
+
+func TestRunningNodeLeavesMetadata(t *testing.T) {
+	for name, tc := range map[string]struct {
+		unlistedBefore, unlistedAfter []int32
+		want                          bool
+	}{
+		"all gateways stay listed":  {nil, nil, false},
+		"the same gateway leads":    {[]int32{2}, []int32{2}, false},
+		"the standby gets listed":   {[]int32{2}, nil, false},
+		"the standby gets unlisted": {nil, []int32{2}, true},
+		"the other gateway leads":   {[]int32{2}, []int32{1}, true},
+	} {
+		s := newServer()
+		s.NoteCluster(start, Cluster{Brokers: []int32{1, 2}, Unlisted: tc.unlistedBefore})
+		after := Cluster{Brokers: []int32{1, 2}, Unlisted: tc.unlistedAfter}
+		s.NoteCluster(start, after)
+		if got := librdkafka(s, start).ShouldWake(s.NoteCluster(start.Add(2*WakeDelay), after)); got != tc.want {
+			t.Errorf("%s: woken: %t", name, got)
+		}
+	}
+}
+
+func TestFailedWakeIsRepeatedThreeTimes(t *testing.T) {
+	for _, first := range []Name{WakeProducer, WakeUnused} {
+		s, cluster := newServer(), Cluster{Brokers: []int32{1}}
+		hanging := librdkafka(s, start)
+		if first == WakeProducer {
+			hanging.NoteAddOffsets("a")
+			hanging.NoteOffsetsAdded(start)
+		} else {
+			s.NoteCluster(start, Cluster{Brokers: []int32{1, 2}})
+		}
+		s.NoteCluster(start, cluster)
+		now := start.Add(2 * WakeDelay)
+		earlier := librdkafka(s, now.Add(-1))
+		if !hanging.ShouldWake(s.NoteCluster(now, cluster)) {
+			t.Fatalf("%s: no first wake-up", first)
+		}
+		for i, want := range []bool{true, true, true, false} {
+			unused, used, withLookup := librdkafka(s, now), librdkafka(s, now), librdkafka(s, now)
+			used.NoteRequest(kmsg.EndTxn, 1)
+			withLookup.NoteRequest(kmsg.FindCoordinator, 2)
+			now = now.Add(WakeDelay)
+			if unused.ShouldWake(s.NoteCluster(now.Add(-1), cluster)) {
+				t.Errorf("%s, repeat %d: woken too early", first, i+1)
+			}
+			round := s.NoteCluster(now, cluster)
+			if got := round.MayWake() && unused.ShouldWake(round); got != want {
+				t.Errorf("%s, repeat %d: woken: %t", first, i+1, got)
+			}
+			if used.ShouldWake(round) || withLookup.ShouldWake(round) || earlier.ShouldWake(round) {
+				t.Errorf("%s, repeat %d: another connection is woken", first, i+1)
 			}
 		}
 	}
