@@ -127,7 +127,7 @@ func (c *conn) ReachesBroker(id int32) bool {
 		return c.isBroker(id, c.origin.latest.Load().Broker)
 	}
 	up := c.srv.o.Upstream
-	if c.port.listener.Gateway != nil && c.port.node < 0 {
+	if c.isAtOwnPort() {
 		return slices.Equal(up.Live(), []int32{id})
 	}
 	cluster, _ := up.Cluster()

@@ -23,7 +23,10 @@ func (s *Server) wakeClients(now time.Time) {
 		return
 	}
 	for _, c := range s.connections() {
-		if c.workarounds.MayBeLibrdkafka() && c.awaitsRequest() && c.workarounds.ShouldWake(round) {
+		if !c.workarounds.MayBeLibrdkafka() || !c.awaitsRequest() {
+			continue
+		}
+		if c.workarounds.ShouldWake(round) || c.isAtOwnPort() && c.workarounds.ShouldRepeatWake(round) {
 			c.close(errWake)
 		}
 	}
@@ -50,6 +53,9 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 	view.Brokers = slices.Compact(ids)
 	return view
 }
+
+// isAtOwnPort reports whether the client has connected to a gateway itself, and not to its port for a broker.
+func (c *conn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
 
 // awaitsRequest reports whether the connection is open, and has no request in flight.
 func (c *conn) awaitsRequest() bool {
@@ -107,9 +113,8 @@ func (c *conn) checkRefusals() error {
 		return nil
 	}
 	hasLeader := c.role.Leader != nil
-	isOwnPort := c.port.listener.Gateway != nil && c.port.node < 0
 	switch {
-	case hasLeader && isOwnPort && c.workarounds.ShouldCloseMisdirected():
+	case hasLeader && c.isAtOwnPort() && c.workarounds.ShouldCloseMisdirected():
 		return errMisdirected
 	case !hasLeader && c.workarounds.ShouldCloseLeaderless(time.Now()):
 		return errLeaderless

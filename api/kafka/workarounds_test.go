@@ -170,6 +170,30 @@ func disagreeingGateways(t *testing.T) (*Server, bool) {
 	return gateway.srv, slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.Host == "standby" })
 }
 
+func TestRepeatedWakeSparesPortsWithRecords(t *testing.T) {
+	q := &fakeQuorum{}
+	q.follow()
+	gateway := newClusterWith(t, q, nil, 1)
+	// The first wake-up lies in the future, so that the period of repeats cannot end during the test.
+	w, later := gateway.srv.workarounds, time.Now().Add(10*time.Minute)
+	w.NoteCluster(later, workarounds.Cluster{Brokers: []int32{99}})
+	producer := w.NewConn()
+	producer.NoteGreeting(time.Now(), &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka"}, "")
+	producer.NoteAddOffsets("a")
+	producer.NoteOffsetsAdded(time.Now())
+	if !producer.ShouldWake(w.NoteCluster(later, gateway.srv.clusterView())) {
+		t.Fatal("no first wake-up")
+	}
+	w.NoteCluster(later.Add(time.Minute), gateway.srv.clusterView()) // takes the departure's own round
+	own, ofBroker := greetedAs(gateway.client(-1), "librdkafka"), greetedAs(gateway.client(1), "librdkafka")
+	awaitIdleReaders()
+	gateway.srv.wakeClients(time.Now().Add(workarounds.WakeDelay))
+	if !own.isCutOff() {
+		t.Error("the connection to the gateway's own port is still open")
+	}
+	do[*kmsg.MetadataResponse](ofBroker, 9, &kmsg.MetadataRequest{})
+}
+
 type agreeingQuorum struct{ *quorumWithStandby }
 
 func (agreeingQuorum) AgreesOnAddresses() bool { return true }

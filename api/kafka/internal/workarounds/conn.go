@@ -16,7 +16,7 @@ type Conn struct {
 	hasResponse   atomic.Bool               // besides those to ApiVersions
 	unusedSince   atomic.Pointer[time.Time] // nil once the connection is used
 	producer      atomic.Pointer[producer]  // set from AddOffsetsToTxn to the end of its transaction
-	mayRepeatWake atomic.Bool               // it follows a wake-up, and has carried no lookup
+	mayRepeatWake atomic.Bool               // it was opened just after a wake-up, and is not needed for a lookup
 	lookups       lookupSeries
 	refusals      refusals
 }

@@ -46,7 +46,7 @@ var Table = []Row{
 		Name:    WakeUnused,
 		Library: "librdkafka 2.16",
 		Fault:   "If that connection ends too early, or the lookup fails, the producer opens another one, and hangs without using it.",
-		Action:  "Close new unused connections after a broker has left, after a wake-up, and on a node without a leader.",
+		Action:  "Close new unused connections after a broker has left, and on a node without a leader. Repeat that at a gateway's own port.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 	{

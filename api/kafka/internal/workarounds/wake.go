@@ -15,14 +15,13 @@ import (
 // transaction, but librdkafka logs it. So silence causes at most one wake-up for each producer and change of the cluster.
 //
 // That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new address.
-// librdkafka does not retry: it reconnects to its transaction's coordinator, and leaves that connection unused. So the unused
-// connections that follow a wake-up are closed too. Those that have carried a lookup stay open, to carry the next one.
+// librdkafka does not retry: it reconnects to its transaction's coordinator, and sends nothing there. Closing that connection
+// repeats the wake-up.
 
 const (
 	// WakeDelay must exceed one second, because librdkafka does not look for the coordinator sooner.
 	WakeDelay = 2 * time.Second
-	// repeatPeriod is how long new connections count as following a wake-up. It allows three repeats. A producer that meets
-	// both causes of a failed lookup needs two.
+	// repeatPeriod is how long after a wake-up a new connection may be the woken producer's. It is enough for three repeats.
 	repeatPeriod = 3 * WakeDelay
 	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
 	wakePeriod = 15 * time.Minute
@@ -56,7 +55,7 @@ type changes struct {
 	changedAt time.Time
 	leftAt    time.Time       // when an id has last left Metadata
 	owesRound bool            // no round has woken the unused connections since leftAt
-	wokenAt   time.Time       // the latest wake-up that was not a repeat
+	wokenAt   time.Time       // the latest wake-up that may be repeated
 	helped    map[uint64]bool // the woken producers and the refused lookups since changedAt
 }
 
@@ -105,10 +104,13 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 	return now.Sub(ch.leftAt) <= maxLookupGap
 }
 
+// noteWake ignores a wake-up without a recent departure, because that producer was probably just slow.
 func (ch *changes) noteWake(now time.Time) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	ch.wokenAt = now
+	if now.Sub(ch.leftAt) <= wakePeriod {
+		ch.wokenAt = now
+	}
 }
 
 func (ch *changes) followsWake(now time.Time) bool {
@@ -142,9 +144,10 @@ func (c *Conn) NoteOffsetsAdded(now time.Time) {
 
 func (c *Conn) noteUse(key kmsg.Key) {
 	switch key {
-	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
-		return // librdkafka sends these over any connection
-	case kmsg.FindCoordinator:
+	case kmsg.SASLHandshake, kmsg.SASLAuthenticate:
+		return
+	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
+		// librdkafka picks any connection for these, so this one stays unused. But a repeat must leave it open for the lookup.
 		c.mayRepeatWake.Store(false)
 		return
 	case kmsg.EndTxn, kmsg.InitProducerID:
@@ -157,17 +160,20 @@ func (c *Conn) noteUse(key kmsg.Key) {
 
 // ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight. Any goroutine may call it.
 func (c *Conn) ShouldWake(r Round) bool {
-	if !c.MayBeLibrdkafka() {
+	if !c.MayBeLibrdkafka() || !c.decideWake(r) {
 		return false
 	}
-	if c.shouldWakeFirst(r) {
-		c.server.changes.noteWake(r.now)
-		return true
-	}
-	return c.mayRepeatWake.Load() && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)
+	c.server.changes.noteWake(r.now)
+	return true
 }
 
-func (c *Conn) shouldWakeFirst(r Round) bool {
+// ShouldRepeatWake decides WakeUnused after a wake-up. The connection may be any client's, so the server must ask only at a port
+// that carries no records. Any goroutine may call it.
+func (c *Conn) ShouldRepeatWake(r Round) bool {
+	return c.MayBeLibrdkafka() && c.mayRepeatWake.Load() && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)
+}
+
+func (c *Conn) decideWake(r Round) bool {
 	if p := c.producer.Load(); p != nil && r.wakesProducers {
 		isSilent := !p.silentSince.IsZero() && r.now.Sub(p.silentSince) >= WakeDelay
 		return isSilent && c.server.changes.markHelped(p.id) && c.server.use(WakeProducer)

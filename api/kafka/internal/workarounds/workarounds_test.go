@@ -131,7 +131,6 @@ func TestNewUnusedConnectionsAreWokenOnceAfterADeparture(t *testing.T) {
 		for age, want := range map[time.Duration]bool{WakeDelay - 1: false, WakeDelay: step.want, maxUnusedAge: false} {
 			c := librdkafka(s, now.Add(-age))
 			c.NoteRequest(kmsg.Metadata, 12)
-			c.NoteRequest(kmsg.FindCoordinator, 2) // such a connection gets no repeat
 			if got := c.ShouldWake(round); got != want {
 				t.Errorf("step %d, age %s: woken: %t", i, age, got)
 			}
@@ -167,9 +166,8 @@ func TestFailedWakeIsRepeatedThreeTimes(t *testing.T) {
 		if first == WakeProducer {
 			hanging.NoteAddOffsets("a")
 			hanging.NoteOffsetsAdded(start)
-		} else {
-			s.NoteCluster(start, Cluster{Brokers: []int32{1, 2}})
 		}
+		s.NoteCluster(start, Cluster{Brokers: []int32{1, 2}})
 		s.NoteCluster(start, cluster)
 		now := start.Add(2 * WakeDelay)
 		earlier := librdkafka(s, now.Add(-1))
@@ -177,20 +175,38 @@ func TestFailedWakeIsRepeatedThreeTimes(t *testing.T) {
 			t.Fatalf("%s: no first wake-up", first)
 		}
 		for i, want := range []bool{true, true, true, false} {
-			unused, used, withLookup := librdkafka(s, now), librdkafka(s, now), librdkafka(s, now)
-			used.NoteRequest(kmsg.EndTxn, 1)
-			withLookup.NoteRequest(kmsg.FindCoordinator, 2)
+			silent, others := librdkafka(s, now), map[string]*Conn{"no request since before the wake-up": earlier}
+			silent.NoteRequest(kmsg.SASLAuthenticate, 1)
+			for _, key := range []kmsg.Key{kmsg.EndTxn, kmsg.FindCoordinator, kmsg.Metadata} {
+				others[key.Name()] = librdkafka(s, now)
+				others[key.Name()].NoteRequest(key, 1)
+			}
 			now = now.Add(WakeDelay)
-			if unused.ShouldWake(s.NoteCluster(now.Add(-1), cluster)) {
+			if silent.ShouldRepeatWake(s.NoteCluster(now.Add(-1), cluster)) {
 				t.Errorf("%s, repeat %d: woken too early", first, i+1)
 			}
 			round := s.NoteCluster(now, cluster)
-			if got := round.MayWake() && unused.ShouldWake(round); got != want {
+			if got := round.MayWake() && silent.ShouldRepeatWake(round); got != want {
 				t.Errorf("%s, repeat %d: woken: %t", first, i+1, got)
 			}
-			if used.ShouldWake(round) || withLookup.ShouldWake(round) || earlier.ShouldWake(round) {
-				t.Errorf("%s, repeat %d: another connection is woken", first, i+1)
+			for name, c := range others {
+				if c.ShouldRepeatWake(round) {
+					t.Errorf("%s, repeat %d: a connection with %s is woken", first, i+1, name)
+				}
 			}
 		}
+	}
+}
+
+func TestWakeIsNotRepeatedWithoutADeparture(t *testing.T) {
+	s, now := newServer(), start.Add(WakeDelay)
+	slow := librdkafka(s, start)
+	slow.NoteAddOffsets("a")
+	slow.NoteOffsetsAdded(start)
+	if !slow.ShouldWake(s.NoteCluster(now, Cluster{})) {
+		t.Fatal("no first wake-up")
+	}
+	if librdkafka(s, now).ShouldRepeatWake(s.NoteCluster(now.Add(WakeDelay), Cluster{})) {
+		t.Error("the wake-up is repeated")
 	}
 }
