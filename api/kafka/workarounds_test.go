@@ -178,13 +178,13 @@ func TestRepeatedWakeSparesPortsWithRecords(t *testing.T) {
 	w, later := gateway.srv.workarounds, time.Now().Add(10*time.Minute)
 	w.NoteCluster(later, workarounds.Cluster{Brokers: []int32{99}})
 	producer := w.NewConn()
-	producer.NoteGreeting(time.Now(), &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka"}, "")
+	producer.NoteGreeting(time.Now(), &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka"}, "tester")
 	producer.NoteAddOffsets("a")
 	producer.NoteOffsetsAdded(time.Now())
 	if !producer.ShouldWake(w.NoteCluster(later, gateway.srv.clusterView())) {
 		t.Fatal("no first wake-up")
 	}
-	w.NoteCluster(later.Add(time.Minute), gateway.srv.clusterView()) // takes the departure's own round
+	w.NoteCluster(later.Add(2*workarounds.WakeDelay), gateway.srv.clusterView()) // takes the departure's own round
 	own, ofBroker := greetedAs(gateway.client(-1), "librdkafka"), greetedAs(gateway.client(1), "librdkafka")
 	awaitIdleReaders()
 	gateway.srv.wakeClients(time.Now().Add(workarounds.WakeDelay))

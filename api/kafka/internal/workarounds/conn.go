@@ -1,6 +1,7 @@
 package workarounds
 
 import (
+	"hash/maphash"
 	"sync/atomic"
 	"time"
 
@@ -11,12 +12,13 @@ import (
 type Conn struct {
 	server *Server
 	traits atomic.Uint32
+	client atomic.Uint64 // the hash of the client id
 
 	isNamed       bool
 	hasResponse   atomic.Bool               // besides those to ApiVersions
 	unusedSince   atomic.Pointer[time.Time] // nil once the connection is used
 	producer      atomic.Pointer[producer]  // set from AddOffsetsToTxn to the end of its transaction
-	mayRepeatWake atomic.Bool               // it was opened just after a wake-up, and is not needed for a lookup
+	mayRepeatWake atomic.Bool               // it was opened just after a wake-up, and has carried no Metadata, lookup or telemetry
 	lookups       lookupSeries
 	refusals      refusals
 }
@@ -35,7 +37,8 @@ func (c *Conn) NoteGreeting(now time.Time, req *kmsg.ApiVersionsRequest, clientI
 	c.traits.Store(recognize(req.ClientSoftwareName, clientID))
 	c.NoteRequest(kmsg.ApiVersions, req.Version)
 	c.unusedSince.Store(&now)
-	c.mayRepeatWake.Store(c.server.changes.followsWake(now))
+	c.client.Store(maphash.String(idSeed, clientID))
+	c.mayRepeatWake.Store(c.server.changes.followsWake(now, c.client.Load()))
 }
 
 // NoteRequest is called before each request.

@@ -10,6 +10,8 @@
 // Some faults are rare, so one passing run proves nothing. TestWorkarounds in api/kafka runs each row with and without its workaround.
 package workarounds
 
+import "time"
+
 // Name is a workaround's label in the metric.
 type Name string
 
@@ -46,7 +48,7 @@ var Table = []Row{
 		Name:    WakeUnused,
 		Library: "librdkafka 2.16",
 		Fault:   "If that connection ends too early, or the lookup fails, the producer opens another one, and hangs without using it.",
-		Action:  "Close new unused connections after a broker has left, and on a node without a leader. Repeat that at a gateway's own port.",
+		Action:  "Close new unused connections after a broker has left, and on a node without a leader. At a gateway's own port, also after a wake-up.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 	{
@@ -97,7 +99,9 @@ type Server struct {
 }
 
 // NewServer returns a Server that calls count whenever it uses a workaround.
-func NewServer(count func(Name)) *Server { return &Server{off: Name(Off), count: count} }
+func NewServer(count func(Name)) *Server {
+	return &Server{off: Name(Off), count: count, changes: changes{wokenAt: map[uint64]time.Time{}}}
+}
 
 // use counts a workaround, or returns false if it is turned off. It must be the last condition of a decision.
 func (s *Server) use(name Name) bool {

@@ -2,6 +2,7 @@ package workarounds
 
 import (
 	"hash/maphash"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,12 +17,13 @@ import (
 //
 // That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new address.
 // librdkafka does not retry: it reconnects to its transaction's coordinator, and sends nothing there. Closing that connection
-// repeats the wake-up.
+// repeats the wake-up. Other clients with the same client id look alike, so only a gateway's own port does that.
 
 const (
 	// WakeDelay must exceed one second, because librdkafka does not look for the coordinator sooner.
 	WakeDelay = 2 * time.Second
 	// repeatPeriod is how long after a wake-up a new connection may be the woken producer's. It is enough for three repeats.
+	// Waking another client with the same client id renews it.
 	repeatPeriod = 3 * WakeDelay
 	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
 	wakePeriod = 15 * time.Minute
@@ -34,7 +36,7 @@ const (
 // Cluster is a node's view of its cluster.
 type Cluster struct {
 	Role        any     // a comparable value that changes with each term
-	Brokers     []int32 // the sorted ids of the running brokers and voters
+	Brokers     []int32 // the sorted ids of the brokers and voters that count as running
 	Unlisted    []int32 // those of them that Metadata omits for librdkafka
 	LacksLeader bool
 }
@@ -53,10 +55,10 @@ type changes struct {
 	mu        sync.Mutex
 	cluster   Cluster
 	changedAt time.Time
-	leftAt    time.Time       // when an id has last left Metadata
-	owesRound bool            // no round has woken the unused connections since leftAt
-	wokenAt   time.Time       // the latest wake-up that may be repeated
-	helped    map[uint64]bool // the woken producers and the refused lookups since changedAt
+	leftAt    time.Time            // when a node has last stopped or left Metadata
+	owesRound bool                 // no round has woken the unused connections since leftAt
+	wokenAt   map[uint64]time.Time // the wake-ups that may be repeated, by the hash of the client id
+	helped    map[uint64]bool      // the woken producers and the refused lookups since changedAt
 }
 
 // producer is a producer that has added offsets to its transaction.
@@ -89,6 +91,7 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 		ch.changedAt, ch.helped = now, map[uint64]bool{}
 	}
 	ch.cluster = cluster
+	maps.DeleteFunc(ch.wokenAt, func(_ uint64, at time.Time) bool { return now.Sub(at) >= repeatPeriod })
 	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
 	isDepartureDue := ch.owesRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
@@ -105,18 +108,18 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 }
 
 // noteWake ignores a wake-up without a recent departure, because that producer was probably just slow.
-func (ch *changes) noteWake(now time.Time) {
+func (ch *changes) noteWake(now time.Time, client uint64) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if now.Sub(ch.leftAt) <= wakePeriod {
-		ch.wokenAt = now
+		ch.wokenAt[client] = now
 	}
 }
 
-func (ch *changes) followsWake(now time.Time) bool {
+func (ch *changes) followsWake(now time.Time, client uint64) bool {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
-	return now.Sub(ch.wokenAt) < repeatPeriod
+	return now.Sub(ch.wokenAt[client]) < repeatPeriod
 }
 
 // markHelped returns true only once for a producer or a lookup, until the cluster changes again.
@@ -158,16 +161,17 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	}
 }
 
-// ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight. Any goroutine may call it.
+// ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight, and begins the period of repeats.
+// Any goroutine may call it.
 func (c *Conn) ShouldWake(r Round) bool {
 	if !c.MayBeLibrdkafka() || !c.decideWake(r) {
 		return false
 	}
-	c.server.changes.noteWake(r.now)
+	c.server.changes.noteWake(r.now, c.client.Load())
 	return true
 }
 
-// ShouldRepeatWake decides WakeUnused after a wake-up. The connection may be any client's, so the server must ask only at a port
+// ShouldRepeatWake decides WakeUnused after a wake-up. The connection may be another client's, so the server must ask only at a port
 // that carries no records. Any goroutine may call it.
 func (c *Conn) ShouldRepeatWake(r Round) bool {
 	return c.MayBeLibrdkafka() && c.mayRepeatWake.Load() && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)

@@ -177,6 +177,9 @@ func TestFailedWakeIsRepeatedThreeTimes(t *testing.T) {
 		for i, want := range []bool{true, true, true, false} {
 			silent, others := librdkafka(s, now), map[string]*Conn{"no request since before the wake-up": earlier}
 			silent.NoteRequest(kmsg.SASLAuthenticate, 1)
+			admin := s.NewConn()
+			admin.NoteGreeting(now, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka"}, "admin")
+			others["another client id"] = &admin
 			for _, key := range []kmsg.Key{kmsg.EndTxn, kmsg.FindCoordinator, kmsg.Metadata} {
 				others[key.Name()] = librdkafka(s, now)
 				others[key.Name()].NoteRequest(key, 1)
