@@ -140,10 +140,18 @@ func (d *denials) observeNames(resp kmsg.Response) {
 		d.names[what] = time.Now()
 	}
 	switch resp := resp.(type) {
-	case *kmsg.FindCoordinatorResponse: // precedes all other requests about a name
+	case *kmsg.FindCoordinatorResponse:
 		note(resp.ErrorCode, describeGroups)
 		for _, c := range resp.Coordinators {
 			note(c.ErrorCode, describeGroups)
+		}
+	case *kmsg.DescribeGroupsResponse: // a cluster.Router may have skipped FindCoordinator
+		for _, g := range resp.Groups {
+			note(g.ErrorCode, describeGroups)
+		}
+	case *kmsg.DescribeTransactionsResponse:
+		for _, t := range resp.TransactionStates {
+			note(t.ErrorCode, describeTxns)
 		}
 	case *kmsg.OffsetCommitResponse:
 		for _, t := range resp.Topics {
