@@ -48,7 +48,7 @@ var Table = []Row{
 		Name:    WakeUnused,
 		Library: "librdkafka 2.16",
 		Fault:   "If that connection ends too early, or the lookup fails, the producer opens another one, and hangs without using it.",
-		Action:  "Close new unused connections after a broker has left, and on a node without a leader. At a gateway's own port, also after a wake-up.",
+		Action:  "Close new unused connections after a broker has left, and on a node without a leader. A gateway's own port also closes those that open just after a wake-up.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 	{

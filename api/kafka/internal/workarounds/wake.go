@@ -17,7 +17,8 @@ import (
 //
 // That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new address.
 // librdkafka does not retry: it reconnects to its transaction's coordinator, and sends nothing there. Closing that connection
-// repeats the wake-up. Other clients with the same client id look alike, so only a gateway's own port does that.
+// repeats the wake-up. A repeat can hit another client with the same client id. So the server repeats only at a gateway's own port,
+// which carries no records.
 
 const (
 	// WakeDelay must exceed one second, because librdkafka does not look for the coordinator sooner.
@@ -107,7 +108,7 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 	return now.Sub(ch.leftAt) <= maxLookupGap
 }
 
-// noteWake ignores a wake-up without a recent departure, because that producer was probably just slow.
+// noteWake allows repeats for a client id, but only after a recent departure. Without one, the producer was probably just slow.
 func (ch *changes) noteWake(now time.Time, client uint64) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -150,7 +151,8 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	case kmsg.SASLHandshake, kmsg.SASLAuthenticate:
 		return
 	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
-		// librdkafka picks any connection for these, so this one stays unused. But a repeat must leave it open for the lookup.
+		// librdkafka picks any connection for these, so this one still counts as unused. But the woken producer may need it to find
+		// its coordinator, so a repeat must not close it.
 		c.mayRepeatWake.Store(false)
 		return
 	case kmsg.EndTxn, kmsg.InitProducerID:
@@ -161,8 +163,8 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	}
 }
 
-// ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight, and begins the period of repeats.
-// Any goroutine may call it.
+// ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight. A wake-up after a departure allows
+// repeats. Any goroutine may call it.
 func (c *Conn) ShouldWake(r Round) bool {
 	if !c.MayBeLibrdkafka() || !c.decideWake(r) {
 		return false
