@@ -20,9 +20,9 @@ var layouts = map[string]layout{
 	"gateways": gateways, "shared-address": sharedAddress, "sidecars": sidecars, "coordinator-brokers": coordinatorBrokers, "sasl": securedGateways,
 }
 
-func (start layout) on(network *rig.Network) layout {
+func (start layout) on(network *rig.Network, overrides rig.Settings) layout {
 	return func(s *workload) {
-		s.network = network
+		s.network, s.overrides = network, overrides
 		start(s)
 	}
 }

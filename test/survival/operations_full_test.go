@@ -11,10 +11,10 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
+// operations run with Kafka's default session for brokers.
 var operations = []operation{
 	transfer,
 	killLeader,
-	{"kill-broker", (*workload).killBroker, "kill"},
 	{"pause", (*workload).pauseLeader, "pause"},
 	restartKcoord,
 	{"restart-brokers", (*workload).restartBrokers, "restart-brokers"},
@@ -24,6 +24,16 @@ var operations = []operation{
 	{"replace", (*workload).replaceVoter, "restart-brokers"},
 	{"give-back-and-take", (*workload).giveBackAndTake, "election"},
 }
+
+// killBroker needs shortSession, for kcoord and for its control.
+var killBroker = operation{"kill-broker", (*workload).killBroker, "kill"}
+
+// shortSession makes Kafka replace a dead broker after about 6 s, instead of 7 to 10 s.
+//
+// If a partition's leader dies but the coordinator lives, kafka-python refreshes its metadata only after each failed connection.
+// Its backoff puts these attempts at about 4, 8 and 14 s. With the default session, chance would decide whether it pauses for
+// 9 or for 16 s, also with Kafka alone.
+var shortSession = rig.Settings{"broker.session.timeout.ms": "6000", "broker.heartbeat.interval.ms": "500"}
 
 // longOutage exceeds a broker's session, so that Kafka replaces the broker.
 const longOutage = 12 * time.Second

@@ -43,30 +43,39 @@ func TestTable(t *testing.T) {
 		library, _, _ := strings.Cut(name, ".")
 		libraryCommand(t, library) // nothing can be installed in the namespaces
 	}
-	rig.Isolate(t, func(network *rig.Network) { compareLayouts(t, network) })
-}
-
-func compareLayouts(t *testing.T, network *rig.Network) {
-	seed := testseed.Of(t)
 	pattern, err := regexp.Compile(*operationPattern)
 	rig.Check(t, err)
-	selected := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool { return !pattern.MatchString(op.name) })
+	isLeftOut := func(op operation) bool { return !pattern.MatchString(op.name) }
+	withDefaults := slices.DeleteFunc(slices.Clone(operations), isLeftOut)
+	withShortSession := slices.DeleteFunc([]operation{killBroker}, isLeftOut)
+	if len(withDefaults)+len(withShortSession) == 0 || len(selectApps(*appPattern)) == 0 {
+		t.Fatal("-operations or -apps selects nothing")
+	}
+	rig.Isolate(t, func(network *rig.Network) {
+		seed := testseed.Of(t)
+		compareLayouts(t, "", network, nil, seed, withDefaults)
+		compareLayouts(t, "-short-session", network, shortSession, seed, withShortSession)
+	})
+}
+
+// compareLayouts runs operations with Kafka alone, and then in each layout. It adds the suffix to the names of its tests.
+func compareLayouts(t *testing.T, suffix string, network *rig.Network, overrides rig.Settings, seed uint64, selected []operation) {
+	if len(selected) == 0 {
+		return
+	}
 	matching := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool {
 		return !slices.ContainsFunc(selected, func(s operation) bool { return s.like == op.name })
 	})
-	if len(selected) == 0 || len(selectApps(*appPattern)) == 0 {
-		t.Fatal("-operations or -apps selects nothing")
-	}
 	var alone table
-	t.Run("kafka", func(t *testing.T) {
-		alone = measure(t, layout(kafkaAlone).on(network), seed, matching, (*workload).runAndLog)
+	t.Run("kafka"+suffix, func(t *testing.T) {
+		alone = measure(t, layout(kafkaAlone).on(network, overrides), seed, matching, (*workload).runAndLog)
 	})
 	for _, name := range slices.Sorted(maps.Keys(layouts)) {
-		t.Run(name, func(t *testing.T) {
+		t.Run(name+suffix, func(t *testing.T) {
 			if alone == nil {
 				t.Fatalf("there is no control to compare with: use -run 'Table/(kafka|%s)'", name)
 			}
-			measure(t, layouts[name].on(network), seed, selected, control(alone).runAndCompare)
+			measure(t, layouts[name].on(network, overrides), seed, selected, control(alone).runAndCompare)
 		})
 	}
 }

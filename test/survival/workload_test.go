@@ -5,6 +5,7 @@ package survival
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -26,6 +27,7 @@ type workload struct {
 
 	network    *rig.Network // nil on loopback
 	executable string       // of the nodes' first start; empty for the current build
+	overrides  rig.Settings // for the brokers of any layout
 
 	// A layout sets these fields.
 	*rig.Site
@@ -71,6 +73,9 @@ func (s *workload) prepareGateways(brokers rig.Brokers, settings rig.Settings) {
 // prepare takes a site that has not started, and gives it its final addresses.
 func (s *workload) prepare(site *rig.Site) {
 	s.Site = site
+	for _, b := range s.Brokers {
+		maps.Copy(b.Settings, s.overrides)
+	}
 	for _, n := range s.nodes() {
 		n.Executable = s.executable
 	}
