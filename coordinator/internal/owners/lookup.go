@@ -99,7 +99,7 @@ func (l *lookup) has(ctx context.Context, deadline time.Time, id string) (bool, 
 			return f.Has, nil
 		case f.IsDenied():
 			l.warn(id, nil, "kcoord's account lacks the right Describe on this "+l.kind.String()+
-				", so kcoord must ask for it on the connections of its clients: run kcoord check, which shows how to grant the right")
+				", so kcoord must ask for it on the connections of its clients: grant the right, or remove the ACL that denies it")
 			return false, ownership.ErrHidden
 		case errors.Is(f.Err, cluster.ErrUnsupported):
 			l.warn(id, nil, "the broker is too old to say whether it has this "+l.kind.String()+", so kcoord treats it as new")
