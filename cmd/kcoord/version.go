@@ -16,11 +16,11 @@ func init() {
 	version = chooseVersion(version, info)
 }
 
-// developmentVersion names the builds of a checkout that lead to the next release.
-const developmentVersion = "0.6.0-dev"
+// developmentVersion names the builds of all commits without a tag. They lead to the next release.
+const developmentVersion = "0.7.0-dev"
 
-// pseudoVersion matches the version that Go gives to a commit without a tag.
-var pseudoVersion = regexp.MustCompile(`\d{14}-[0-9a-f]{12}(\+dirty)?$`)
+// pseudoVersion matches the version that Go gives to a commit without a tag. Its first group is the commit.
+var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)
 
 // chooseVersion returns the version that the linker has set, or else that of the module. Go knows the module's version
 // after `go install PACKAGE@VERSION`, and derives one from Git in a checkout. info may be nil.
@@ -30,7 +30,7 @@ func chooseVersion(linked string, info *debug.BuildInfo) string {
 		return linked
 	case info == nil, !strings.HasPrefix(info.Main.Version, "v"): // "(devel)"
 		return developmentVersion
-	case info.Main.Sum == "" && pseudoVersion.MatchString(info.Main.Version): // only a downloaded module has a sum
+	case pseudoVersion.MatchString(info.Main.Version):
 		return developmentVersion
 	}
 	return info.Main.Version[1:]
@@ -46,13 +46,13 @@ func (versionCommand) Run() error {
 
 // versionText returns the version of kcoord, its commit and its platform.
 func versionText() string {
-	return fmt.Sprintf("kcoord %s%s %s %s/%s", version, commit(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	info, _ := debug.ReadBuildInfo()
+	return fmt.Sprintf("kcoord %s%s %s %s/%s", version, commit(info), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// commit returns the commit that the binary was built from, or "" if it is unknown.
-func commit() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
+// commit returns the commit that the binary was built from, or "" if it is unknown. info may be nil.
+func commit(info *debug.BuildInfo) string {
+	if info == nil {
 		return ""
 	}
 	settings := map[string]string{}
@@ -60,6 +60,9 @@ func commit() string {
 		settings[s.Key] = s.Value
 	}
 	rev := settings["vcs.revision"]
+	if match := pseudoVersion.FindStringSubmatch(info.Main.Version); rev == "" && match != nil {
+		rev = match[1] // a downloaded module has no data from Git
+	}
 	if rev == "" {
 		return ""
 	}

@@ -6,7 +6,7 @@
 //	go-api.gz      exported Go names, and the fields and methods of the internal types in their signatures
 //	*.txt          flags, settings, protos, metrics, JSON fields and exit codes, one promise per line
 //	*.zip          data folders that the release wrote; moves.zip also has a backup, watch.zip is from kcoord watch,
-//	               and samples.zip has samples of logs
+//	               and samples.zip, refusals.zip and set-aside.zip each have one kind of private record
 //
 // If a promise is broken, restore the name or leave an alias. Never edit a release's files. Additions pass, but
 // testdata/unreleased.txt must list each exported Go name that no release has. Review that list before a release.
@@ -18,8 +18,8 @@
 //
 //	go test -tags heavy ./test/compat ./api/leader -run Release -record NAME
 //
-// Then set latestRelease in mixed_test.go. That test builds the release from git's history, and needs the tags kafka
-// and full.
+// Then add the release's date and commit to CHANGELOG.md, and set rig.LatestRelease. Add its former value to the lists in
+// TestMixedQuorum and TestGoBack. These tests build the releases from git's history, and need the tags kafka and full.
 //
 // Releases before e65fcdbe have no moves, history or backups. Release f91a498 has even fewer files. It has no quorum,
 // and docs/operate/upgrade.md lists how 3e8f25a differs from it.

@@ -19,15 +19,17 @@ import (
 // stays open across each change of the release.
 func TestGoBack(t *testing.T) {
 	settings := rig.Settings{"transaction.offset.commit.legacy": "allow"}
-	for _, commit := range []string{latestRelease, releaseWithoutLogSamples, releaseWithoutWatch} {
-		release := rig.BuildRelease(t, commit)
-		t.Run(commit+"/alone", func(t *testing.T) {
-			b := rig.Kafka(t)
-			goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
-		})
-		t.Run(commit+"/quorum", func(t *testing.T) {
-			b := rig.Kafka(t)
-			goBack(t, b, rig.StartQuorum(b, settings), release)
+	for _, commit := range []string{rig.LatestRelease, releaseWithoutRefusals, releaseWithoutLogSamples, releaseWithoutWatch} {
+		t.Run(commit, func(t *testing.T) {
+			release := rig.BuildRelease(t, commit)
+			t.Run("alone", func(t *testing.T) {
+				b := rig.Kafka(t)
+				goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
+			})
+			t.Run("quorum", func(t *testing.T) {
+				b := rig.Kafka(t)
+				goBack(t, b, rig.StartQuorum(b, settings), release)
+			})
 		})
 	}
 }

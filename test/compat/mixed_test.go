@@ -17,7 +17,7 @@ import (
 
 // These releases are commits in git's history.
 const (
-	latestRelease            = "69387ceb"
+	releaseWithoutRefusals   = "69387ceb"
 	releaseWithoutLogSamples = "d29c39da"
 	releaseWithoutWatch      = "e65fcdbe"
 	releaseWithoutHistory    = "3e8f25a"
@@ -27,7 +27,7 @@ const (
 // A transaction stays open across each change, and writes through both followers, so the builds call each other.
 // Its offsets go back, so the leader writes history records if its build has them. The other build must keep these.
 func TestMixedQuorum(t *testing.T) {
-	for _, commit := range []string{latestRelease, releaseWithoutLogSamples, releaseWithoutWatch, releaseWithoutHistory} {
+	for _, commit := range []string{rig.LatestRelease, releaseWithoutRefusals, releaseWithoutLogSamples, releaseWithoutWatch, releaseWithoutHistory} {
 		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, rig.BuildRelease(t, commit), commit != releaseWithoutHistory) })
 	}
 }

@@ -1,0 +1,49 @@
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
+)
+
+// TestReleasedSetAsideOffsets lets a topic return after a release has set its offsets aside.
+func TestReleasedSetAsideOffsets(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, "set-aside.zip", writeSetAside, func(t *testing.T, file string) {
+		s := newRecording(t, unpack(t, file), false)
+		s.Kcoord.Start()
+		s.expectOffset("solo", 7)
+	})
+}
+
+// writeSetAside archives the broker as it was before the commit and the deletion. So it has the topic with its old id,
+// but no mirrored offset.
+func writeSetAside(t *testing.T, file string) {
+	dir, earlier := t.TempDir(), filepath.Join(t.TempDir(), "broker")
+	s := newRecording(t, dir, false)
+	broker := s.Broker().Dev
+	rig.Check(t, broker.CreateTopic(topic))
+	broker.Stop()
+	rig.Check(t, os.RemoveAll(filepath.Join(broker.Data(), "reserve")))
+	rig.Check(t, os.CopyFS(earlier, os.DirFS(broker.Data())))
+	broker.Start()
+
+	s.Kcoord.Start()
+	s.commit("solo", noMember, 7)
+	_, err := kadm.NewClient(broker.Franz(t)).DeleteTopic(t.Context(), topic)
+	rig.Check(t, err)
+	rig.Await(t, "the offset to be set aside", func() bool {
+		offset, err := s.Node().Offset("solo", topic)
+		return err == nil && offset == -1 && strings.Contains(s.Node().Log(), "topics were deleted")
+	})
+
+	s.Node().Kill()
+	broker.LoseDisk()
+	rig.Check(t, os.Rename(earlier, broker.Data()))
+	pack(t, dir, file)
+}
