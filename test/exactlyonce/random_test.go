@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/test/helpers/lateproxy"
@@ -119,6 +120,9 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 	if sideName != "" {
 		side = r.CreateTopic(r.t, sideName, 1)
 	}
+	if slices.ContainsFunc(clientNames, func(name string) bool { return strings.HasPrefix(name, "librdkafka") }) {
+		r.commitStart()
+	}
 	r.startWorkers(clientNames, side.Name)
 	defer r.explainFailure()
 	stopFeeding := r.feed(input)
@@ -141,6 +145,17 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 		rig.Check(r.t, err)
 	}
 	r.t.Logf("each of %d records has one copy", count*partitions)
+}
+
+// commitStart gives each partition of the input the offset 0. testdata/worker.py says why librdkafka needs that.
+func (r *run) commitStart() {
+	var start kadm.Offsets
+	for p := range int32(partitions) {
+		start.AddOffset(inputTopic, p, 0, -1)
+	}
+	client := r.Kcoord.Franz(r.t)
+	defer client.Close() // the faults must hit only the workers' connections
+	rig.Retry(r.t, "the first offsets", func() error { return kadm.NewClient(client).CommitAllOffsets(r.t.Context(), workerGroup, start) })
 }
 
 func (r *run) startWorkers(clientNames []string, side string) {

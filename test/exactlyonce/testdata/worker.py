@@ -26,14 +26,17 @@ def start_offsets(consumer: Consumer, partitions: list[TopicPartition]) -> list[
     return [TopicPartition(p.topic, p.partition, p.offset if p.offset >= 0 else OFFSET_BEGINNING) for p in committed]
 
 
-def assign(consumer: Consumer, partitions: list[TopicPartition]) -> None:
-    """Fetches the offsets in place of librdkafka.
+def poll(consumer: Consumer) -> list[Message]:
+    """Raises an exception if librdkafka has lost a position, so that the worker creates new clients.
 
-    With the consumer protocol, librdkafka resets a partition if a rebalance comes while it waits for a pending offset.
-    That also happens with Kafka alone.
+    If the assignment changes while librdkafka waits for a pending offset, it concludes that the partition has no offset.
+    That happens with both protocols, and also with Kafka alone. The group must therefore begin with offsets.
     """
-    if protocol == "consumer":
-        consumer.incremental_assign(start_offsets(consumer, partitions))
+    messages = consumer.consume(25, 0.2)
+    for m in messages:
+        if (error := m.error()) and error.code() == KafkaError._AUTO_OFFSET_RESET:
+            raise KafkaException(error)
+    return [m for m in messages if not m.error()]
 
 
 def abort(producer: Producer, consumer: Consumer) -> None:
@@ -87,13 +90,13 @@ def run_clients() -> None:
     producer.init_transactions(20)
     consumer = Consumer(common | {
         "group.id": "copy", "isolation.level": "read_committed", "enable.auto.commit": False,
-        "auto.offset.reset": "earliest", "group.protocol": protocol,
+        "auto.offset.reset": "error", "group.protocol": protocol,
     } | (classic if protocol == "classic" else {}))
     try:
-        consumer.subscribe(["input"], on_assign=assign)
+        consumer.subscribe(["input"])
         end = time.monotonic() + random.uniform(8, 33)
         while time.monotonic() < end:
-            if records := [r for r in consumer.consume(25, 0.2) if not r.error()]:
+            if records := poll(consumer):
                 transact(producer, consumer, records)
     finally:
         consumer.close()
