@@ -74,6 +74,8 @@ type app struct {
 	t    *testing.T
 	name string
 
+	isEndReported bool // the result of an operation says that its latest process has exited or hung
+
 	mu          sync.Mutex
 	process     *rig.Process
 	parsed      int               // bytes of its log
@@ -91,6 +93,7 @@ func (a *app) start(bootstrap []string, user string) {
 	library, kind, _ := strings.Cut(a.name, ".")
 	cmd := libraryCommand(a.t, library)
 	cmd.Args = append(cmd.Args, kind, strings.Join(bootstrap, ","), a.name, user)
+	a.isEndReported = false
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.process, a.parsed, a.uncommitted = rig.Background(a.t, a.name, cmd), 0, map[int]int64{}

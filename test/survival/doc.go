@@ -15,8 +15,7 @@
 // the time of a call. Such workarounds would hide the faults that this package looks for.
 //
 // librdkafka also runs under a software name that kcoord cannot know. kafka-go has only an exactly-once loop, whose
-// producers share their connections. The loop of kafka-python patches one fault of its library. Without the patch it hangs
-// once its coordinator refuses a connection, also with Kafka alone.
+// producers share their connections.
 //
 // An application's arguments are its kind (classic, consumer or copy), the bootstrap servers, a name, and a user or "". The name
 // is its group, its transactional id and its output topic. It prints "read PARTITION OFFSET" for each record of the topic
@@ -30,9 +29,41 @@
 // # Results
 //
 // A pause is the time between two commits for one partition. An application fails an operation if it exits or hangs, or if
-// its longest pause is more than 5 s longer than with Kafka alone. The constants in table_full_test.go explain the exceptions.
-// Every application fails if it skips a record, or if its output is not an exact copy.
+// its longest pause is more than 5 s longer than with Kafka alone. It also fails if it exits while no operation runs.
+// Every application fails if it skips a record, or if its output is not an exact copy. No operation gets a second attempt.
 //
 // kcoord's leader coordinates all applications. For a fair comparison one broker does too, because each of the two
 // internal topics has a single partition.
+//
+// # Tolerances
+//
+// The control needs each of these too. Add a row only after you have seen the failure with Kafka alone.
+//
+//	Applies to     Tolerance                                   Reason
+//	all            A pause may be 5 s longer (margin)          Libraries back off in random steps, so two controls differ too
+//	all            No limit on a pause if the control's        The control has no pause to compare with. An exit or a hang
+//	               application has exited or hung              with kcoord still fails
+//	cut-off        A pause may take 45 s (cutOffLimit)         A broker that is cut off holds its clients until the fault ends.
+//	                                                           The control's fault is short, so that it sets no higher limit
+//	vanish         The silence lasts only 11.5 s (silence)     After a longer one, kafka-python's producer ends for good
+//	kill-broker    The brokers' session is 6 s (shortSession)  With the default, kafka-python pauses for 9 or 16 s by chance
+//	kafkajs        Only the output of its loop is checked      It ends for good if its coordinator changes during an EndTxn
+//	               (failsWithKafka)
+//	kafkajs        Its plain consumer commits automatically    commitOffsets tries the old coordinator for 30 s
+//	kafkajs        kafkajs_open.js may take 30 s to connect    The default of 1 s is too short for a busy machine
+//	kafka-python   Its loop patches await_ready                It hangs for good once its coordinator refuses a connection
+//	kafka-python   A poll waits for 300 s                      A poll that times out during a join can lose the assignment
+//	librdkafka     Its loop repeats committed()                The call fails with NOT_COORDINATOR after the coordinator has moved
+//	aiokafka       A rebalance waits for the transaction       It does not wait for pending offsets, and would repeat records
+//	kafka-go       Its loop repeats each request               The library repeats none
+//
+// # Where kcoord does worse
+//
+// The control needs none of these allowances. Each one is a cost of kcoord that the manual names.
+//
+//   - The consumer of kafkajs may pause 5 s longer still, because gateways and coordinator brokers have no partitions (idleFetcherDelay).
+//   - After a give-back, groups may pause 3 s longer, because their members must join again (initialRebalanceDelay).
+//   - The loops of aiokafka, kafkajs and kafka-go are exempt from the member check (kcoordSettings).
+//   - aiokafka keeps the beginning of its default client id. Otherwise it would lack the guard against late requests.
+//   - In an upgrade from 0.5.0, the leader hands over first, and a renamed librdkafka may hang (failWithAbruptRelease).
 package survival

@@ -28,7 +28,13 @@ const lostConnection = "lost connection:"
 // checkSharedConnections fails the test if kafka-go loses a connection although nothing happens. Its application repeats
 // such requests, so no pause would show the loss. Call it before the first operation, which can leave dead connections in the pool.
 func (s *workload) checkSharedConnections() {
-	if log := s.observe(func() {})["kafka-go.copy"].log; strings.Contains(log, lostConnection) {
+	results := s.observe(func() {})
+	for name, r := range results {
+		if r.fate != survived {
+			s.reportEnd(name, r)
+		}
+	}
+	if log := results["kafka-go.copy"].log; strings.Contains(log, lostConnection) {
 		s.t.Errorf("kafka-go.copy has lost connections without a fault:\n%s", log)
 	}
 }

@@ -30,9 +30,6 @@ const (
 	// idleFetcherDelay is how long kafkajs can delay a rejoin if some broker has none of its partitions. Gateways and coordinator brokers
 	// are such brokers, and the control has none.
 	idleFetcherDelay = 5 * time.Second
-	// maxAttempts is how often an operation may run until each application has kept its limit once. Libraries back off in steps of up
-	// to 5 s, so a single pause can be longer by chance. An exit, a hang and the operation cut-off get no second attempt.
-	maxAttempts = 3
 )
 
 // table has the results by operation and application.
@@ -104,38 +101,17 @@ func (s *workload) runAndLog(op operation) map[string]result {
 // control has the results of Kafka alone.
 type control table
 
-// runAndCompare returns the results of the first attempt.
-func (c control) runAndCompare(s *workload, op operation) (first map[string]result) {
-	hasKeptLimit := map[string]bool{}
-	for attempt := 1; ; attempt++ {
-		latest := s.runAndLog(op)
-		if attempt == 1 {
-			first = latest
+func (c control) runAndCompare(s *workload, op operation) map[string]result {
+	results := s.runAndLog(op)
+	for _, name := range slices.Sorted(maps.Keys(results)) {
+		got, alone := results[name], c[op.like][name]
+		hasLimit := alone.fate == survived || op.name == "cut-off" // cutOffLimit needs no control
+		isSlow := hasLimit && got.pause > c.limit(op, name)
+		if name != failsWithKafka && (got.fate != survived || isSlow) {
+			s.t.Errorf("%s, %s: %s, but %s with Kafka alone", op.name, name, got, alone)
 		}
-		var slow []string
-		for _, name := range slices.Sorted(maps.Keys(latest)) {
-			got, alone := latest[name], c[op.like][name]
-			comparison := fmt.Sprintf("%s, %s: %s, but %s with Kafka alone", op.name, name, got, alone)
-			hasLimit := alone.fate == survived || op.name == "cut-off" // cutOffLimit needs no control
-			switch {
-			case name == failsWithKafka:
-			case got.fate != survived:
-				s.t.Error(comparison)
-			case !hasLimit || got.pause <= c.limit(op, name):
-				hasKeptLimit[name] = true
-			case !hasKeptLimit[name]:
-				slow = append(slow, comparison)
-			}
-		}
-		if slow == nil {
-			return first
-		}
-		if attempt == maxAttempts || op.name == "cut-off" {
-			s.t.Error(strings.Join(slow, "; "))
-			return first
-		}
-		s.t.Log("RETRY:", strings.Join(slow, "; "))
 	}
+	return results
 }
 
 // limit returns the longest pause that an application may have with kcoord.

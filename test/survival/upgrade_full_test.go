@@ -11,30 +11,42 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
 
-const oldRelease = "69387ceb" // 0.5.0
+// abruptRelease is 0.5.0. Its nodes stop too quickly for some clients, so its upgrade has more steps.
+const abruptRelease = "69387ceb"
 
-// failWithOldRelease can hang when a node of 0.5.0 stops, because that release helps librdkafka only under its own name.
+// failWithAbruptRelease can hang when a node of 0.5.0 stops, because that release helps librdkafka only under its own name.
 // No later release can prevent that. Their output must still be exact, and they must survive once all nodes are upgraded.
-var failWithOldRelease = []string{"renamed-librdkafka.classic", "renamed-librdkafka.copy"}
+var failWithAbruptRelease = []string{"renamed-librdkafka.classic", "renamed-librdkafka.copy"}
 
 // TestUpgrade follows docs/operate/upgrade.md: one node at a time, and the leader last. It asserts no times, so it needs no control.
 func TestUpgrade(t *testing.T) {
-	release, seed := rig.BuildRelease(t, oldRelease), testseed.Of(t)
-	for _, name := range []string{"gateways", "sidecars", "coordinator-brokers"} {
-		t.Run(name, func(t *testing.T) {
-			s := startWorkload(t, layouts[name].withRelease(release), seed, *appPattern)
-			leader := s.victimNode()
-			for _, n := range append(s.Kcoord.Others(leader), leader) {
-				if n == leader {
-					s.checkSurvival("the transfer", s.observe(s.leaveOldLeader))
-				}
-				s.checkSurvival("the upgrade of "+n.String(), s.observe(func() { s.upgrade(n) }), failWithOldRelease...)
+	for _, commit := range []string{rig.LatestRelease, abruptRelease} {
+		t.Run(commit, func(t *testing.T) {
+			release, seed := rig.BuildRelease(t, commit), testseed.Of(t)
+			for _, name := range []string{"gateways", "sidecars", "coordinator-brokers"} {
+				t.Run(name, func(t *testing.T) {
+					startWorkload(t, layouts[name].withRelease(release), seed, *appPattern).upgradeFrom(commit)
+				})
 			}
-			s.lead(s.victim)
-			s.checkSurvival("a restart of the upgraded leader", s.observe(func() { s.upgrade(leader) }))
-			s.checkOutputs()
 		})
 	}
+}
+
+func (s *workload) upgradeFrom(commit string) {
+	var excused []string
+	if commit == abruptRelease {
+		excused = failWithAbruptRelease
+	}
+	leader := s.victimNode()
+	for _, n := range append(s.Kcoord.Others(leader), leader) {
+		if n == leader && commit == abruptRelease {
+			s.checkSurvival("the transfer", s.observe(s.leaveOldLeader))
+		}
+		s.checkSurvival("the upgrade of "+n.String(), s.observe(func() { s.upgrade(n) }), excused...)
+	}
+	s.lead(s.victim)
+	s.checkSurvival("a restart of the upgraded leader", s.observe(func() { s.upgrade(leader) }))
+	s.checkOutputs()
 }
 
 func (start layout) withRelease(executable string) layout {

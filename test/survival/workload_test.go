@@ -171,13 +171,16 @@ func (s *workload) awaitCommits(apps []*app, limit time.Duration) (offset int64)
 	return offset
 }
 
-// revive starts the applications that do not run, and waits until all have reached an offset.
+// revive starts the applications that an operation has ended, and waits until all have reached an offset. It also
+// reports and restarts an application that exits without an operation.
 func (s *workload) revive(offset int64) {
 	began, slowest := time.Now(), ""
 	rig.Retry(s.t, "all applications to work", func() (err error) {
 		for _, a := range s.apps {
 			if !a.process.Runs() {
-				a.parse(time.Now())
+				if !a.isEndReported {
+					s.reportEnd(a.name, a.takeResult(0))
+				}
 				a.start(s.Bootstrap(), s.user)
 			}
 			if !a.hasReached(offset) {
@@ -190,6 +193,15 @@ func (s *workload) revive(offset int64) {
 	if waited := time.Since(began); waited > 10*time.Second {
 		s.logf("  waited %.0f s for %s", waited.Seconds(), slowest)
 	}
+}
+
+// reportEnd handles an application that has ended while no operation ran. With kcoord, that fails the test.
+func (s *workload) reportEnd(name string, r result) {
+	report := s.t.Errorf
+	if s.Kcoord == nil || name == failsWithKafka {
+		report = s.t.Logf
+	}
+	report("%s has %s without a fault:\n%s", name, r, r.log)
 }
 
 // hangLimit is how long an application may need to continue after an operation has ended.
@@ -217,6 +229,7 @@ func (s *workload) observe(action func()) map[string]result {
 	results := map[string]result{}
 	for _, a := range s.apps {
 		results[a.name] = a.takeResult(offset)
+		a.isEndReported = results[a.name].fate != survived
 		if results[a.name].fate == hung {
 			a.killWithStacks()
 		}
