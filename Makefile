@@ -1,4 +1,4 @@
-.PHONY: help test race lint conform kafka ci full fuzz stress bench deb image linux-binary
+.PHONY: help test race lint conform kafka ci release full fuzz stress bench deb image linux-binary
 
 arch = $(shell go env GOHOSTARCH)
 binary = bin/kcoord-linux-$(arch)
@@ -10,7 +10,7 @@ test: ## Run the tests that need only Go
 	go test ./...
 
 race: ## Run the core's tests with the race detector
-	STEPS=race .ci/full
+	STEPS=race .ci/release
 
 lint: ## Run gofmt, go vet and golangci-lint
 	STEPS='gofmt|vet|lint' .ci/run
@@ -24,7 +24,10 @@ kafka: ## Run the tests with real brokers and clients
 ci: ## Run everything that must pass before a commit lands
 	.ci/run
 
-full: ## Also run the long tests: faults, soaks and fuzzing
+release: ## Check one commit before a release; nothing else may run
+	.ci/release
+
+full: ## Run the other long tests, for MINUTES if that is set
 	.ci/full
 
 fuzz: ## Run each fuzz target for FUZZTIME (60s)
