@@ -1,13 +1,28 @@
 # The commands that steps share. They install programs and run tests. .ci/run sources this file after steps.sh.
 tools=${CI_TOOLS:-${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/kcoord-tools}
+results=.ci/results.tsv        # of .ci/full
 missing_status=$skipped_status # of a step that lacks a program
 [ "${CI:-}" != true ] || missing_status=1
 
 # needs PROGRAM... skips a step if a program is missing, or fails it in CI.
 needs() { hash "$@" || return "$missing_status"; }
 
-# latest_release prints the commit of the newest release in the changelog.
-latest_release() { sed -nE 's/^## [0-9.]+ \(.*, ([0-9a-f]{7,})\)$/\1/p' CHANGELOG.md | head -n 1; }
+# latest_release prints the commit of the newest release in the changelog. It fails if git does not have that commit.
+latest_release() {
+  local commit
+  commit=$(sed -nE 's/^## [0-9.]+ \(.*, ([0-9a-f]{7,})\)$/\1/p' CHANGELOG.md | head -n 1)
+  git cat-file -e "$commit^{commit}" 2>/dev/null ||
+    { echo "ci: git lacks the release '$commit' of CHANGELOG.md: in a shallow clone, run git fetch --unshallow" >&2; return 2; }
+  echo "$commit"
+}
+
+# tested_commit prints the checkout's commit. It adds "+modified" if the checkout has changes or KCOORD_BIN is set.
+tested_commit() {
+  local commit
+  commit=$(git rev-parse --short=12 HEAD)
+  [ -z "$(git status --porcelain -- . ":!$results")${KCOORD_BIN:-}" ] || commit+=+modified
+  echo "$commit"
+}
 
 # tests_tagged TAG PACKAGE prints a pattern for the tests that exist only with a build tag.
 tests_tagged() {

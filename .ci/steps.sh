@@ -76,6 +76,7 @@ start_step() {
 
 run_step() {
   local at=$SECONDS result
+  trap 'exit 130' INT # an interrupted step has no result
   (eval "${step_commands[$1]}") </dev/null 2>&1
   case $? in
   0) result=ok ;;

@@ -6,16 +6,21 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-const resultsFile = ".ci/results.tsv"
+const (
+	resultsFile = ".ci/results.tsv"
+	second      = "second, with a comma" // the name of a step
+)
 
 // script stands for .ci/full. Its argument is the last function that it calls.
 const script = `
@@ -56,6 +61,7 @@ func (c *checkout) write(name, content string) {
 func (c *checkout) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Env = c.dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.dir}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupted script ends its process group
 	return cmd
 }
 
@@ -97,9 +103,9 @@ func (c *checkout) expectPending(want ...string) {
 	c.expectSteps(c.run("list_pending", min(len(want), 1)), want...)
 }
 
-// line returns a line of the results for a day in the past.
-func line(day int, commit, result string, seconds int, name string) string {
-	return fmt.Sprintf("2026-02-%02dT00:00:00Z\t%s\t%s\t%d\t%s\n", day, commit, result, seconds, name)
+// line returns a line of the results, from a machine whose clock is ahead.
+func line(commit, result string, seconds int, name string) string {
+	return fmt.Sprintf("2999-01-01T00:00:00Z\t%s\t%s\t%d\t%s\n", commit, result, seconds, name)
 }
 
 func TestPassesAddUp(t *testing.T) {
@@ -117,36 +123,37 @@ func TestPassesAddUp(t *testing.T) {
 	rig.Expect(t, c.run("list_pending", 1), "3 of 3 steps have not passed")
 }
 
-func TestOnlyAPassOnACommitCounts(t *testing.T) {
-	for name, tc := range map[string]struct {
-		variable string
-		status   int
-	}{
-		"failure":       {"SECOND=false", 1},
-		"skip":          {"SECOND=needs no-such-program", 0},
-		"other binary":  {"KCOORD_BIN=other", 0},
-		"changed files": {"SECOND=touch new.go", 0},
+func TestFailureCancelsAPass(t *testing.T) {
+	c := newCheckout(t)
+	c.write(resultsFile, line(c.head, "ok", 1, second))
+	c.run("resume_steps", 1, "SECOND=false")
+	c.expectPending("second")
+}
+
+// TestRunsThatDoNotCount checks that such a run is no pass, and cancels none.
+func TestRunsThatDoNotCount(t *testing.T) {
+	for name, variable := range map[string]string{
+		"skip": "SECOND=needs no-such-program", "other binary": "KCOORD_BIN=other", "changed files": "SECOND=touch new.go",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCheckout(t)
-			c.write(resultsFile, line(1, c.head, "ok", 1, "second, with a comma"))
-			c.run("resume_steps", tc.status, "STEPS=first|second", tc.variable)
-			c.expectSteps(c.run("list_pending", 1, "STEPS=second"), "second")
+			c.write(resultsFile, line(c.head, "ok", 1, "third"))
+			c.run("resume_steps", 0, variable)
+			c.expectSteps(c.run("list_pending", 1, "STEPS=second|third"), "second")
 		})
 	}
 }
 
 func TestOrder(t *testing.T) {
 	c := newCheckout(t)
-	c.write(resultsFile, line(1, c.head, "ok", 1, "first")+line(3, c.head, "FAILED", 1, "second, with a comma")+
-		line(2, c.release, "ok", 1, "third")+line(1, c.head, "ok", 1, "second, with a comma"))
+	c.write(resultsFile, line(c.head, "ok", 1, "first")+line(c.release, "ok", 1, "third")+line(c.head, "FAILED", 1, second))
 	c.expectPending("third", "second")
 	c.expectSteps(c.run("resume_steps", 0), "third", "second", "first")
 }
 
 func TestMinutes(t *testing.T) {
 	c := newCheckout(t)
-	c.write(resultsFile, line(1, c.release, "ok", 3600, "first")+line(2, c.head, "ok", 60, "third"))
+	c.write(resultsFile, line(c.release, "ok", 3600, "first")+line(c.head, "FAILED", 2, "first")+line(c.head, "ok", 60, "third"))
 	out := c.run("resume_steps", 0, "MINUTES=30")
 	c.expectSteps(out, "second", "third")
 	rig.Expect(t, out, "leaving out first, because it took 3600 s")
@@ -156,14 +163,18 @@ func TestMinutes(t *testing.T) {
 
 func TestInterruptedRunKeepsItsResults(t *testing.T) {
 	c := newCheckout(t)
-	c.run("resume_steps", -1, "SECOND=kill $$; false")
-	c.expectPending("third", "second")
+	// A background job ignores SIGINT, and so would the script. A handler in this process gives it the default again.
+	_, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	defer stop()
+	c.run("resume_steps", -1, "SECOND=trap 'exit 1' INT; kill -INT 0") // go test, too, exits with 1 after Ctrl-C
+	c.expectPending("second", "third")
+	rig.Expect(t, c.run("list_pending", 1), "second, with a comma +not run")
 }
 
 func TestResultsFromAnEditor(t *testing.T) {
 	c := newCheckout(t)
-	first := strings.Replace(line(1, c.head, "ok", 1, "first"), "\n", "\r\n\r\n", 1)
-	c.write(resultsFile, first+strings.TrimSpace(line(1, c.head, "ok", 1, "third")))
+	first := strings.Replace(line(c.head, "ok", 1, "first"), "\n", "\r\n\r\n", 1)
+	c.write(resultsFile, first+strings.TrimSpace(line(c.head, "ok", 1, "third")))
 	c.expectPending("second")
 	c.run("resume_steps", 0, "STEPS=second")
 	c.expectPending()

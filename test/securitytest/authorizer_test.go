@@ -24,9 +24,7 @@ func TestAuthorizerWithoutACLs(t *testing.T) {
 	k.Brokers[0].ClassPath += string(filepath.ListSeparator) + classes
 	k.start(t)
 	t.Run("gateway", k.testGateway)
-	if !testing.Short() {
-		t.Run("short sessions", k.testShortSessions)
-	}
+	t.Run("short sessions", k.testShortSessions)
 	t.Run("sidecar", k.testSidecar)
 }
 
