@@ -16,7 +16,7 @@ func init() {
 	version = chooseVersion(version, info)
 }
 
-// developmentVersion names the builds of all commits without a tag. They lead to the next release.
+// developmentVersion is the version of each commit without a tag.
 const developmentVersion = "0.7.0-dev"
 
 // pseudoVersion matches the version that Go gives to a commit without a tag. Its first group is the commit.

@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestReleasedRefusals exempts a group whose commit a release has refused. Only the stored refusal can then keep the same
-// producer from skipping the refused records.
+// TestReleasedRefusals lets a release refuse a commit. The current build then exempts the group. It must still refuse
+// that producer, which would otherwise skip records.
 func TestReleasedRefusals(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, "refusals.zip", func(t *testing.T, file string) {

@@ -21,7 +21,7 @@ func TestReleasedSetAsideOffsets(t *testing.T) {
 	})
 }
 
-// writeSetAside archives the broker as it was before the commit and the deletion. So it has the topic with its old id,
+// writeSetAside archives kcoord's latest data with an earlier copy of the broker's data. That copy still has the topic,
 // but no mirrored offset.
 func writeSetAside(t *testing.T, file string) {
 	dir, earlier := t.TempDir(), filepath.Join(t.TempDir(), "broker")

@@ -43,8 +43,6 @@ func TestRandomFaults(t *testing.T) {
 		withoutLibrdkafka = "java4,java3,franz"
 		consumers         = "java4/consumer,franz/consumer"
 	)
-	// The other runs have the same layouts, faults and clients.
-	repetitions := []string{"sidecar", "quorum-of-gateways"}
 	for _, c := range []struct {
 		name            string
 		brokers         int
@@ -61,9 +59,6 @@ func TestRandomFaults(t *testing.T) {
 		// The group migrates whenever its only member with the consumer protocol leaves or returns.
 		{"both-protocols", 1, sidecars, "kcoord-kill,worker-kill,zombie,slow-offsets,slow-group", "java3,librdkafka,franz,java4/consumer"},
 	} {
-		if testing.Short() && slices.Contains(repetitions, c.name) {
-			continue
-		}
 		t.Run(c.name, func(t *testing.T) {
 			faultNames, clientNames := choose(t, faults, cmp.Or(*faultList, c.faults)), choose(t, clients, cmp.Or(*clientList, c.workers))
 			t.Logf("replay with -seed %d -duration %s", *seed, *duration)
@@ -138,6 +133,9 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 	for _, w := range r.workers {
 		r.kill(w)
 		r.t.Logf("%s committed %d transactions", w, w.commits())
+		if count := w.resets(); count > 0 {
+			r.t.Logf("RETRY: %s created new clients %d times, because librdkafka had lost a position", w, count)
+		}
 	}
 	rig.Check(r.t, output.Check(r.t.Context(), slices.Repeat([]int64{count}, partitions)))
 	if side.Name != "" {

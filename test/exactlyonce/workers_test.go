@@ -41,16 +41,21 @@ type worker struct {
 	t          *testing.T
 	client, id string
 	args       []string // bootstrap servers, transactional id, seed, side topic or "", protocol
-	earlier    int      // commits before the latest start
+	earlier    string   // the logs before the latest start
 }
 
 func (w *worker) String() string { return "worker " + w.id }
 
 func (w *worker) start() {
 	if w.Process != nil {
-		w.earlier = w.commits()
+		w.earlier += w.Log() + "\n"
 	}
 	w.Process = rig.Background(w.t, w.String(), clients[w.client](w.t, w.args))
 }
 
-func (w *worker) commits() int { return w.earlier + strings.Count("\n"+w.Log(), "\ncommitted") }
+func (w *worker) commits() int { return w.count("\ncommitted") }
+
+// resets returns how often librdkafka has lost a position.
+func (w *worker) resets() int { return w.count("_AUTO_OFFSET_RESET") }
+
+func (w *worker) count(text string) int { return strings.Count("\n"+w.earlier+w.Log(), text) }

@@ -74,7 +74,7 @@ type app struct {
 	t    *testing.T
 	name string
 
-	isEndReported bool // the result of an operation says that its latest process has exited or hung
+	isEndReported bool // an operation has already reported that this process exited or hung
 
 	mu          sync.Mutex
 	process     *rig.Process

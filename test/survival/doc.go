@@ -37,18 +37,18 @@
 //
 // # Tolerances
 //
-// The control needs each of these too. Add a row only after you have seen the failure with Kafka alone.
+// These tolerances apply to the control too. Add a row only after you have seen the failure with Kafka alone.
 //
 //	Applies to     Tolerance                                   Reason
 //	all            A pause may be 5 s longer (margin)          Libraries back off in random steps, so two controls differ too
-//	all            No limit on a pause if the control's        The control has no pause to compare with. An exit or a hang
-//	               application has exited or hung              with kcoord still fails
-//	cut-off        A pause may take 45 s (cutOffLimit)         A broker that is cut off holds its clients until the fault ends.
-//	                                                           The control's fault is short, so that it sets no higher limit
+//	all            A pause has no limit if the application     There is no pause to compare with. An exit or a hang with
+//	               exits or hangs in the control               kcoord still fails
+//	all            A fault ends after 25 s (outageLimit).      Some libraries wait for a dead broker's return. The wait
+//	               A hang takes 50 s more (hangLimit)          counts as a pause
 //	vanish         The silence lasts only 11.5 s (silence)     After a longer one, kafka-python's producer ends for good
 //	kill-broker    The brokers' session is 6 s (shortSession)  With the default, kafka-python pauses for 9 or 16 s by chance
-//	kafkajs        Only the output of its loop is checked      It ends for good if its coordinator changes during an EndTxn
-//	               (failsWithKafka)
+//	kafkajs        Its loop may pause, hang and exit           It ends for good if its coordinator changes during an EndTxn.
+//	               (failsWithKafka)                            Only in the control may it also repeat records
 //	kafkajs        Its plain consumer commits automatically    commitOffsets tries the old coordinator for 30 s
 //	kafkajs        kafkajs_open.js may take 30 s to connect    The default of 1 s is too short for a busy machine
 //	kafka-python   Its loop patches await_ready                It hangs for good once its coordinator refuses a connection
@@ -56,14 +56,20 @@
 //	librdkafka     Its loop repeats committed()                The call fails with NOT_COORDINATOR after the coordinator has moved
 //	aiokafka       A rebalance waits for the transaction       It does not wait for pending offsets, and would repeat records
 //	kafka-go       Its loop repeats each request               The library repeats none
+//	sarama         It repeats Consume, commits and aborts      The library returns errors that a client may retry
 //
-// # Where kcoord does worse
+// # Allowances for kcoord alone
 //
-// The control needs none of these allowances. Each one is a cost of kcoord that the manual names.
+// The control gets none of these, so each one is a limit of kcoord.
 //
-//   - The consumer of kafkajs may pause 5 s longer still, because gateways and coordinator brokers have no partitions (idleFetcherDelay).
-//   - After a give-back, groups may pause 3 s longer, because their members must join again (initialRebalanceDelay).
+//   - The consumer of kafkajs may pause 10 s longer than in the control, because gateways and coordinator brokers have no
+//     partitions (idleFetcherDelay).
+//   - After a give-back, groups may pause 8 s longer, because their members must join again (initialRebalanceDelay).
+//   - In cut-off, applications may pause for 45 s (cutOffLimit). They must find the new leader while the fault lasts. The
+//     control's fault ends after 11.5 s, because a broker can hold its clients until then.
+//   - If a sidecar dies or is cut off, the test stops its broker, as the drop-ins for systemd do.
 //   - The loops of aiokafka, kafkajs and kafka-go are exempt from the member check (kcoordSettings).
-//   - aiokafka keeps the beginning of its default client id. Otherwise it would lack the guard against late requests.
+//   - aiokafka's client id begins with "aiokafka-". Otherwise kcoord does not guard it against late requests.
 //   - In an upgrade from 0.5.0, the leader hands over first, and a renamed librdkafka may hang (failWithAbruptRelease).
+//   - TestNamesOfTheBroker leaves out kafkajs.
 package survival

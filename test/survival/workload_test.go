@@ -201,7 +201,7 @@ func (s *workload) reportEnd(name string, r result) {
 	if s.Kcoord == nil || name == failsWithKafka {
 		report = s.t.Logf
 	}
-	report("%s has %s without a fault:\n%s", name, r, r.log)
+	report("%s has %s while no operation ran:\n%s", name, r, r.log)
 }
 
 // hangLimit is how long an application may need to continue after an operation has ended.

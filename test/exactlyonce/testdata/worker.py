@@ -30,7 +30,8 @@ def poll(consumer: Consumer) -> list[Message]:
     """Raises an exception if librdkafka has lost a position, so that the worker creates new clients.
 
     If the assignment changes while librdkafka waits for a pending offset, it concludes that the partition has no offset.
-    That happens with both protocols, and also with Kafka alone. The group must therefore begin with offsets.
+    That happens with both protocols, and also with Kafka alone.
+    The test commits an offset for each partition first, so a missing offset is always an error.
     """
     messages = consumer.consume(25, 0.2)
     for m in messages:
