@@ -27,8 +27,8 @@ const (
 	margin = 5 * time.Second
 	// initialRebalanceDelay is how long a broker delays the first rebalance of a group, and so also the one after a give-back.
 	initialRebalanceDelay = 3 * time.Second
-	// idleFetcherDelay is how long kafkajs can delay a rejoin if some broker has none of its partitions. Gateways and coordinator brokers
-	// are such brokers, and the control has none.
+	// idleFetcherDelay is how long kafkajs waits for its fetcher of a broker that has none of its partitions. It waits before a rejoin,
+	// and whenever a broker leaves or returns. Gateways and coordinator brokers are such brokers, and the control has none.
 	idleFetcherDelay = 5 * time.Second
 )
 
