@@ -3,6 +3,7 @@ package compat
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,7 +85,7 @@ func (s *recording) fill() (c clients) {
 	s.commit("readers", c.Member, 10)
 	c.Done = s.newProducer("done")
 	s.begin(c.Done, c.Member, 11)
-	s.end(c.Done)
+	s.end(c.Done, true)
 	c.Open = s.newProducer("open")
 	s.begin(c.Open, c.Member, 12)
 	return c
@@ -126,7 +127,11 @@ func (s *recording) join() member {
 
 // newProducer asks for the shortest timeout. So a new recording is as overdue as one that is years old.
 func (s *recording) newProducer(name string) producer {
-	resp := ask(s, &kmsg.InitProducerIDRequest{Version: 1, TransactionalID: &name, TransactionTimeoutMillis: 1},
+	return s.newProducerWith(name, time.Millisecond)
+}
+
+func (s *recording) newProducerWith(name string, timeout time.Duration) producer {
+	resp := ask(s, &kmsg.InitProducerIDRequest{Version: 1, TransactionalID: &name, TransactionTimeoutMillis: int32(timeout.Milliseconds())},
 		func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	return producer{name, resp.ProducerID, resp.ProducerEpoch}
 }
@@ -148,11 +153,15 @@ func (s *recording) begin(p producer, m member, offset int64) {
 	}, func(r *kmsg.TxnOffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 }
 
-// end commits a transaction, and waits for its markers.
-func (s *recording) end(p producer) {
-	ask(s, &kmsg.EndTxnRequest{Version: 2, TransactionalID: p.Name, ProducerID: p.ID, ProducerEpoch: p.Epoch, Commit: true},
+// end commits or aborts a transaction, and waits for its markers.
+func (s *recording) end(p producer, isCommit bool) {
+	state := "CompleteAbort"
+	if isCommit {
+		state = "CompleteCommit"
+	}
+	ask(s, &kmsg.EndTxnRequest{Version: 2, TransactionalID: p.Name, ProducerID: p.ID, ProducerEpoch: p.Epoch, Commit: isCommit},
 		func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
-	rig.Await(s.t, "the markers of "+p.Name, func() bool { return s.describe(p).State == "CompleteCommit" })
+	rig.Await(s.t, "the markers of "+p.Name, func() bool { return s.describe(p).State == state })
 }
 
 func (s *recording) describe(p producer) kmsg.DescribeTransactionsResponseTransactionState {

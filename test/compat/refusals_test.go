@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,8 +24,9 @@ func TestReleasedRefusals(t *testing.T) {
 		rig.Check(t, s.Broker().Dev.CreateTopic(topic))
 		s.Kcoord.Start()
 		s.commit("refused", noMember, 10)
-		p := s.newProducer("refused")
+		p := s.newProducerWith("refused", time.Hour)
 		s.expectAnswerWithoutMember(p, 20, kerr.UnknownMemberID)
+		s.end(p, false) // otherwise the transaction would time out, and that fences the producer
 		stored, err := json.Marshal(p)
 		rig.Check(t, errors.Join(err, os.WriteFile(filepath.Join(dir, "producer.json"), stored, 0o644)))
 		s.archive(dir, file)
@@ -38,7 +40,7 @@ func TestReleasedRefusals(t *testing.T) {
 		s.Kcoord.Start()
 		s.expectAnswerWithoutMember(p, 30, kerr.UnknownMemberID)
 
-		restarted := s.newProducer(p.Name)
+		restarted := s.newProducerWith(p.Name, time.Hour)
 		s.expectOffset("refused", 10)
 		s.expectAnswerWithoutMember(restarted, 20, nil)
 	})

@@ -17,6 +17,7 @@ func TestReleasedSetAsideOffsets(t *testing.T) {
 	eachRelease(t, "set-aside.zip", writeSetAside, func(t *testing.T, file string) {
 		s := newRecording(t, unpack(t, file), false)
 		s.Kcoord.Start()
+		rig.Await(t, "the offset to return", func() bool { return s.Kcoord.Offset("solo", topic) != -1 })
 		s.expectOffset("solo", 7)
 	})
 }
