@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -107,6 +110,8 @@ func TestMigration(t *testing.T) {
 		t.Errorf("the committed offsets in kcoord add up to %d, not %d", sum, a.processed)
 	}
 
+	joinAsMirror(t, rig.Address(upstream), "reading")
+
 	// Return the offsets and the groups, let the broker advertise its own address, and stop kcoord.
 	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading")), planned)
 	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading", "--yes")), copied)
@@ -118,6 +123,16 @@ func TestMigration(t *testing.T) {
 	kcoord.Stop()
 	a.process(3)
 	live.process(3)
+}
+
+// joinAsMirror leaves the mirror's member in the broker's group. That happens if kcoord or the broker stops during a round.
+func joinAsMirror(t *testing.T, broker rig.Address, group string) {
+	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	join.Version, join.Group, join.MemberID, join.RebalanceTimeoutMillis = 1, group, cluster.MirrorMember, 1000
+	join.SubscribedTopicNames, join.Topics = []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	resp, err := rig.Ask[*kmsg.ConsumerGroupHeartbeatResponse](broker, join)
+	rig.Check(t, err)
+	rig.Check(t, kerr.ErrorForCode(resp.ErrorCode))
 }
 
 // runningConsumer is a member of the group "live" that is never restarted.

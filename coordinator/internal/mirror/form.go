@@ -30,7 +30,7 @@ const (
 )
 
 // visitor is the id of the mirror's member in a consumer group.
-const visitor = "kcoord-mirror"
+const visitor = cluster.MirrorMember
 
 // description is the state of the broker's group, apart from its offsets.
 type description struct {

@@ -247,9 +247,9 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 		}
 		offsets.Add(kadm.Offset{Topic: c.GetTopic(), Partition: c.GetPartition(), At: c.GetNew(), LeaderEpoch: epoch, Metadata: c.GetMetadata()})
 	}
-	committed, err := b.CommitOffsets(ctx, plan.GetGroup(), offsets)
-	if err == nil {
-		err = committed.Error()
+	err := b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
+	if errors.Is(err, kerr.UnknownMemberID) && b.removeMirrorMember(ctx, plan.GetGroup()) {
+		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
 	}
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q: use --command-config with a user that has Read on the group and its topics", b.address, plan.GetGroup()))
@@ -258,4 +258,13 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q (does the group still have members?): %s", b.address, plan.GetGroup(), check.ShortError(err)))
 	}
 	return nil
+}
+
+// removeMirrorMember reports whether the mirror's member was in the group, and has left. An interrupted round of the mirror
+// leaves it there, and the broker would refuse commits until its session ends.
+func (b *brokerClient) removeMirrorMember(ctx context.Context, group string) bool {
+	leave := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	leave.Group, leave.MemberID, leave.MemberEpoch = group, cluster.MirrorMember, -1
+	resp, err := leave.RequestWith(ctx, b.raw)
+	return err == nil && resp.ErrorCode == 0
 }
