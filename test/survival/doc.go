@@ -63,7 +63,7 @@
 // The control gets none of these, so each one is a limit of kcoord.
 //
 //   - The consumer of kafkajs may pause 10 s longer than in the control, because gateways and coordinator brokers have no
-//     partitions (idleFetcherDelay).
+//     partitions (idleFetcherDelay). In restart-brokers, it may pause 15 s longer.
 //   - After a give-back, groups may pause 8 s longer, because their members must join again (initialRebalanceDelay).
 //   - In cut-off, applications may pause for 45 s (cutOffLimit). They must find the new leader while the fault lasts. The
 //     control's fault ends after 11.5 s, because a broker can hold its clients until then.
