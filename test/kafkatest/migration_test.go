@@ -125,7 +125,7 @@ func TestMigration(t *testing.T) {
 	live.process(3)
 }
 
-// joinAsMirror leaves the mirror's member in the broker's group. That happens if kcoord or the broker stops during a round.
+// joinAsMirror joins the broker's group with the mirror's member id, and stays there, as an interrupted round does.
 func joinAsMirror(t *testing.T, broker rig.Address, group string) {
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	join.Version, join.Group, join.MemberID, join.RebalanceTimeoutMillis = 1, group, cluster.MirrorMember, 1000

@@ -44,7 +44,7 @@
 //	all            A pause has no limit if the application     There is no pause to compare with. An exit or a hang with
 //	               exits or hangs in the control               kcoord still fails
 //	all            A fault ends after 25 s (outageLimit).      Some libraries wait for a dead broker's return. The wait
-//	               A hang takes 50 s more (hangLimit)          counts as a pause
+//	               After 50 s more, it is a hang (hangLimit)   counts as a pause
 //	vanish         The silence lasts only 11.5 s (silence)     After a longer one, kafka-python's producer ends for good
 //	kill-broker    The brokers' session is 6 s (shortSession)  With the default, kafka-python pauses for 9 or 16 s by chance
 //	kafkajs        Its loop may pause, hang and exit           It ends for good if its coordinator changes during an EndTxn.
@@ -66,7 +66,7 @@
 //     partitions (idleFetcherDelay). In restart-brokers, it may pause 15 s longer.
 //   - After a give-back, groups may pause 8 s longer, because their members must join again (initialRebalanceDelay).
 //   - In cut-off, applications may pause for 45 s (cutOffLimit). They must find the new leader while the fault lasts. The
-//     control's fault ends after 11.5 s, because a broker can hold its clients until then.
+//     control's fault ends after 11.5 s, because clients can stay stuck on the broker until it ends.
 //   - If a sidecar dies or is cut off, the test stops its broker, as the drop-ins for systemd do.
 //   - The loops of aiokafka, kafkajs and kafka-go are exempt from the member check (kcoordSettings).
 //   - aiokafka's client id begins with "aiokafka-". Otherwise kcoord does not guard it against late requests.

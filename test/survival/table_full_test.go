@@ -28,7 +28,7 @@ const (
 	// initialRebalanceDelay is how long a broker delays the first rebalance of a group, and so also the one after a give-back.
 	initialRebalanceDelay = 3 * time.Second
 	// idleFetcherDelay is how long kafkajs waits for its fetcher of a broker that has none of its partitions. It waits before a rejoin,
-	// and whenever its list of brokers changes. Gateways and coordinator brokers are such brokers, and the control has none.
+	// and whenever its list of brokers changes. Gateways and coordinator brokers have no partitions.
 	idleFetcherDelay = 5 * time.Second
 )
 
@@ -119,7 +119,7 @@ func (c control) limit(op operation, app string) time.Duration {
 	limit := c[op.like][app].pause + margin
 	if app == "kafkajs.classic" {
 		limit += idleFetcherDelay
-		if op.name == "restart-brokers" { // kafkajs changes its list after the lost connection, and again after the next Metadata
+		if op.name == "restart-brokers" { // kafkajs updates its brokers twice: when the connection drops, and after the next Metadata
 			limit += idleFetcherDelay
 		}
 	}

@@ -260,8 +260,8 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	return nil
 }
 
-// removeMirrorMember reports whether the mirror's member was in the group, and has left. An interrupted round of the mirror
-// leaves it there, and the broker would refuse commits until its session ends.
+// removeMirrorMember removes the member that an interrupted round of the mirror has left behind, and reports whether there
+// was one. Otherwise the broker refuses commits until that member's session ends.
 func (b *brokerClient) removeMirrorMember(ctx context.Context, group string) bool {
 	leave := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	leave.Group, leave.MemberID, leave.MemberEpoch = group, cluster.MirrorMember, -1
