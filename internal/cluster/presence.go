@@ -36,9 +36,6 @@ type Presence struct {
 	isMissing bool // the broker has said that no group of any type has the id
 }
 
-// MirrorMember is the id with which kcoord's mirror joins a consumer group at the broker. It normally leaves at once.
-const MirrorMember = "kcoord-mirror"
-
 // Identity names a member of a group.
 type Identity struct {
 	MemberID   string

@@ -113,7 +113,11 @@ func TestMigration(t *testing.T) {
 	joinAsMirror(t, rig.Address(upstream), "reading")
 
 	// Return the offsets and the groups, let the broker advertise its own address, and stop kcoord.
-	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading")), planned)
+	plan := must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading"))
+	rig.Expect(t, plan, planned)
+	if strings.Contains(plan, "in use") {
+		t.Errorf("the plan takes the mirror's member for a consumer:\n%s", plan)
+	}
 	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading", "--yes")), copied)
 	live.process(6)
 	rig.Expect(t, move("give-back", ".*"), `Moved \d groups? to the broker.`)
@@ -127,9 +131,8 @@ func TestMigration(t *testing.T) {
 
 // joinAsMirror joins the broker's group with the mirror's member id, and stays there, as an interrupted round does.
 func joinAsMirror(t *testing.T, broker rig.Address, group string) {
-	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	join.Version, join.Group, join.MemberID, join.RebalanceTimeoutMillis = 1, group, cluster.MirrorMember, 1000
-	join.SubscribedTopicNames, join.Topics = []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	join := cluster.MirrorHeartbeat(group, cluster.JoinEpoch)
+	join.Version = 1
 	resp, err := rig.Ask[*kmsg.ConsumerGroupHeartbeatResponse](broker, join)
 	rig.Check(t, err)
 	rig.Check(t, kerr.ErrorForCode(resp.ErrorCode))

@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,16 +28,13 @@ const (
 	consumer
 )
 
-// visitor is the id of the mirror's member in a consumer group.
-const visitor = cluster.MirrorMember
-
 // description is the state of the broker's group, apart from its offsets.
 type description struct {
 	form           form
 	epochAtBroker  int32 // of a consumer group
 	describeErr    error // why the form is undescribed
-	hasMembers     bool  // other than the visitor
-	hasVisitor     bool  // an interrupted round has left it there
+	hasMembers     bool  // other than the mirror's own
+	hasVisitor     bool  // an interrupted round has left the mirror's member there
 	lacksConsumers bool  // the broker does not serve KIP-848
 }
 
@@ -55,7 +51,7 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 	for i, p := range found {
 		rounds[i].description = description{
 			form: formOf(p), epochAtBroker: p.Epoch, describeErr: failureOf("describing the group", p.Err),
-			hasMembers: HasClients(p), hasVisitor: slices.ContainsFunc(p.Members, isVisitor), lacksConsumers: p.LacksConsumers,
+			hasMembers: p.HasClients(), hasVisitor: p.HasMirrorMember(), lacksConsumers: p.LacksConsumers,
 		}
 	}
 }
@@ -75,13 +71,6 @@ func formOf(p cluster.Presence) form {
 	}
 	return classic
 }
-
-// HasClients reports whether a classic group or a consumer group at the broker has members other than the mirror's own.
-func HasClients(p cluster.Presence) bool {
-	return p.HidesMembers || slices.ContainsFunc(p.Members, func(m cluster.Identity) bool { return !isVisitor(m) })
-}
-
-func isVisitor(m cluster.Identity) bool { return m.MemberID == visitor }
 
 // visits returns the steps that make the broker's group a consumer group if kcoord's is one, and otherwise a simple
 // group. The offsets stay. A classic group becomes simple only by way of a consumer group.
@@ -104,10 +93,8 @@ func (r *round) visits() (steps []func(context.Context) error) {
 func (r *round) needsOwnRetention() bool { return r.form == classic && r.lacksConsumers }
 
 func (r *round) visitAsConsumer(ctx context.Context) error {
-	for _, epoch := range []int32{0, -1} {
-		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-		req.Group, req.MemberID, req.MemberEpoch = r.id, visitor, epoch
-		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 1000, []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for _, epoch := range []int32{cluster.JoinEpoch, cluster.LeaveEpoch} {
+		req := cluster.MirrorHeartbeat(r.id, epoch)
 		resp, err := req.RequestWith(ctx, r.broker)
 		if err == nil && resp.ErrorCode != kerr.UnknownMemberID.Code {
 			err = kerr.ErrorForCode(resp.ErrorCode)

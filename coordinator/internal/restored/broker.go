@@ -29,7 +29,7 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownG
 	switch {
 	case mirror.WasBypassed(own.Record):
 		stability = cluster.IgnorePending
-	case mirror.HasClients(p), p.Type == cluster.OtherGroup: // only the broker serves streams groups and share groups
+	case p.HasClients(), p.Type == cluster.OtherGroup: // only the broker serves streams groups and share groups
 		return nil, true, nil
 	}
 	there, err = offsetsAtBroker(ctx, broker, name.ID, own.offsets, stability)

@@ -248,7 +248,9 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 		offsets.Add(kadm.Offset{Topic: c.GetTopic(), Partition: c.GetPartition(), At: c.GetNew(), LeaderEpoch: epoch, Metadata: c.GetMetadata()})
 	}
 	err := b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
-	if errors.Is(err, kerr.UnknownMemberID) && b.removeMirrorMember(ctx, plan.GetGroup()) {
+	if errors.Is(err, kerr.UnknownMemberID) {
+		// The group has members. The only one may be the mirror's, and the second commit tells whether it was.
+		_, _ = cluster.MirrorHeartbeat(plan.GetGroup(), cluster.LeaveEpoch).RequestWith(ctx, b.raw)
 		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
 	}
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -258,13 +260,4 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q (does the group still have members?): %s", b.address, plan.GetGroup(), check.ShortError(err)))
 	}
 	return nil
-}
-
-// removeMirrorMember removes the member that an interrupted round of the mirror has left behind, and reports whether there
-// was one. Otherwise the broker refuses commits until that member's session ends.
-func (b *brokerClient) removeMirrorMember(ctx context.Context, group string) bool {
-	leave := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	leave.Group, leave.MemberID, leave.MemberEpoch = group, cluster.MirrorMember, -1
-	resp, err := leave.RequestWith(ctx, b.raw)
-	return err == nil && resp.ErrorCode == 0
 }

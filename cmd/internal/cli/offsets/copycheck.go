@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -79,11 +80,17 @@ func (b *brokerClient) check(ctx context.Context, _ *cli.AdminFlags, copies []gr
 		cli.PrintWarnings([]string{fmt.Sprintf("cannot tell whether the groups are in use on %s: %s", b.address, check.ShortError(err))})
 	}
 	for _, c := range copies {
-		if g := listed[c.plan.GetGroup()]; len(c.plan.GetChanges()) > 0 && isActive(g.State) {
+		if g := listed[c.plan.GetGroup()]; len(c.plan.GetChanges()) > 0 && isActive(g.State) && !b.hasOnlyMirrorMember(ctx, g.Group) {
 			cli.PrintWarnings([]string{fmt.Sprintf("group %q is in use on %s (%s); to apply the plan, stop its consumers", g.Group, b.address, g.State)})
 		}
 	}
 	return nil
+}
+
+// hasOnlyMirrorMember reports whether the mirror's member is known to be alone in a group. commit removes that member.
+func (b *brokerClient) hasOnlyMirrorMember(ctx context.Context, group string) bool {
+	p, err := cluster.PresenceOf(ctx, b.raw, group, cluster.Query{Depth: cluster.ConsumerMembers})
+	return err == nil && p.HasMirrorMember() && !p.HasClients()
 }
 
 func isActive(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
