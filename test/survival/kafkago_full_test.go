@@ -26,15 +26,10 @@ func init() { appsInGo["kafka-go"] = runKafkaGo }
 const lostConnection = "lost connection:"
 
 // checkSharedConnections fails the test if kafka-go loses a connection although nothing happens. Its application repeats
-// such requests, so no pause would show the loss. Call it before the first operation, which can leave dead connections in the pool.
-func (s *workload) checkSharedConnections() {
-	results := s.observe(func() {})
-	for name, r := range results {
-		if r.fate != survived {
-			s.reportEnd(name, r)
-		}
-	}
-	if log := results["kafka-go.copy"].log; strings.Contains(log, lostConnection) {
+// such requests, so no pause would show the loss. The results must be from before the first operation, which can leave dead
+// connections in the pool.
+func (s *workload) checkSharedConnections(undisturbed map[string]result) {
+	if log := undisturbed["kafka-go.copy"].log; strings.Contains(log, lostConnection) {
 		s.t.Errorf("kafka-go.copy has lost connections without a fault:\n%s", log)
 	}
 }

@@ -80,7 +80,13 @@ func compareLayouts(t *testing.T, suffix string, network *rig.Network, overrides
 func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(*workload, operation) map[string]result) table {
 	s, results := startWorkload(t, start, seed, *appPattern), table{}
 	defer func() { t.Logf("the longest pauses:\n%s", results) }()
-	s.checkSharedConnections()
+	undisturbed := s.observe(func() {})
+	for name, r := range undisturbed {
+		if r.fate != survived {
+			s.reportEnd(name, r)
+		}
+	}
+	s.checkSharedConnections(undisturbed)
 	for _, i := range s.random.Perm(len(ops)) {
 		results[ops[i].name] = run(s, ops[i])
 	}
