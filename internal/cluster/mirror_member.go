@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MirrorMember is the id with which kcoord's mirror joins a consumer group at the broker. It normally leaves at once.
-// After an interrupted round it stays, and the broker refuses commits until it leaves or its session ends.
+// MirrorMember is the id with which kcoord's mirror joins a consumer group at the broker. The member normally leaves at
+// once. If the mirror is interrupted, the member stays, and the broker refuses commits until it leaves or its session ends.
 const MirrorMember = "kcoord-mirror"
 
 // The member epochs with which a heartbeat joins and leaves a consumer group.

@@ -110,7 +110,18 @@ func TestMigration(t *testing.T) {
 		t.Errorf("the committed offsets in kcoord add up to %d, not %d", sum, a.processed)
 	}
 
-	joinAsMirror(t, rig.Address(upstream), "reading")
+	// An export refuses a group with a consumer. It removes the member that an interrupted mirror has left behind.
+	heartbeat(t, rig.Address(upstream), cluster.MirrorMember, cluster.JoinEpoch)
+	heartbeat(t, rig.Address(upstream), "consumer", cluster.JoinEpoch)
+	rig.Expect(t, must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading")), `group "reading" is in use`)
+	refusal, _ := kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading", "--yes")
+	rig.Expect(t, refusal, `refused the offsets of group "reading"`)
+	described, err := rig.Ask[*kmsg.ConsumerGroupDescribeResponse](rig.Address(upstream), &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"reading"}})
+	rig.Check(t, err)
+	if members := described.Groups[0].Members; len(members) != 2 {
+		t.Errorf("the refused export has changed the members of the broker's group: %v", members)
+	}
+	heartbeat(t, rig.Address(upstream), "consumer", cluster.LeaveEpoch)
 
 	// Return the offsets and the groups, let the broker advertise its own address, and stop kcoord.
 	plan := must(kcoord.Admin("offsets", "export", "--to", upstream, "--group", "reading"))
@@ -129,11 +140,11 @@ func TestMigration(t *testing.T) {
 	live.process(3)
 }
 
-// joinAsMirror joins the broker's group with the mirror's member id, and stays there, as an interrupted round does.
-func joinAsMirror(t *testing.T, broker rig.Address, group string) {
-	join := cluster.MirrorHeartbeat(group, cluster.JoinEpoch)
-	join.Version = 1
-	resp, err := rig.Ask[*kmsg.ConsumerGroupHeartbeatResponse](broker, join)
+// heartbeat lets a member join or leave the broker's group "reading".
+func heartbeat(t *testing.T, broker rig.Address, member string, epoch int32) {
+	req := cluster.MirrorHeartbeat("reading", epoch)
+	req.Version, req.MemberID = 1, member
+	resp, err := rig.Ask[*kmsg.ConsumerGroupHeartbeatResponse](broker, req)
 	rig.Check(t, err)
 	rig.Check(t, kerr.ErrorForCode(resp.ErrorCode))
 }

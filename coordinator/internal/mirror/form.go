@@ -30,12 +30,12 @@ const (
 
 // description is the state of the broker's group, apart from its offsets.
 type description struct {
-	form           form
-	epochAtBroker  int32 // of a consumer group
-	describeErr    error // why the form is undescribed
-	hasMembers     bool  // other than the mirror's own
-	hasVisitor     bool  // an interrupted round has left the mirror's member there
-	lacksConsumers bool  // the broker does not serve KIP-848
+	form            form
+	epochAtBroker   int32 // of a consumer group
+	describeErr     error // why the form is undescribed
+	hasMembers      bool  // other than the mirror's own
+	hasMirrorMember bool  // an interrupted round has left the mirror's member there
+	lacksConsumers  bool  // the broker does not serve KIP-848
 }
 
 // describe sets the description of each round. An ordinary round can do without it, because the broker refuses the
@@ -51,7 +51,7 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 	for i, p := range found {
 		rounds[i].description = description{
 			form: formOf(p), epochAtBroker: p.Epoch, describeErr: failureOf("describing the group", p.Err),
-			hasMembers: p.HasClients(), hasVisitor: p.HasMirrorMember(), lacksConsumers: p.LacksConsumers,
+			hasMembers: p.HasClients(), hasMirrorMember: p.HasMirrorMember(), lacksConsumers: p.LacksConsumers,
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (r *round) visits() (steps []func(context.Context) error) {
 	}
 	isClassic := r.Exists && !r.IsConsumer
 	expiresEarly := isClassic && r.form == classic && len(r.Offsets) > 0
-	if r.hasVisitor || r.IsConsumer && r.form != consumer || expiresEarly {
+	if r.hasMirrorMember || r.IsConsumer && r.form != consumer || expiresEarly {
 		steps = append(steps, r.visitAsConsumer)
 	}
 	if isClassic && r.form == consumer || expiresEarly {

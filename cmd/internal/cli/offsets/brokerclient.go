@@ -249,9 +249,10 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	}
 	err := b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
 	if errors.Is(err, kerr.UnknownMemberID) {
-		// The group has members. The only one may be the mirror's, and the second commit tells whether it was.
-		_, _ = cluster.MirrorHeartbeat(plan.GetGroup(), cluster.LeaveEpoch).RequestWith(ctx, b.raw)
-		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
+		if b.hasOnlyMirrorMember(ctx, plan.GetGroup()) {
+			_, _ = cluster.MirrorHeartbeat(plan.GetGroup(), cluster.LeaveEpoch).RequestWith(ctx, b.raw) // if it fails, so does the commit
+		}
+		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets) // the mirror's member may also have left by itself
 	}
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q: use --command-config with a user that has Read on the group and its topics", b.address, plan.GetGroup()))
@@ -260,4 +261,11 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q (does the group still have members?): %s", b.address, plan.GetGroup(), check.ShortError(err)))
 	}
 	return nil
+}
+
+// hasOnlyMirrorMember reports whether the mirror's member is known to be alone in a group. Such a group is not in use, so
+// an export removes that member.
+func (b *brokerClient) hasOnlyMirrorMember(ctx context.Context, group string) bool {
+	p, err := cluster.PresenceOf(ctx, b.raw, group, cluster.Query{Depth: cluster.ConsumerMembers})
+	return err == nil && p.HasMirrorMember() && !p.HasClients()
 }

@@ -80,17 +80,15 @@ func (b *brokerClient) check(ctx context.Context, _ *cli.AdminFlags, copies []gr
 		cli.PrintWarnings([]string{fmt.Sprintf("cannot tell whether the groups are in use on %s: %s", b.address, check.ShortError(err))})
 	}
 	for _, c := range copies {
-		if g := listed[c.plan.GetGroup()]; len(c.plan.GetChanges()) > 0 && isActive(g.State) && !b.hasOnlyMirrorMember(ctx, g.Group) {
+		g := listed[c.plan.GetGroup()]
+		if len(c.plan.GetChanges()) == 0 || !isActive(g.State) {
+			continue
+		}
+		if g.GroupType != cluster.ConsumerGroup || !b.hasOnlyMirrorMember(ctx, g.Group) {
 			cli.PrintWarnings([]string{fmt.Sprintf("group %q is in use on %s (%s); to apply the plan, stop its consumers", g.Group, b.address, g.State)})
 		}
 	}
 	return nil
-}
-
-// hasOnlyMirrorMember reports whether the mirror's member is known to be alone in a group. commit removes that member.
-func (b *brokerClient) hasOnlyMirrorMember(ctx context.Context, group string) bool {
-	p, err := cluster.PresenceOf(ctx, b.raw, group, cluster.Query{Depth: cluster.ConsumerMembers})
-	return err == nil && p.HasMirrorMember() && !p.HasClients()
 }
 
 func isActive(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
