@@ -1,8 +1,8 @@
 # Lets .ci/full continue where earlier runs have stopped, also on another machine.
 #
 # Each step appends a line to the file of results: the date, the commit, the result, the seconds and the name. The lines
-# give the order of the runs, because the clocks of machines differ. A step is pending until it passes on a commit of this
-# branch since the latest release.
+# give the order of the runs, because the clocks of machines differ. A step is pending unless its latest result is a pass,
+# on a commit of this branch since the latest release.
 [[ ${MINUTES:-1} =~ ^[1-9][0-9]*$ ]] || { echo "ci: MINUTES is $MINUTES: use a whole number above 0" >&2; exit 2; }
 
 # These tables have an entry for each step that has a line, by its name.

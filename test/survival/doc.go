@@ -43,8 +43,9 @@
 //	all            A pause may be 5 s longer (margin)          Libraries back off in random steps, so two controls differ too
 //	all            A pause has no limit if the application     There is no pause to compare with. An exit or a hang with
 //	               exits or hangs in the control               kcoord still fails
-//	all            A fault ends after 25 s (outageLimit).      Some libraries wait for a dead broker's return. The wait
-//	               After 50 s more, it is a hang (hangLimit)   counts as a pause
+//	all            A fault ends after 25 s (outageLimit). An   Some libraries wait for a dead broker's return. The wait
+//	               application hangs if it needs more than     counts as a pause
+//	               another 50 s to continue (hangLimit)
 //	vanish         The silence lasts only 11.5 s (silence)     After a longer one, kafka-python's producer ends for good
 //	kill-broker    The brokers' session is 6 s (shortSession)  With the default, kafka-python pauses for 9 or 16 s by chance
 //	kafkajs        Its loop may pause, hang and exit           It ends for good if its coordinator changes during an EndTxn.
