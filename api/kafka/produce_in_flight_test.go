@@ -140,21 +140,40 @@ func TestProduceEndAfterClientReset(t *testing.T) {
 	w.expect(t, true)
 }
 
-// TestAbortWithLostRecord aborts a transaction whose record may still arrive, because its connection broke. The abort
-// ends the producer's epoch, and each kind of client recovers in its own way.
+// loseRecord opens a transaction whose record may still arrive, because its connection broke.
+func loseRecord(t *testing.T) (*client, *kmsg.InitProducerIDResponse) {
+	s, w, c, p := newCountingServer(t)
+	b := s.fakeBroker(t)
+	b.stopAnswering()
+	s.client().send(11, produce(new("x"), records(p, true), to("t", [16]byte{}, 0)))
+	<-b.came
+	s.dialBroker.Store(nil) // the markers go to the embedded broker
+	b.hangUp()
+	w.expect(t, true)
+	return c, p
+}
+
+func TestUnknownLibraryKeepsItsEpoch(t *testing.T) {
+	c, p := loseRecord(t)
+	end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
+	if code := do[*kmsg.EndTxnResponse](c, 1, end).ErrorCode; code != 0 {
+		t.Errorf("EndTxn: %d", code)
+	}
+	code := int16(51)
+	for code == 51 { // until the markers are written
+		code = tryAddPartition(c, p)
+	}
+	if code != 0 {
+		t.Errorf("the next transaction: %d", code)
+	}
+}
+
+// TestAbortWithLostRecord ends the epoch of a known library. Each kind of client recovers in its own way.
 func TestAbortWithLostRecord(t *testing.T) {
 	for version := range int16(5) {
-		s, w, c, p := newCountingServer(t)
-		b := s.fakeBroker(t)
-		b.stopAnswering()
+		c, p := loseRecord(t)
+		greeted(c)
 		x := "x"
-		lost := s.client()
-		lost.send(11, produce(&x, records(p, true), to("t", [16]byte{}, 0)))
-		<-b.came
-		s.dialBroker.Store(nil) // the markers go to the embedded broker
-		b.hangUp()
-		w.expect(t, true)
-
 		end := kmsg.NewPtrEndTxnRequest()
 		end.TransactionalID, end.ProducerID, end.ProducerEpoch = x, p.ProducerID, p.ProducerEpoch
 		want := int16(0)

@@ -20,6 +20,7 @@ import (
 	"github.com/kcoord/kcoord/api/leader"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
@@ -285,6 +286,33 @@ func TestLateRelayedRequest(t *testing.T) {
 		}
 		if code := do[*kmsg.EndTxnResponse](current, 3, end).ErrorCode; code != 0 {
 			t.Errorf("%s: over the current connection: error %d", name, code)
+		}
+	}
+}
+
+// endRecorder notes the requests that end a transaction.
+type endRecorder struct {
+	Node
+	ends chan txn.End
+}
+
+func (r endRecorder) Txn(req txn.Request, reply func(txn.Response, error)) {
+	if end, is := req.(txn.End); is {
+		r.ends <- end
+	}
+	r.Node.Txn(req, reply)
+}
+
+func TestFollowerSaysWhoKeepsItsEpoch(t *testing.T) {
+	s := newLeadingServer(t)
+	recorder := endRecorder{s.srv.o.Quorum.Role().Node, make(chan txn.End, 1)}
+	s.srv.o.Quorum.(*splitQuorum).role.Store(&Role{Node: recorder})
+	f := followerOf(t, s)
+	for software, want := range map[string]bool{"apache-kafka-java": false, "sarama": true, "unknown": true} {
+		c := greetedAs(f.client(), software)
+		do[*kmsg.EndTxnResponse](c, 3, openTransaction(c, software))
+		if got := (<-recorder.ends).KeepsEpoch; got != want {
+			t.Errorf("%s: %t, want %t", software, got, want)
 		}
 	}
 }

@@ -40,7 +40,12 @@ func (m *Machine) end(e *entry, r End, out *output) Response {
 //
 // With transaction.version 0, records cannot store that an epoch is over. So such an abort raises the stored epoch
 // instead, and answerAborter makes the producer request that epoch.
+//
+// UNKNOWN_PRODUCER_ID ends a producer without KIP-360. So such a producer keeps its epoch, as in Kafka, and its markers
+// wait for the writes in flight. That wait is impossible if the writes are not counted.
 func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) Response {
+	fencesLateWrites := e.writes.mayArrive(t) && !r.KeepsEpoch
+	abortEndsEpoch := !r.Commit && (fencesLateWrites || e.writes.mayArriveUncounted(t))
 	switch {
 	case t.Producer.ID != p.ID:
 		return endReply(invalidProducerIDMapping)
@@ -51,17 +56,17 @@ func (m *Machine) endV1(e *entry, r End, t *state.Txn, p Producer, out *output) 
 		return endReply(producerFenced)
 	case t.Status.Preparing(): // every EndTxn is refused, whether it commits or aborts
 		return endReply(concurrentTransactions)
-	case t.Status == state.Ongoing && !r.Commit && m.cfg.TransactionVersion > 0 && e.writes.mayOutliveAbort(t):
+	case t.Status == state.Ongoing && abortEndsEpoch && m.cfg.TransactionVersion > 0:
 		m.decide(e, t, false, state.EpochOver, false, state.NoProducerID, out)
 		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: t.Producer})
 		e.abortedItself = true
 		return endReply(unknownProducerID)
-	case t.Status == state.Ongoing && !r.Commit && e.writes.mayOutliveAbort(t): // at transaction.version 0
+	case t.Status == state.Ongoing && abortEndsEpoch: // at transaction.version 0
 		n := m.decide(e, t, false, 0, true, state.NoProducerID, out)
 		m.note(e, Event{Rule: RuleEpochOver, By: r.Client, Before: t.Producer, After: n.Producer})
 		e.predecessor, e.abortedItself, e.epochRaised = t.Producer, true, true
 		return endReply(unknownProducerID)
-	case t.Status == state.Ongoing && m.cfg.TransactionVersion > 0 && includesBrokerOffsets(t) && e.writes.mayArrive(t):
+	case t.Status == state.Ongoing && m.cfg.TransactionVersion > 0 && includesBrokerOffsets(t) && fencesLateWrites:
 		m.decide(e, t, true, state.EpochOver, false, state.NoProducerID, out)
 		m.note(e, Event{Rule: RuleCommitEndsEpoch, By: r.Client, Before: t.Producer, After: t.Producer})
 		e.abortedItself = false

@@ -136,6 +136,8 @@ type End struct {
 	// TransactionVersion is 2 from EndTxn version 5 on, else 1.
 	TransactionVersion int16
 	Fresh              *ProducerID
+	// KeepsEpoch is true if the producer's library may be unable to request its next epoch (KIP-360).
+	KeepsEpoch bool
 }
 
 // MarkersDone reports markers of an attempt as written: those of the partitions in Topics, or all if Topics is nil.

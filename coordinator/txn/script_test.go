@@ -218,7 +218,7 @@ func (s *script) end() {
 	p := s.producer()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = s.id(), int64(p.ID), int16(p.Epoch), s.Has("commit")
 	v := int16(s.Int("v", 1))
-	resp, is := s.ask(End{Client: s.client(), EndTxnRequest: r, TransactionVersion: v}).(*kmsg.EndTxnResponse)
+	resp, is := s.ask(End{Client: s.client(), EndTxnRequest: r, TransactionVersion: v, KeepsEpoch: s.Has("keeps-epoch")}).(*kmsg.EndTxnResponse)
 	if is && resp.ProducerID >= 0 && v > 1 && !s.Has("other") { // in version 1 the response has no producer
 		s.h.producers[s.id()] = Producer{ID: ProducerID(resp.ProducerID), Epoch: Epoch(resp.ProducerEpoch)}
 	}

@@ -13,8 +13,9 @@ import (
 // Partitions refuse the record only if the marker has a later epoch.
 //
 //   - In transaction version 2 all markers have the next epoch, so writes are not counted.
-//   - The markers of an abort of version 1 also have the next epoch, if records may still arrive (endV1). A client can
-//     also send Produce 12 and then such an abort. Its writes are not counted, so the abort assumes that they may arrive.
+//   - The markers of an abort of version 1 also have the next epoch, if records may still arrive and the producer can
+//     request that epoch (endV1). A client can also send Produce 12 and then such an abort. Its writes are not counted,
+//     so the abort assumes that they may arrive.
 //   - A commit of version 1 keeps its epoch. All of its records were acknowledged, so a late copy is a duplicate, which
 //     partitions recognise by its sequence number. The markers wait for writes in flight.
 //
@@ -67,10 +68,10 @@ func (w writes) mayArrive(t *state.Txn) bool {
 	return w.inFlight > 0 || w.unanswered && slices.ContainsFunc(t.Topics, isAtBroker)
 }
 
-// mayOutliveAbort is like mayArrive, but includes the writes that are not counted. Commits ignore those
-// writes, because a producer commits only after all of its records were acknowledged.
-func (w writes) mayOutliveAbort(t *state.Txn) bool {
-	return w.mayArrive(t) || w.uncounted && !t.Producer.Epoch.Fences()
+// mayArriveUncounted is like mayArrive, for the writes that are not counted. Commits ignore those writes, because a
+// producer commits only after all of its records were acknowledged.
+func (w writes) mayArriveUncounted(t *state.Txn) bool {
+	return w.uncounted && !t.Producer.Epoch.Fences()
 }
 
 // isAtBroker reports whether a broker stores the records of a topic. kcoord stores only OffsetsTopic itself.

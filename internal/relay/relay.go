@@ -44,6 +44,7 @@ type Request struct {
 	Logins     int    // changes when the client authenticates again, possibly with other rights
 	Broker     int32  // the broker behind the follower
 	Frame      []byte // with its length prefix
+	KeepsEpoch bool   // as in txn.End; a follower before 0.7.0 never sets it
 
 	// KafkaJSSigns keeps its name for 0.5.0, which exempted only kafkajs from the guards. Use IsGuarded and SetUnguarded.
 	KafkaJSSigns int

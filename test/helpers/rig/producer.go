@@ -140,7 +140,7 @@ func (p *Producer) SendOffsetOnce(a Address, m Member, topic string, offset int6
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// askAsLibrary is like Ask, under the name of a library that gets the guard against late requests.
+// askAsLibrary is like Ask, under the name of a library that gets the guards against late requests and records.
 func askAsLibrary[T kmsg.Response](a Address, req kmsg.Request) (T, error) {
 	resp := req.ResponseKind().(T)
 	conn, err := rawclient.Dial(string(a))
@@ -174,7 +174,7 @@ func (p *Producer) end(commit bool) {
 		req.Version = 5
 	}
 	p.c.Do("EndTxn of "+p.name, func(leader *Node) error {
-		resp, err := Ask[*kmsg.EndTxnResponse](leader.Address, req)
+		resp, err := askAsLibrary[*kmsg.EndTxnResponse](leader.Address, req)
 		if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err == nil && p.version == V2 {
 			p.id, p.epoch = resp.ProducerID, resp.ProducerEpoch
 			clear(p.sequences)

@@ -34,7 +34,7 @@ func (c *Conn) NoteGreeting(now time.Time, req *kmsg.ApiVersionsRequest, clientI
 		return
 	}
 	c.isNamed = req.ClientSoftwareName != ""
-	c.traits.Store(recognize(req.ClientSoftwareName, clientID))
+	c.traits.Store(recognize(req.ClientSoftwareName, req.ClientSoftwareVersion, clientID))
 	c.NoteRequest(kmsg.ApiVersions, req.Version)
 	c.unusedSince.Store(&now)
 	c.client.Store(maphash.String(idSeed, clientID))
@@ -61,6 +61,9 @@ func (c *Conn) NoteResponse(key kmsg.Key) {
 
 // IsGuarded reports whether the client is known to survive the guard against late requests.
 func (c *Conn) IsGuarded() bool { return c.hasAny(guarded) }
+
+// RenewsEpoch reports whether the client is known to go on after kcoord has ended its producer's epoch.
+func (c *Conn) RenewsEpoch() bool { return c.hasAny(renewsEpoch) }
 
 // MayBeLibrdkafka reports whether the client gets the workarounds for librdkafka. Any goroutine may call it.
 func (c *Conn) MayBeLibrdkafka() bool { return c.hasAny(isLibrdkafka | resemblesLibrdkafka) }

@@ -10,6 +10,8 @@ import (
 const (
 	// guarded: the library names itself, and test/survival shows that it survives the guard against late requests.
 	guarded uint32 = 1 << iota
+	// renewsEpoch: the library requests its next epoch after UNKNOWN_PRODUCER_ID (KIP-360), and goes on.
+	renewsEpoch
 	// needsReset excludes sarama, whose admin client retries only after an orderly close.
 	needsReset
 	// needsStandbys is not the default, because clients reconnect whenever another gateway gives a broker another address.
@@ -20,22 +22,37 @@ const (
 )
 
 // recognize returns the traits that an ApiVersions request shows.
-func recognize(software, clientID string) uint32 {
+func recognize(software, version, clientID string) uint32 {
+	namesLibrdkafka := strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka")
 	switch {
-	case software == "apache-kafka-java":
+	case software == "apache-kafka-java" && strings.HasPrefix(version, "2.4."): // earlier releases do not name themselves
 		return guarded | needsStandbys
+	case software == "apache-kafka-java":
+		return guarded | needsStandbys | renewsEpoch
 	case software == "kgo":
-		return guarded | needsReset
+		return guarded | needsReset | renewsEpoch
 	case software == "sarama":
 		return guarded
-	case strings.Contains(software, "rdkafka"), strings.HasPrefix(software, "confluent-kafka"):
+	case namesLibrdkafka && librdkafkaLacksKIP360(version):
 		return guarded | isLibrdkafka
+	case namesLibrdkafka:
+		return guarded | isLibrdkafka | renewsEpoch
 	case software == "" && strings.HasPrefix(clientID, "aiokafka-"): // it names itself only in its default client id
 		return guarded | needsStandbys
 	case software == "", software == "kafka-python":
 		return needsStandbys
 	}
 	return needsReset | resemblesLibrdkafka // applications can rename franz-go and librdkafka
+}
+
+// librdkafkaLacksKIP360 recognizes the releases 1.4 to 1.6. Earlier ones have no transactions. A binding may put its own
+// version first, as in "1.4.0-librdkafka-2.10.1".
+func librdkafkaLacksKIP360(version string) bool {
+	if _, own, isBinding := strings.Cut(version, "rdkafka-"); isBinding {
+		version = own
+	}
+	version = strings.TrimPrefix(version, "v")
+	return strings.HasPrefix(version, "1.4.") || strings.HasPrefix(version, "1.5.") || strings.HasPrefix(version, "1.6.")
 }
 
 // isNewerThanLibrdkafka reports whether librdkafka never sends a request in this version. Its workarounds could harm other
