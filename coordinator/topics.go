@@ -3,7 +3,8 @@ package coordinator
 import "context"
 
 // Topics gives access to the topics of the cluster. If it also has the methods Verify and Ask of upstream.Topics, the node notices
-// at once that a topic was created again or has returned.
+// at once that a topic was created again or has returned. With SawDeletion and SilentSince too, a fetch waits while the
+// topic of its offsets is in doubt.
 type Topics interface {
 	// ClusterID returns the id of the cluster. It does not wait.
 	ClusterID() string

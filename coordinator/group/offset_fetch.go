@@ -81,12 +81,15 @@ func (m *Machine) fetch(e *entry, r Fetch, out *output) *kmsg.OffsetFetchRespons
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		mem.topics = append(mem.topics, kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID})
-		visible := g
-		if m.isHidden(e, t.Topic) {
+		visible, aside := g, e.offsetsSetAside(t.Topic, t.TopicID)
+		if t.TopicID == [16]byte{} && m.isHidden(e, t.Topic) {
 			visible = nil
 		}
 		for _, p := range t.Partitions {
 			o := state.Offset{Offset: -1, LeaderEpoch: -1}
+			if kept, has := aside[p]; has {
+				o = state.Offset{Offset: kept.Offset, LeaderEpoch: kept.LeaderEpoch, Metadata: string(kept.Metadata)}
+			}
 			if visible != nil {
 				if c, has := visible.Offset(t.Topic, p); has && !isOtherTopic(c.TopicID, t.TopicID) {
 					o = c

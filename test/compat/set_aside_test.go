@@ -39,8 +39,7 @@ func writeSetAside(t *testing.T, file string) {
 	_, err := kadm.NewClient(broker.Franz(t)).DeleteTopic(t.Context(), topic)
 	rig.Check(t, err)
 	rig.Await(t, "the offset to be set aside", func() bool {
-		offset, err := s.Node().Offset("solo", topic)
-		return err == nil && offset == -1 && strings.Contains(s.Node().Log(), "topics were deleted")
+		return strings.Contains(s.Node().Log(), "deleted the offsets of deleted topics")
 	})
 
 	s.Node().Kill()

@@ -62,6 +62,7 @@ func (d *draw) ownID() [16]byte {
 func (s *sequence) changeTopic(at int, o op) error {
 	r := rand.New(rand.NewPCG(o.seed, 11))
 	which, direct := r.IntN(ownTopics), r.IntN(2) == 0 && *behindKcoord
+	direct = direct && o.kind != "dropTopic" // differences.md: kcoord cannot tell such a deletion from a broker's mistake
 	was := s.targets[0].own[which]
 	there := was.partitions > 0
 	partitions := int32(1 + r.IntN(3))
@@ -238,6 +239,9 @@ func (s *sequence) awaitWitnesses(j int, topic string, partitions int32, offset 
 		}
 		same++
 		for _, g := range resp.Groups {
+			if g.ErrorCode != 0 {
+				return false, nil
+			}
 			for _, p := range g.Topics[0].Partitions {
 				if p.Offset != offset {
 					same = 0

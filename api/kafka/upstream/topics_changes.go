@@ -14,6 +14,31 @@ type changes struct {
 	refreshed uint64 // the count when the latest completed refresh began
 	byName    map[string]doubt
 	ofAll     doubt // from changes whose topics are unknown
+	// deletedAt has the ids of the topics that clients have deleted, or have tried to delete with an unknown outcome.
+	deletedAt map[[16]byte]time.Time
+}
+
+// keepDeletions is longer than transactions usually last. An open one delays the removal of a topic's offsets.
+const keepDeletions = time.Hour
+
+// SawDeletion reports whether a client has recently deleted a topic through kcoord. The outcome may be unknown, so it proves
+// the deletion only of a topic that the brokers no longer list.
+func (t *Topics) SawDeletion(id [16]byte) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	_, saw := t.changes.deletedAt[id]
+	return saw
+}
+
+// REQUIRES: mu held.
+func (t *Topics) noteDeletion(name string) {
+	topic := t.byName[name]
+	if m := t.missing[name]; m != nil { // a refresh was faster than the response
+		topic = m.topic
+	}
+	if topic != nil {
+		t.changes.deletedAt[topic.ID] = time.Now()
+	}
 }
 
 // doubt keeps the view from answering for a topic. The zero value is no doubt.
@@ -47,6 +72,7 @@ func (c *changes) noteRefresh(start refreshStart) {
 	hasEnded := func(d doubt) bool { return d.change <= start.changes && !start.at.Before(d.until) }
 	c.refreshed = start.changes
 	maps.DeleteFunc(c.byName, func(_ string, d doubt) bool { return hasEnded(d) })
+	maps.DeleteFunc(c.deletedAt, func(_ [16]byte, at time.Time) bool { return start.at.Sub(at) > keepDeletions })
 	if hasEnded(c.ofAll) {
 		c.ofAll = doubt{}
 	}
@@ -69,6 +95,9 @@ func (t *Topics) ChangedByName(names []string, deleted bool) {
 	c.count++
 	for _, name := range names {
 		c.byName[name] = c.byName[name].after(c.count, deleted)
+		if deleted {
+			t.noteDeletion(name)
+		}
 	}
 	wait.Signal(t.b.changed)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -17,13 +19,28 @@ const verifiedFor = 20 * time.Millisecond
 type verification struct {
 	askedAt     map[string]time.Time // by name; each refresh clears it
 	silentSince time.Time            // the first timeout since the latest answer, or zero
+	timedOutAt  time.Time            // the latest timeout
 	isSuspended bool                 // the brokers hang, so Verify does not ask before the next successful refresh
+	failedAt    time.Time            // the first failed question or refresh since the latest answer, or zero
+}
+
+func (v *verification) noteFailure(now time.Time) {
+	if v.failedAt.IsZero() {
+		v.failedAt = now
+	}
+}
+
+// SilentSince returns the time since which Verify has had no answer from any broker. It is zero while they answer.
+func (t *Topics) SilentSince() time.Time {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.verification.failedAt
 }
 
 // Verify asks the brokers whether names still have the ids in the view. If a topic was created again, Verify waits until
 // OnDeleted has succeeded and the view has the new id. It fails if that outlasts the context, or if the brokers disagree.
 //
-// Verify succeeds if no broker answers, because offsets stay available while the brokers are down.
+// Verify succeeds if no broker answers, because commits go on while the brokers are down. SilentSince tells the difference.
 func (t *Topics) Verify(ctx context.Context, names []string) error {
 	for chunk := range slices.Chunk(names, maxNamed) {
 		if err := t.verify(ctx, chunk); err != nil {
@@ -70,10 +87,22 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.verification.silentSince = time.Time{}
+	if isAnswer(err) {
+		t.verification.failedAt = time.Time{}
+	} else {
+		t.verification.noteFailure(began)
+	}
 	for _, name := range names {
 		t.verification.askedAt[name] = began
 	}
 	return nil
+}
+
+// isAnswer reports whether a broker has responded, if only with an error for a topic.
+func isAnswer(err error) bool {
+	_, isRefusal := errors.AsType[*kerr.Error](err)
+	_, isDisputed := errors.AsType[unconfirmed](err)
+	return err == nil || isRefusal || isDisputed || errors.Is(err, errMissing)
 }
 
 func (t *Topics) unverified(names []string, now time.Time) (due []string) {
@@ -90,18 +119,24 @@ func (t *Topics) unverified(names []string, now time.Time) (due []string) {
 	return due
 }
 
+// maxSilencePause is the longest time between two timeouts that count as one silence.
+const maxSilencePause = time.Minute
+
 // noteSilence handles a question that has timed out. It returns the timeout while the link may still move to another broker.
 func (t *Topics) noteSilence(timeout error) error {
 	hasOthers := t.b.gateway() && len(t.b.liveAddresses()) > 1
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := &t.verification
-	if v.silentSince.IsZero() {
-		v.silentSince = time.Now()
+	now := time.Now()
+	if v.silentSince.IsZero() || now.Sub(v.timedOutAt) > maxSilencePause {
+		v.silentSince = now
 	}
+	v.timedOutAt = now
 	if hasOthers && time.Since(v.silentSince) < t.b.o.Timeout {
 		return timeout
 	}
 	v.isSuspended = true
+	v.noteFailure(v.silentSince)
 	return nil
 }

@@ -23,6 +23,7 @@ type offsetsWorld struct {
 	*testing.T
 	fleet  fleet
 	topics *Topics
+	store  *memlog.Backend
 	node   *coordinator.Node
 }
 
@@ -36,22 +37,33 @@ func runWithOffsets(t *testing.T, name string, brokers int32, test func(*offsets
 			}})
 			defer up.Close()
 			<-up.Ready()
-			backend := memlog.New(coordinator.Index)
-			defer backend.Close()
-			node, err := coordinator.Open(coordinator.Options{
-				Backend: backend, Shards: 1, TxnShards: 1, Topics: up.Topics(), Catalog: up.Topics().Catalog,
-				Group: group.Config{Retention: time.Hour, RetentionCheckInterval: time.Hour, LegacyTxnCommit: group.AllowLegacy},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer node.Close()
-			w.node, w.topics = node, up.Topics()
+			w.topics, w.store = up.Topics(), memlog.New(coordinator.Index)
+			w.open()
+			defer func() { w.node.Close(); w.store.Close() }()
 			w.must(w.commit(0, 10, 3))
 			time.Sleep(time.Second)
 			test(w)
 		})
 	})
+}
+
+func (w *offsetsWorld) open() {
+	var err error
+	w.node, err = coordinator.Open(coordinator.Options{
+		Backend: w.store, Shards: 1, TxnShards: 1, Topics: w.topics, Catalog: w.topics.Catalog,
+		Group: group.Config{Retention: time.Hour, RetentionCheckInterval: time.Hour, LegacyTxnCommit: group.AllowLegacy},
+	})
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *offsetsWorld) restart() {
+	crashed := w.store
+	w.store = crashed.Crash()
+	w.node.Close()
+	crashed.Close()
+	w.open()
 }
 
 func recreate(b *broker) { b.topics["a"] = Topic{"a", id(2), 2} }
@@ -203,19 +215,108 @@ func TestTopicIsRecreatedBetweenRefreshes(t *testing.T) {
 	}
 }
 
-func TestOffsetsStayAvailableWithoutBrokers(t *testing.T) {
+// maxDoubt is the time for which the coordinator lets a consumer retry.
+const maxDoubt = 30 * time.Second
+
+func TestOffsetsWithoutBrokers(t *testing.T) {
 	for name, fail := range map[string]func(*broker){"down": func(b *broker) { b.down = true }, "hangs": func(b *broker) { b.hangs = true }} {
 		runWithOffsets(t, name, 1, func(w *offsetsWorld) {
 			w.fleet.each(fail)
-			w.expect(0, 10)
+			w.expectRetry(w.fetch(0))
 			ctx, cancel := context.WithTimeout(w.Context(), time.Millisecond)
 			defer cancel()
 			w.must(w.commit(0, 5, -1))
-			w.expect(0, 5)
+			w.expect(1, -1)
+			if got := w.list(); len(got) != 1 {
+				w.Errorf("the list has %+v", got)
+			}
 			if ctx.Err() != nil {
 				w.Error("later requests have waited for the broker, too")
 			}
+			time.Sleep(maxDoubt - 5*time.Second)
+			w.expectRetry(w.fetch(0))
+			time.Sleep(5 * time.Second)
+			w.expect(0, 5)
 		})
+		runWithOffsets(t, name+", and the topic is created again", 1, func(w *offsetsWorld) {
+			w.fleet.each(fail)
+			w.fleet.each(recreate)
+			w.expectRetry(w.fetch(0))
+			w.fleet.each(func(b *broker) { b.down, b.hangs = false, false })
+			w.topics.Changed(false)
+			time.Sleep(maxDoubt / 2)
+			w.expect(0, -1)
+		})
+	}
+}
+
+func (w *offsetsWorld) list() []kmsg.OffsetFetchResponseGroupTopic {
+	all := w.fetch(0)
+	all.Topics = nil
+	return w.must(all).(*kmsg.OffsetFetchResponseGroup).Topics
+}
+
+// show lets the broker list these topics, until kcoord has noticed.
+func (w *offsetsWorld) show(topics ...Topic) {
+	w.fleet.each(func(b *broker) {
+		clear(b.topics)
+		for _, topic := range topics {
+			b.topics[topic.Name] = topic
+		}
+	})
+	for range confirmAfterNoTopic {
+		w.topics.Changed(false)
+		time.Sleep(2 * time.Second)
+	}
+}
+
+func TestTopicVanishes(t *testing.T) {
+	for name, test := range map[string]func(*offsetsWorld){
+		"and returns": func(w *offsetsWorld) {
+			w.show()
+			w.expectRetry(w.fetch(0))
+			w.show(Topic{"a", id(1), 3})
+			w.expect(0, 10)
+		},
+		"for long": func(w *offsetsWorld) {
+			w.show()
+			time.Sleep(maxDoubt)
+			w.expect(0, 10)
+			w.expect(1, -1)
+			if got := w.list(); len(got) > 0 {
+				w.Errorf("the list has %+v", got)
+			}
+		},
+		"and the coordinator restarts": func(w *offsetsWorld) {
+			w.show()
+			w.restart()
+			w.expectRetry(w.fetch(0))
+			time.Sleep(maxDoubt)
+			w.expect(0, 10)
+		},
+		"and another group asks": func(w *offsetsWorld) {
+			w.show()
+			other := w.fetch(0)
+			other.Group = "other"
+			w.must(other)
+		},
+		"and a new topic gets its name": func(w *offsetsWorld) {
+			w.show()
+			w.show(Topic{"a", id(2), 3})
+			w.expect(0, -1)
+			w.show()
+			w.restart()
+			w.expect(0, -1)
+		},
+		"after a client has deleted it": func(w *offsetsWorld) {
+			w.topics.ChangedByName([]string{"a"}, true)
+			w.show()
+			w.expect(0, -1)
+			w.restart()
+			w.expect(0, -1)
+		},
+	} {
+		runWithOffsets(t, name, 1, test)
 	}
 }
 

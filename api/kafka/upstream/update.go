@@ -85,7 +85,7 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start ref
 	}
 	t.refreshed, t.stale, t.down = now, false, nil
 	t.changes.noteRefresh(start)
-	t.verification.isSuspended = false
+	t.verification.isSuspended, t.verification.failedAt = false, time.Time{}
 	clear(t.verification.askedAt)
 
 	t.listing = listing{connection: t.connections, isEmpty: len(present) == 0, hasOffsetsTopic: present[txn.OffsetsTopic]}
@@ -176,6 +176,9 @@ func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster) ||
 		isLoginError(err) && !isLoginError(t.down)
 	t.down = err
+	if _, isDisputed := errors.AsType[unconfirmed](err); !isDisputed {
+		t.verification.noteFailure(now)
+	}
 	return isNew
 }
 

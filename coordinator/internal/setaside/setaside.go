@@ -1,8 +1,8 @@
 // Package setaside has the requests and the stored form for the offsets of topics that seem deleted.
 //
 // No answer of a broker proves a deletion: it can lack a topic for any time, or show an outdated id. So the step that deletes
-// a group's offsets of such a topic also copies them into a private record of the group. Clients do not see that record. If
-// the topic returns with the same id, the offsets are put back.
+// a group's offsets of such a topic also copies them into a private record of the group. Lists leave them out. If the
+// topic returns with the same id, the offsets are put back. Package topicids says what a fetch of that topic gets meanwhile.
 //
 // A partition with a pending offset keeps its records, because its transaction may still commit. The group hides these
 // offsets while the topic is absent. They are set aside soon after the transaction, or when a new topic needs the name.

@@ -270,7 +270,7 @@ func (c *Checker) hasStoredTopics(req group.Request) bool {
 }
 
 // isStoredTopic returns false if a name has another stored id, or if its offsets are set aside. The id is zero if the request
-// has none. Offsets stay readable while the brokers are down.
+// has none. It does not need the brokers.
 func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) bool {
 	if id == ([16]byte{}) {
 		var err error

@@ -18,8 +18,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// topicShard holds one record for each topic name, and the marks. Kafka's clients never see it. Earlier releases replicate it, but do
-// not read it.
+// topicShard holds one record for each topic name, the marks and the absences. Kafka's clients never see it. Releases before
+// 0.7.0 replicate it whole, and ignore the records that they do not know.
 const topicShard = upgrade.LedgerShard - 1
 
 // topicKeyPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.
@@ -57,6 +57,7 @@ type topicLog struct {
 	end       storage.Offset // after the appended records; log.End goes back when a write fails
 	byName    map[string]storedTopic
 	marks     map[string][][16]byte     // the marked ids of each name
+	absent    map[string]storedTopic    // see absent.go
 	forgotten map[string]forgottenTopic // only in memory
 }
 
@@ -72,7 +73,7 @@ const keepForgotten = time.Hour
 func (l *topicLog) open(backend storage.Backend) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.forgotten = map[string]forgottenTopic{}
+	l.forgotten, l.absent = map[string]forgottenTopic{}, map[string]storedTopic{}
 	l.backend, l.byName, l.marks = backend, map[string]storedTopic{}, map[string][][16]byte{}
 	if err := l.reopen(); err != nil {
 		return err
@@ -85,6 +86,10 @@ func (l *topicLog) open(backend storage.Backend) error {
 		name, isTopic := strings.CutPrefix(string(r.Key), topicKeyPrefix)
 		if t, ok := decodeTopic(r.Value); ok && isTopic {
 			l.byName[name] = t
+		}
+		name, isAbsence := strings.CutPrefix(string(r.Key), absenceKeyPrefix)
+		if t, ok := decodeTopic(r.Value); ok && isAbsence {
+			l.absent[name] = t
 		}
 		if t, isMark := setaside.ParseLabel(strings.TrimPrefix(string(r.Key), markKeyPrefix)); isMark && r.Value != nil {
 			l.marks[t.Name] = append(l.marks[t.Name], t.ID)
@@ -179,6 +184,7 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	next := map[string]storedTopic{}
 	var err error
 	for name, id := range ids {
+		l.endAbsence(name, l.byName[name].id) // an earlier topic of the name may have one
 		var value []byte
 		if id != ([16]byte{}) {
 			next[name] = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster, isCurrent: true}

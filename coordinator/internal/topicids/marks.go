@@ -64,6 +64,9 @@ func (l *topicLog) unmarkSetAside(topics []setaside.Topic) error {
 	defer l.mu.Unlock()
 	// After an error the tombstones may be durable. So the marks leave memory anyway, and the next removal writes them again.
 	for _, t := range topics {
+		if l.absent[t.Name].id == t.ID {
+			l.endAbsence(t.Name, [16]byte{})
+		}
 		l.marks[t.Name] = slices.DeleteFunc(l.marks[t.Name], func(id [16]byte) bool { return id == t.ID })
 		if len(l.marks[t.Name]) == 0 {
 			delete(l.marks, t.Name)

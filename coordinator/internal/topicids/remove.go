@@ -81,6 +81,14 @@ func (c *Checker) removeInShard(s shards.Group, req setaside.Remove) (done setas
 	if err != nil || len(ids) == 0 {
 		return done, err
 	}
+	absent := maps.Clone(req.OldIDs)
+	maps.DeleteFunc(absent, func(name string, id [16]byte) bool {
+		isDecided := c.stored.isSetAside(name, id) // maybe by an earlier leader, which has seen the deletion
+		return isDecided || req.Topics[name] != [16]byte{} || !c.mayExist(id)
+	})
+	if err := c.stored.noteAbsences(absent); err != nil {
+		return done, err
+	}
 	if err := c.stored.markSetAside(req.OldIDs); err != nil {
 		return done, err
 	}

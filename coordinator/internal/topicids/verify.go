@@ -43,7 +43,11 @@ func (c *Checker) Verify(req group.Request) error {
 	if !c.updateIDs(req) {
 		return errTopicReplaced
 	}
-	return c.await(func() bool { return c.hasStoredTopics(req) && !slices.ContainsFunc(names, c.awaitsCheck) })
+	err = c.await(func() bool { return c.hasStoredTopics(req) && !slices.ContainsFunc(names, c.awaitsCheck) })
+	if fetch, isFetch := req.(group.Fetch); isFetch && err == nil {
+		return c.awaitEvidence(fetch, names)
+	}
+	return err
 }
 
 // awaitsCheck reports whether the offsets of a name are about to be removed or put back.
