@@ -16,7 +16,7 @@ func (n *Node) reportMarkers(req txn.Request, reply func(error)) {
 		reply(nil)
 	case isMissing:
 		n.workers.run(workerKey{shard: int32(TxnShards)}, func() { // no shard of groups has this key
-			if err := n.comparison.NoteMissing(missing, n.topics.LastID); err != nil {
+			if err := n.comparison.NoteMissing(missing, n.topics); err != nil {
 				reply(err)
 				return
 			}

@@ -3,12 +3,14 @@ package coordinator
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
@@ -40,6 +42,78 @@ func TestMissingPartitionGetsItsMarker(t *testing.T) {
 			}
 		}
 	}
+}
+
+// witnessedTopic is a cluster whose deletions pass through kcoord.
+type witnessedTopic struct{ changingTopic }
+
+func (*witnessedTopic) SawDeletion([16]byte) bool { return true }
+func (*witnessedTopic) SilentSince() time.Time    { return time.Time{} }
+
+func TestMirrorWaitsForMissingMarker(t *testing.T) {
+	end := func(w *world, isCommit bool) {
+		p := w.client("p", 1)
+		p.write(0)
+		txnAsk[txn.Response](w.node, txn.AddOffsets{Partition: w.node.groups.Partition("g"), AddOffsetsToTxnRequest: &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: "p", Group: "g", ProducerID: int64(p.producer.ID), ProducerEpoch: int16(p.producer.Epoch),
+		}})
+		txnAsk[txn.Response](w.node, txn.VerifyOffsets{TransactionalID: "p", Producer: *p.producer, Group: "g", Partition: w.node.groups.Partition("g")})
+		w.hide(0)
+		p.end(isCommit)
+		w.wait(time.Minute)
+	}
+	expectHeld := func(w *world, want bool) {
+		commits, err := mirrorStore{w.node}.Committing()
+		got := slices.ContainsFunc(commits, func(c mirror.Commit) bool { return c.Concerns("g") && slices.Equal(c.Missing, []string{"t-0"}) })
+		if got != want || err != nil {
+			w.fatalf("the mirror waits: %t, want %t: %v", got, want, err)
+		}
+	}
+	inWorld(t, "until the partition returns", func(w *world) {
+		end(w, true)
+		expectHeld(w, true)
+		w.elect()
+		expectHeld(w, true)
+		w.heal()
+		w.wait(30 * time.Second)
+		expectHeld(w, false)
+	})
+	inWorld(t, "for a limited time", func(w *world) {
+		end(w, true)
+		w.wait(58 * time.Minute)
+		expectHeld(w, true)
+		w.wait(2 * time.Minute)
+		expectHeld(w, false)
+	})
+	inWorld(t, "not after an abort", func(w *world) {
+		end(w, false)
+		expectHeld(w, false)
+	})
+	inWorld(t, "not after a deletion that kcoord has seen", func(w *world) {
+		var topics witnessedTopic
+		topics.show(1)
+		w.reopen(&notedBackend{Backend: w.store.Crash()}, Options{Topics: &topics, Catalog: topics.catalog.Load})
+		end(w, true)
+		expectHeld(w, false)
+	})
+}
+
+func TestMissingMarkerExpires(t *testing.T) {
+	inWorld(t, "after 30 days", func(w *world) {
+		p := w.client("p", 1)
+		p.write(0)
+		w.hide(0)
+		p.end(true)
+		w.wait(30*24*time.Hour - time.Minute)
+		if got := w.node.comparison.OwedMarkers("p"); !slices.Equal(got, []string{"t-0"}) {
+			w.fatalf("before the retention time, the owed markers are %q", got)
+		}
+		w.wait(2 * time.Minute)
+		w.restart()
+		if got := w.node.comparison.OwedMarkers("p"); len(got) > 0 {
+			w.fatalf("after the retention time, the owed markers are %q", got)
+		}
+	})
 }
 
 func TestNextTransactionWaitsForMissingMarker(t *testing.T) {

@@ -132,20 +132,28 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	return g, nil
 }
 
+// Committing asks the shards first, because a commit is stored as owed before its shard completes it.
 func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 	responses, err := s.n.txns.AskAll(txn.ListCommitting{})
 	for _, resp := range responses {
 		commits, _ := resp.([]txn.Committing)
 		for _, c := range commits {
-			all = append(all, mirror.Commit{TransactionalID: c.TransactionalID, Decided: c.Decided, Concerns: func(id string) bool {
-				if c.Groups == nil {
-					return slices.Contains(c.Shards, s.n.groups.Partition(id))
-				}
-				return slices.Contains(c.Groups, id)
-			}})
+			all = append(all, s.commitOf(c, nil))
 		}
 	}
+	for _, owed := range s.n.comparison.OwedCommits() {
+		all = append(all, s.commitOf(owed.Committing, owed.Partitions))
+	}
 	return all, err
+}
+
+func (s mirrorStore) commitOf(c txn.Committing, missing []string) mirror.Commit {
+	return mirror.Commit{TransactionalID: c.TransactionalID, Decided: c.Decided, Missing: missing, Concerns: func(id string) bool {
+		if c.Groups == nil {
+			return slices.Contains(c.Shards, s.n.groups.Partition(id))
+		}
+		return slices.Contains(c.Groups, id)
+	}}
 }
 
 func (s mirrorStore) Note(id string, note []byte) error {

@@ -31,7 +31,7 @@ type txnOwners struct {
 func (n *Node) startTxnMover() *moves.Txns {
 	m := &moves.Txns{Owners: n.owners, Txn: n.awaitStoredTxn, Fresh: n.awaitProducerID, Space: n.o.Space, Started: time.Now(), Log: n.o.Log}
 	m.MaxTimeout = func() time.Duration { return n.txnConfig.Load().MaxTimeout }
-	m.CheckVerification = n.o.CheckVerification
+	m.CheckVerification, m.OwedMarkers = n.o.CheckVerification, n.comparison.OwedMarkers
 	n.txnOwners.mover = m
 	if n.owners.Cluster == nil {
 		return m

@@ -148,6 +148,17 @@ func TestAStartMovesAnID(t *testing.T) {
 	})
 }
 
+func TestThePlanOfAGiveBackNamesOwedMarkers(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.take()
+		s.txnOwners.mover.OwedMarkers = func(string) []string { return []string{"paid-0", "paid-1"} }
+		plan := func(n *Node, ctx context.Context, ids []string, _ bool, report func(MoveReport)) error {
+			return n.GiveBackTxns(ctx, ids, true, report)
+		}
+		s.expectMove(plan, MovePlanned, "owes markers to paid-0, paid-1")
+	})
+}
+
 func TestTheOppositeCommandCancelsAWaitingMove(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.expectMove((*Node).TakeTxns, MoveWaiting, "")

@@ -26,6 +26,9 @@ type Options struct {
 	Brokers  marker.Brokers
 	Markers  *marker.Sender
 	Log      zerolog.Logger
+	Config   func() *txn.Config
+	// Until returns the rest of a retention time, not counting jumps of the clock.
+	Until func(end time.Time, retention time.Duration) time.Duration
 
 	PreviousEpoch           int32
 	Failover, KeepUndecided bool

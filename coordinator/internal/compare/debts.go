@@ -35,6 +35,11 @@ type debt struct {
 	Producer        txn.Producer `json:"producer"`
 	Latest          txn.Epoch    `json:"latest"`
 	Version         int16        `json:"version"`
+
+	// Since is the start of the retention time. Releases before 0.7.0 do not store it, and drop the field Commit too.
+	Since time.Time `json:"since,omitzero"`
+	// Commit names the groups whose offsets the mirror holds back. It is nil for an abort, and for topics that are known to be deleted.
+	Commit *txn.Committing `json:"commit,omitempty"`
 }
 
 type debtKind string
@@ -47,7 +52,10 @@ const (
 )
 
 func debtOf(x txn.Explanation, kind debtKind, topics txn.Topics) debt {
-	return debt{Kind: kind, Topics: topics, TransactionalID: x.TransactionalID, Status: x.Status, Producer: x.Producer, Latest: x.Latest, Version: x.Version}
+	return debt{
+		Kind: kind, Topics: topics, TransactionalID: x.TransactionalID, Status: x.Status, Producer: x.Producer, Latest: x.Latest, Version: x.Version,
+		Since: time.Now(),
+	}
 }
 
 // as returns another debt of the same transaction.
@@ -83,6 +91,11 @@ func (l *debtLog) open(closing context.Context, backend storage.Backend) error {
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %q: %w", storage.ErrCorrupt, r.Key, err)
+		}
+		for i := range debts {
+			if debts[i].Since.IsZero() {
+				debts[i].Since = time.Now()
+			}
 		}
 		l.apply(id, debts)
 		return nil

@@ -32,5 +32,5 @@
 // A deleted topic looks like one that the brokers do not list for a while. So a transaction completes without the markers
 // of missing partitions, but these markers are first stored as a debt. They are written when the partitions return. Until
 // then the producer cannot add these partitions again, because one marker would end both transactions. The debt of a
-// deleted topic stays until a new topic has its name.
+// deleted topic stays until a new topic has its name, or for 30 days.
 package compare

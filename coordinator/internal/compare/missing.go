@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
@@ -22,8 +23,18 @@ const (
 	maxLookupPause  = 25 * time.Second
 )
 
+// debtRetention limits how long a partition may be missing. If it returns later, an acknowledged commit can be aborted in it.
+// So this is no setting, and much longer than any outage.
+const debtRetention = 30 * 24 * time.Hour
+
+// VanishedTopics knows the topics that the brokers no longer list.
+type VanishedTopics interface {
+	LastID(name string) [16]byte
+	SawDeletion(name string) bool
+}
+
 // NoteMissing stores the markers that a report gives up. It must succeed before the shard gets the report.
-func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, lastID func(topic string) [16]byte) error {
+func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopics) error {
 	x, err := c.explain(r.TransactionalID)
 	status, _ := state.StatusOf(x.Status)
 	if err != nil || x.Frozen || !status.Preparing() || !x.Updated.Equal(r.Attempt.Decided) {
@@ -32,10 +43,84 @@ func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, lastID func(topic stri
 	defer wait.Signal(c.debtsChanged)
 	d := debtOf(x, debtDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...))))
 	d.TopicIDs = map[string][16]byte{}
+	mayReturn := false
 	for _, t := range d.Topics {
-		d.TopicIDs[t.Name] = lastID(txn.NameAtBroker(t.Name))
+		name := txn.NameAtBroker(t.Name)
+		d.TopicIDs[t.Name] = vanished.LastID(name)
+		mayReturn = mayReturn || !vanished.SawDeletion(name)
+	}
+	if d.isCommit() && mayReturn {
+		if d.Commit, err = c.committing(r.TransactionalID); err != nil {
+			return err
+		}
 	}
 	return c.debts.put(d)
+}
+
+// committing returns nil if the id has no commit that lacks markers.
+func (c *Comparison) committing(id string) (*txn.Committing, error) {
+	all, err := shards.Ask[[]txn.Committing](c.o.Shards.Of(id), txn.Request(txn.ListCommitting{}))
+	if i := slices.IndexFunc(all, func(commit txn.Committing) bool { return commit.TransactionalID == id }); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, err
+}
+
+// OwedCommit is a commit that has completed without the markers of missing partitions.
+type OwedCommit struct {
+	txn.Committing
+	Partitions []string // such as "orders-0"
+}
+
+// OwedCommits returns the commits that the mirror must still wait for. Each of them counts for transaction.max.timeout.ms,
+// because a deleted topic would stop the mirror forever.
+func (c *Comparison) OwedCommits() (owed []OwedCommit) {
+	for _, d := range c.debts.all(debtDue, debtRestored) {
+		if d.Commit != nil && !c.isOlder(d, c.o.Config().MaxTimeout) {
+			owed = append(owed, OwedCommit{*d.Commit, partitionNames(d.Topics)})
+		}
+	}
+	return owed
+}
+
+// OwedMarkers returns the missing partitions that still need markers of a transactional id.
+func (c *Comparison) OwedMarkers(id string) []string {
+	var topics txn.Topics
+	for _, d := range c.debts.all(debtDue, debtRestored) {
+		if d.TransactionalID == id {
+			topics = topics.With(d.Topics)
+		}
+	}
+	return partitionNames(topics)
+}
+
+func (c *Comparison) isOlder(d debt, age time.Duration) bool {
+	return c.o.Until(d.Since.Add(age), age) <= 0
+}
+
+// expireDebts gives up the partitions of old debts that the brokers still do not list.
+func (c *Comparison) expireDebts(routes map[string]marker.Route) error {
+	for _, d := range c.debts.all(debtDue, debtRestored) {
+		if !c.isOlder(d, debtRetention) {
+			continue
+		}
+		var missing []txn.Topic
+		for topic, partition := range d.Topics.All() {
+			if _, exists := routes[txn.NameAtBroker(topic)].Leaders[partition]; !exists {
+				missing = append(missing, txn.Topic{Name: topic, Partitions: []int32{partition}})
+			}
+		}
+		if len(missing) == 0 {
+			continue
+		}
+		expired := d.as(debtSettled, state.TopicsOf(missing...))
+		if err := c.debts.put(expired); err != nil {
+			return err
+		}
+		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Str("state", d.Status).Strs("partitions", partitionNames(expired.Topics)).
+			Msg("missing partitions have not returned for 30 days, so their transaction markers have expired")
+	}
+	return nil
 }
 
 // AwaitsMarker reports whether one of the partitions still needs the marker of a producer's completed transaction. In that
@@ -83,8 +168,11 @@ func (c *Comparison) markReturned(ctx context.Context) error {
 		return err
 	}
 	returned, routes, err := c.returnedDebts(ctx)
-	if err != nil || len(returned) == 0 {
+	if err != nil || c.o.Brokers == nil {
 		return err
+	}
+	if len(returned) == 0 {
+		return c.expireDebts(routes)
 	}
 	survey, err := c.survey(ctx)
 	if err != nil {

@@ -19,8 +19,8 @@
 // # The contents of the copy
 //
 // The copy must never be ahead of the records that would survive the loss of kcoord. So a round waits for all markers of
-// the transactions whose offsets it has read. It does not wait for partitions that the brokers no longer list, because a
-// deleted topic would stop it forever. Commands that move an offset back wait for a round.
+// the transactions whose offsets it has read. For partitions that the brokers no longer list, it waits only for a limited
+// time (package compare). Commands that move an offset back wait for a round.
 //
 // The copy must also be usable without kcoord. So a round gives the broker's group a form in which the offsets do not
 // expire early, and in which kcoord's members may join again.

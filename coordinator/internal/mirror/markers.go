@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -32,11 +33,11 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 	for err == nil && slices.ContainsFunc(waiting, isWorthWaiting) && wait.Sleep(ctx, markerPoll) == nil {
 		var current []Commit
 		current, err = m.store.Committing()
-		decided := make(map[string]time.Time, len(current))
+		lacksMarkers := make(map[commitID]bool, len(current))
 		for _, c := range current {
-			decided[c.TransactionalID] = c.Decided
+			lacksMarkers[c.id()] = true
 		}
-		waiting = slices.DeleteFunc(waiting, func(c Commit) bool { return !c.Decided.Equal(decided[c.TransactionalID]) })
+		waiting = slices.DeleteFunc(waiting, func(c Commit) bool { return !lacksMarkers[c.id()] })
 	}
 	for _, r := range rounds {
 		switch i := slices.IndexFunc(waiting, func(c Commit) bool { return c.concerns(r) }); {
@@ -45,10 +46,26 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 		case i >= 0 && p.isChange(): // no error yet
 			r.needsBroker = false
 		case i >= 0:
-			r.needsBroker = false
-			r.err = fmt.Errorf("the commit of the transactional id %q still lacks markers: see kcoord txns describe", waiting[i].TransactionalID)
+			r.needsBroker, r.err = false, waiting[i].obstacle()
 		}
 	}
 }
 
 func (c Commit) concerns(r *round) bool { return c.Concerns(r.id) }
+
+// commitID tells apart the commits of a transactional id. An earlier one can still lack the markers of missing partitions.
+type commitID struct {
+	transactionalID string
+	decided         int64
+}
+
+func (c Commit) id() commitID { return commitID{c.TransactionalID, c.Decided.UnixMilli()} }
+
+func (c Commit) obstacle() error {
+	if len(c.Missing) == 0 {
+		return fmt.Errorf("the commit of the transactional id %q still lacks markers: see kcoord txns describe", c.TransactionalID)
+	}
+	return fmt.Errorf("a commit of the transactional id %q lacks its marker in %s, which the brokers no longer list: %w", c.TransactionalID, c.Missing[0], errOwedMarker)
+}
+
+var errOwedMarker = errors.New("the mirror waits for at most transaction.max.timeout.ms")

@@ -53,6 +53,8 @@ type Commit struct {
 	TransactionalID string
 	Decided         time.Time               // identifies the transaction
 	Concerns        func(group string) bool // reports whether a group may have its offsets
+	// Missing has the partitions that the brokers no longer list, if the transaction has completed without their markers.
+	Missing []string
 }
 
 // Store gives access to kcoord's groups. Its methods wait until their results are durable.
@@ -221,7 +223,7 @@ func (m *Mirror) Check(ctx context.Context, group string) error { return m.runNo
 func IsLasting(err error) bool {
 	_, isLate := errors.AsType[LateWrite](err)
 	_, isLarge := errors.AsType[largeMetadata](err)
-	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed)
+	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, errOwedMarker)
 }
 
 // Resume ends a bypass: it replaces or deletes the offsets that the broker has now. It fails while the group has members there. If the

@@ -25,7 +25,7 @@ func TestNeverAhead(t *testing.T) {
 	isG := func(group string) bool { return group == "g" }
 	run(t, "a commit lacks a marker", func(w *world) {
 		w.mirrored(1)
-		w.do(func() { w.committing = []Commit{{"payments", time.Now(), isG}} })
+		w.do(func() { w.committing = []Commit{{TransactionalID: "payments", Decided: time.Now(), Concerns: isG}} })
 		w.commit("g", 42)
 		w.commit("other", 7)
 		w.pass(later)
@@ -36,9 +36,19 @@ func TestNeverAhead(t *testing.T) {
 		w.pass(later)
 		w.expect("g", "", 42)
 	})
+	run(t, "an earlier commit lacks the marker of a missing partition", func(w *world) {
+		w.mirrored(1)
+		owed := Commit{TransactionalID: "payments", Decided: time.Now(), Concerns: isG, Missing: []string{"paid-0"}}
+		other := Commit{TransactionalID: "payments", Decided: time.Now().Add(time.Millisecond), Concerns: func(string) bool { return false }}
+		w.do(func() { w.committing = []Commit{owed, other} })
+		w.commit("g", 42)
+		w.pass(later)
+		w.expect("g", "", 1)
+		w.expectError(w.Flush(w.t.Context(), "g"), `"payments" lacks its marker in paid-0`)
+	})
 	run(t, "each commit has its markers when the next one lacks them", func(w *world) {
 		for i := range int64(100) {
-			w.do(func() { w.committing = []Commit{{"payments", time.Now(), isG}} })
+			w.do(func() { w.committing = []Commit{{TransactionalID: "payments", Decided: time.Now(), Concerns: isG}} })
 			w.commit("g", i)
 			w.pass(300 * time.Millisecond)
 		}
@@ -83,7 +93,7 @@ func TestNeverAhead(t *testing.T) {
 	}
 	run(t, "a reset to the copied offset is written after a failure", func(w *world) {
 		w.mirrored(500)
-		w.do(func() { w.committing = []Commit{{"payments", time.Now(), isG}} })
+		w.do(func() { w.committing = []Commit{{TransactionalID: "payments", Decided: time.Now(), Concerns: isG}} })
 		w.commit("g", 1000)
 		w.commit("g", 500)
 		w.Changed("g", true)

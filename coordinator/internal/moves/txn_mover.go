@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ const (
 	costOfWaiting = "no error, because the id waits until " + untilProducer
 	costOfNow     = "a running producer aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1"
 	costForGroups = ". If the producer commits offsets to groups of kcoord, give those groups back first. Otherwise its commits fail until kcoord has moved the groups"
+	costOfMarkers = ". kcoord still owes markers to %s, which the brokers no longer list. Unless these partitions were deleted, keep kcoord running until they return"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
 
@@ -50,6 +52,8 @@ type Txns struct {
 	Space      *diskspace.Disk      // may be nil
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
+	// OwedMarkers returns the missing partitions that still need markers of an id.
+	OwedMarkers func(id string) []string
 	// CheckVerification is that of coordinator.Options.
 	CheckVerification func() (isKcoords bool, err error)
 
@@ -206,8 +210,12 @@ func (v *txnMove) cost() string {
 	if v.Now {
 		cost = costOfNow
 	}
-	if v.To == ownership.Broker {
-		cost += costForGroups
+	if v.To == ownership.Kcoord {
+		return cost
+	}
+	cost += costForGroups
+	if owed := v.OwedMarkers(v.id); len(owed) > 0 {
+		cost += fmt.Sprintf(costOfMarkers, strings.Join(owed, ", "))
 	}
 	return cost
 }

@@ -61,6 +61,12 @@ func (c *Checker) mayExist(id [16]byte) bool {
 	return hasWitness && !w.SawDeletion(id)
 }
 
+// SawDeletion reports whether a client has recently deleted the latest topic of a name through kcoord.
+func (c *Checker) SawDeletion(name string) bool {
+	w, hasWitness := c.o.Topics.(witness)
+	return hasWitness && w.SawDeletion(c.LastID(name))
+}
+
 // An absence is a record in topicShard. It has the id of the latest topic of a name, if that topic may exist although its offsets
 // are set aside. Its value is a storedTopic, whose field until is the start of the absence. It ends with the topic's mark.
 
