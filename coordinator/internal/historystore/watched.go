@@ -18,9 +18,18 @@ func (k *Keeper) ScanWatched(ctx context.Context, shard int, visit func(key, val
 }
 
 // LastEnd returns the latest durable event with which a group has ended in kcoord, or the zero event.
-func (k *Keeper) LastEnd(shard int, id string) (last history.Event, _ error) {
+func (k *Keeper) LastEnd(shard int, id string) (history.Event, error) {
+	return k.lastDeletion(shard, id, func(e history.Event) bool { return e.Source == history.Coordinated })
+}
+
+// LastDeletion is like LastEnd, but includes the group's ends at the broker.
+func (k *Keeper) LastDeletion(shard int, id string) (history.Event, error) {
+	return k.lastDeletion(shard, id, func(history.Event) bool { return true })
+}
+
+func (k *Keeper) lastDeletion(shard int, id string, counts func(history.Event) bool) (last history.Event, _ error) {
 	err := k.stores[shard].load(entity.Name{Kind: entity.Group, ID: id}, []history.Stream{history.Deletions}, func(r record) {
-		if e, ok := history.DecodeEvent(r.value); ok && e.Source == history.Coordinated {
+		if e, ok := history.DecodeEvent(r.value); ok && counts(e) {
 			last = e
 		}
 	})

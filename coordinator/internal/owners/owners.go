@@ -58,7 +58,9 @@ type Options struct {
 	Level  Level
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
 	Connect func() (s cluster.Sender, disconnect func())
-	Log     zerolog.Logger
+	// LogHasOffsets reports whether the broker may have offsets of a group that its coordinator does not find.
+	LogHasOffsets func(ctx context.Context, group string) (bool, error)
+	Log           zerolog.Logger
 }
 
 // Owners finds and changes the owners of names.
@@ -185,7 +187,7 @@ func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name)
 	atBroker := left != nil && left.MatchString(name.ID)
 	if !atBroker {
 		var err error
-		if atBroker, err = w.lookups[name.Kind].has(ctx, deadline, name.ID); err != nil {
+		if atBroker, err = w.brokerHas(ctx, deadline, name); err != nil {
 			return fmt.Errorf("%w: %w", ownership.ErrUnknown, err)
 		}
 	}
@@ -193,6 +195,14 @@ func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name)
 		return w.learn(name, ownership.Answer{Owner: ownership.Broker})
 	}
 	return w.learn(name, ownership.Answer{Owner: ownership.Kcoord})
+}
+
+func (w *Owners) brokerHas(ctx context.Context, deadline time.Time, name entity.Name) (bool, error) {
+	has, err := w.lookups[name.Kind].has(ctx, deadline, name.ID)
+	if has || err != nil || name.Kind != entity.Group {
+		return has, err
+	}
+	return w.o.LogHasOffsets(ctx, name.ID)
 }
 
 // learn tells a shard who gets a name that kcoord does not have.

@@ -38,7 +38,7 @@ import (
 //	busy G                 a consumer commits just before and after each OffsetFetch
 //	compact [tombstones], elect G LOST, backdate G, damage G, broker FLAG..., disk short|ample, sleep DURATION
 //
-//	start [watch-only|no-history|no-watch], stop, kill, sync, verify G..., requests (since the previous call)
+//	start [watch-only|no-history|no-watch], stop, kill, sync, verify G..., log-has G, requests (since the previous call)
 //	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there, and taken ends its take
 //	announce G CLIENT accepted|refused|plan P=OFFSET...
 //	history G, samples G, undo G, at G TIME, deleted, offsets, status
@@ -98,6 +98,8 @@ func (s *script) run(args []string) string {
 		if err := s.Watcher().Verify(ctx, args[1:]...); err != nil {
 			return err.Error() + "\n"
 		}
+	case "log-has":
+		return fmt.Sprintln(args[1], "is in the log:", must(s.Watcher().LogHasOffsets(context.Background(), args[1])))
 	case "requests":
 		return s.countRequests()
 	case "stop":
