@@ -49,7 +49,8 @@
 //
 // The log also has the mirror's writes. The watcher ignores the records of groups that kcoord has, and keeps nothing of
 // them. During a move it applies them without events, and the move waits briefly for it. If the watcher is late, or meets old
-// records, it compares their times with the group's last end in kcoord.
+// records, it compares their times with the group's last end in kcoord. If kcoord has lost its history, the first read of the log
+// writes no events from the join of the mirror's member until that of a client.
 //
 // On Kafka 3.9, deleting a pending offset can cause a needless but harmless correction.
 package watcher

@@ -55,6 +55,8 @@ type group struct {
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
 	isDirty  bool
 	isStored bool
+	// lastJoinWasMirrors means that no client has joined since the mirror's member. It is not stored.
+	lastJoinWasMirrors bool
 	// identifiedAt is when the brokers last gave one of its topics an id that its records lack. It is not stored.
 	identifiedAt millis
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
@@ -261,7 +262,12 @@ func (s *session) finish(st *step) {
 		g.sampled = g.latest
 	}
 	s.out.budget += len(st.entries)
-	if !g.isCopy && !st.isQuiet {
+	if len(st.joined) > 0 {
+		g.lastJoinWasMirrors = st.joined[len(st.joined)-1].id == cluster.MirrorMember
+	}
+	// If kcoord has lost its history, the mirror's member is the only sign that old commits come from the mirror.
+	mayBeMirrors := g.lastJoinWasMirrors && !s.hasCaughtUp
+	if !g.isCopy && !st.isQuiet && !mayBeMirrors {
 		s.out.add(st.events)
 	}
 }
