@@ -59,6 +59,7 @@ type conn struct {
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 
 	workarounds workarounds.Conn
+	isWoken     atomic.Bool // see wake
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
@@ -113,6 +114,9 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 func (c *conn) runReader() {
 	err := panics.Try(c.serve)
 	c.guard(func() { c.finish(err) })
+	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // any other error follows from the wake-up
+		err = errWake
+	}
 	c.guard(func() { c.srv.removeConn(c, err) })
 }
 

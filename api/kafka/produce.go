@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
@@ -45,6 +47,16 @@ func routeProduce(version int16, body []byte) (call.Route, bool) {
 		return call.ToBrokerSilent, true
 	}
 	return call.ToBroker, true
+}
+
+// isSilent reports whether a request of n bytes is a Produce without a response.
+func (c *conn) isSilent(h *wire.Header, n int) bool {
+	a := c.srv.table[kmsg.Produce]
+	if kmsg.Key(h.Key) != kmsg.Produce || a == nil || a.Route == nil {
+		return false
+	}
+	to, err := c.route(a, h, n)
+	return err == nil && (to == call.ToBrokerSilent || to == call.ToBrokerInTxnSilent)
 }
 
 // produceInTxn checks a Produce of a transaction and forwards what the transaction accepts.

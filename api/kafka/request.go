@@ -18,6 +18,9 @@ func (c *conn) request(n int) error {
 		return err
 	}
 	key := kmsg.Key(h.Key)
+	if c.isWoken.Load() && !c.isSilent(&h, n) { // no response can leave, so the client will repeat the request
+		return errWake
+	}
 	c.workarounds.NoteRequest(key, h.Version)
 	a := c.srv.table[key]
 	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {

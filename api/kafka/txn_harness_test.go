@@ -116,6 +116,13 @@ func (b *broker) stopAnswering() {
 	b.mute = true
 }
 
+// count returns the number of requests that the broker has got.
+func (b *broker) count() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.got)
+}
+
 // hangUp closes all connections.
 func (b *broker) hangUp() {
 	b.mu.Lock()

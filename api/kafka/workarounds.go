@@ -23,14 +23,29 @@ func (s *Server) wakeClients(now time.Time) {
 		return
 	}
 	for _, c := range s.connections() {
-		if !c.workarounds.MayBeLibrdkafka() || !c.awaitsRequest() {
+		if !c.workarounds.MayBeLibrdkafka() || c.isWoken.Load() || !c.awaitsRequest() {
 			continue
 		}
 		if c.workarounds.ShouldWake(round) || c.isAtOwnPort() && c.workarounds.ShouldRepeatWake(round) {
-			c.close(errWake)
+			c.wake()
 		}
 	}
 }
+
+// wake makes the client close its connection. A record with acks=0 may be on its way, and the client would never repeat it. So a
+// port with records only ends its own direction, and keeps reading such records for a while.
+func (c *conn) wake() {
+	c.isWoken.Store(true)
+	half, canHalfClose := c.nc.(interface{ CloseWrite() error })
+	if c.isAtOwnPort() || !canHalfClose || half.CloseWrite() != nil {
+		c.close(errWake)
+		return
+	}
+	time.AfterFunc(maxWakeWait, func() { c.close(errWake) })
+}
+
+// maxWakeWait limits the wait for a woken client's close. Some libraries do not read from an idle connection.
+const maxWakeWait = 10 * time.Second
 
 func (s *Server) clusterView() (view workarounds.Cluster) {
 	ids := slices.Clone(s.o.Upstream.Live())

@@ -112,6 +112,44 @@ func unusedConnection(t *testing.T) (*Server, bool) {
 	return s.srv, unused.isCutOff()
 }
 
+// sendAfterWake sends a record on a connection that the server has woken.
+func sendAfterWake(t *testing.T, acks int16) (*testServer, *broker) {
+	s, q := newQuorumServer(t)
+	q.follow()
+	producer := greetedAs(s.client(), "librdkafka")
+	b := s.fakeBroker(t)
+	q.role.Store(&Role{})
+	awaitIdleReaders()
+	s.srv.wakeClients(time.Now().Add(workarounds.WakeDelay))
+	if _, _, err := producer.raw(); err == nil {
+		t.Fatal("the producer is not woken")
+	}
+	record := produce(nil, records(&kmsg.InitProducerIDResponse{ProducerID: -1}, false), to("t", [16]byte{}, 0))
+	record.Acks = acks
+	producer.send(7, record)
+	return s, b
+}
+
+func TestWakeKeepsARecordWithoutAcks(t *testing.T) {
+	_, b := sendAfterWake(t, 0)
+	for end := time.Now().Add(time.Minute); b.count() == 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the record has not reached the broker")
+		}
+	}
+}
+
+func TestWakeDropsARecordThatTheClientRepeats(t *testing.T) {
+	s, b := sendAfterWake(t, 1)
+	for slices.ContainsFunc(s.srv.connections(), func(c *conn) bool { return c.isWoken.Load() }) {
+		time.Sleep(time.Millisecond)
+	}
+	b.hangUp()
+	if b.count() > 0 {
+		t.Error("the record has reached the broker, although no response can leave")
+	}
+}
+
 func repeatedLookup(t *testing.T) (*Server, bool) {
 	s := newPassServer(t, passOptions{isGateway: true, isFollower: true})
 	c, req := greetedAs(s.client(), "karafka"), &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"}
