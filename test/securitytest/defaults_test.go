@@ -58,6 +58,20 @@ func TestDenyACLsAreFound(t *testing.T) {
 	expectOutput(t, false, fmt.Sprintf("on these topics: prefix %q. Remove", name), settings, "check")
 }
 
+// Read and Write include Describe, but a denial wins.
+func TestDeniedDescribeIsFound(t *testing.T) {
+	t.Parallel()
+	k := sharedCluster()
+	user, name := unique("denied"), unique("payroll")
+	k.Grant(t, user, append(rig.AccountRights[:3:3], rig.OnCluster(kmsg.ACLOperationDescribe), rig.OnCluster(kmsg.ACLOperationDescribeConfigs),
+		rig.OnGroup("*", kmsg.ACLOperationRead), rig.OnTransaction("*", kmsg.ACLOperationWrite))...)
+	k.addACL(t, kmsg.ACLPermissionTypeDeny, user, rig.OnGroup(name, kmsg.ACLOperationDescribe), kmsg.ACLResourcePatternTypeLiteral)
+	k.addACL(t, kmsg.ACLPermissionTypeDeny, user, rig.OnTransaction(name, kmsg.ACLOperationDescribe), kmsg.ACLResourcePatternTypeLiteral)
+	for _, noun := range []string{"groups", "transactional ids"} {
+		expectOutput(t, true, fmt.Sprintf("lacks Describe on some %s (%q)", noun, name), k.accountSettings(withOAuth.as(user)), "check")
+	}
+}
+
 // TestOpenBroker uses a broker with allow.everyone.if.no.acl.found=true. Its subtests add ACLs, so their order matters.
 func TestOpenBroker(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,23 +11,28 @@ import (
 )
 
 // ownerRights are the rights with which kcoord leaves names to the broker, mirrors offsets and moves names. kcoord also
-// runs without them. Each of them includes Describe.
+// runs without them.
 var ownerRights = []struct {
 	Scope
 	flag    string
 	without string
+	// describe is the right that this one includes. An ACL can still deny it, and a denial wins.
+	describe *Scope
 }{
 	{
 		readGroups, "--group",
 		"kcoord can neither move nor mirror them. Without Describe, which Read includes, it treats the broker's groups as new, and their consumers lose their offsets",
+		&DescribeGroups,
 	},
 	{
 		deleteGroups, "--group",
 		"the mirror cannot delete their offsets at the broker",
+		nil,
 	},
 	{
 		Scope{"transactional ids", access.TxnWrite, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationWrite}, "--transactional-id",
 		"kcoord cannot move them. Without Describe, which Write includes, it treats the broker's ids as new, and does not fence their producers",
+		&describeTxns,
 	},
 }
 
@@ -37,7 +43,8 @@ func (c *checker) owners(context.Context) {
 	before := len(c.found)
 	for _, need := range ownerRights {
 		operation := operationNames[need.operation]
-		switch has, err := Cover(c.conn, need.Scope); {
+		has, err := Cover(c.conn, need.Scope)
+		switch {
 		case err != nil:
 			c.add(Warn, "The broker does not show whether kcoord's account has %s on all %s: %s.", operation, need.Noun, ShortError(err))
 		case !has.HasDefault:
@@ -47,9 +54,29 @@ func (c *checker) owners(context.Context) {
 			c.add(Warn, "kcoord's account lacks %s on some %s (%s), so %s. Grant it on just these, and remove ACLs that deny it.",
 				operation, need.Noun, NameExceptions(has.Exceptions), need.without)
 		}
+		if err == nil && has.HasDefault && need.describe != nil {
+			c.deniedDescribe(*need.describe, has.Exceptions)
+		}
 	}
 	if len(c.found) == before {
 		c.add(OK, "kcoord's account may move groups and transactional ids, and mirror offsets.")
+	}
+}
+
+// deniedDescribe reports the names on which an ACL denies Describe, unless an earlier warning has named them.
+func (c *checker) deniedDescribe(s Scope, reported []Exception) {
+	const effect = "so kcoord can neither move them nor copy them to the broker. Remove the ACLs that deny it."
+	has, err := s.cover(c.conn)
+	denied := slices.DeleteFunc(has.Exceptions, func(e Exception) bool {
+		return slices.ContainsFunc(reported, func(r Exception) bool { return compareExceptions(r, e) == 0 })
+	})
+	switch {
+	case err != nil:
+		c.add(Warn, "The broker does not show whether kcoord's account has Describe on all %s: %s.", s.Noun, ShortError(err))
+	case !has.HasDefault:
+		c.add(Warn, "kcoord's account lacks Describe on all %s, %s", s.Noun, effect)
+	case len(denied) > 0:
+		c.add(Warn, "kcoord's account lacks Describe on some %s (%s), %s", s.Noun, NameExceptions(denied), effect)
 	}
 }
 
