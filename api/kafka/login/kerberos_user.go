@@ -98,7 +98,7 @@ func (u kerberosUser) fromCache(conf *krb5Conf) (*client.Client, error) {
 		return nil, fmt.Errorf("the ticket cache %s is not a file: set KRB5CCNAME=FILE:PATH and run kinit, or use a keytab", file)
 	}
 	var cache credentials.CCache
-	if err := readKerberosFile(file, cache.Unmarshal); err != nil {
+	if err := readKerberosFile(file, func(data []byte) error { return parseTicketCache(&cache, data) }); err != nil {
 		return nil, fmt.Errorf("cannot read the ticket cache %s (%w): run kinit, or use a keytab", file, err)
 	}
 	c, err := client.NewFromCCache(&cache, conf.forClient())
