@@ -30,8 +30,9 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 // must not block. It returns nil while the topics are not known.
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
-// ShareRestored sets the function that reports whether the log has ever been restored or recovered. Consumer groups then
-// skip the epochs that the log may lack. Classic groups need not, because their members get new random ids.
+// ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records.
+// Consumer groups then skip the epochs that the log may lack. Classic groups need not, because their members get new
+// random ids.
 func (m *Machine) ShareRestored(was func() bool) { m.consumers.WasRestored = was }
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the

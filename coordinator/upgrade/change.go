@@ -150,7 +150,8 @@ func (v *Versions) beginRewrite(c Change, res *Result) error {
 	now := time.Now().UTC()
 	r := &Rewrite{
 		From: res.From.String(), To: res.To.String(), Release: res.To.Release.String(), Began: now,
-		Forced: res.Plan.Refusal() != "", Planned: res.Plan.Rewritten + res.Plan.Deleted, isLossless: !res.Plan.Lossy(),
+		Forced: res.Plan.Refusal() != "", Planned: res.Plan.Rewritten + res.Plan.Deleted,
+		isLossless: !res.Plan.Lossy(), plansDeletions: res.Plan.Deleted > 0,
 	}
 	if v.o.Folder != "" {
 		name := fmt.Sprintf("%s-%s-to-%s", now.Format("20060102T150405.000Z"), res.From.Version, res.To.Version)

@@ -40,6 +40,13 @@ type ledger struct {
 	PrefersCluster         bool              `json:"prefers_cluster,omitempty"`
 	Pending                *features.Request `json:"pending,omitempty"`
 	ClusterHadGroupVersion bool              `json:"cluster_had_group_version,omitempty"`
+	LostEpochs             bool              `json:"lost_epochs,omitempty"` // see hasLostEpochs
+}
+
+// hasLostEpochs returns Finalized.HasLostEpochs. Once it is true, it stays so.
+func (l *ledger) hasLostEpochs() bool {
+	deletes := func(r *Rewrite) bool { return r != nil && (r.plansDeletions || r.Deleted > 0) }
+	return l.LostEpochs || deletes(l.Rewrite) || deletes(l.Last)
 }
 
 // Rewrite is the stored progress of a rewrite. After a crash, the counts may lack the latest chunk of records.
@@ -58,7 +65,7 @@ type Rewrite struct {
 	Deleted         int64             `json:"deleted"`
 	Lost            map[string]int64  `json:"lost,omitempty"` // number of records for each kind of loss
 
-	isLossless bool // according to the plan; not stored
+	isLossless, plansDeletions bool // according to the plan; not stored
 }
 
 func (r *Rewrite) clone() *Rewrite {
@@ -95,6 +102,8 @@ type Finalized struct {
 	PrefersCluster bool
 	// ClusterHadGroupVersion is true if the cluster had turned on group.version while it could still go back to Kafka 3.
 	ClusterHadGroupVersion bool
+	// HasLostEpochs is true if a downgrade has ever deleted records. They may have had the epochs of consumer groups.
+	HasLostEpochs bool
 
 	hadOwners bool
 }
@@ -113,6 +122,7 @@ func (f Finalized) Writes() metadataversion.RecordVersions {
 // know the version.
 func (l *ledger) finalized() (Finalized, error) {
 	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners, PrefersCluster: l.PrefersCluster, ClusterHadGroupVersion: l.ClusterHadGroupVersion}
+	f.HasLostEpochs = l.hasLostEpochs()
 	if l.Format != ledgerFormat {
 		return f, fmt.Errorf("the finalized version is stored in format %d, and this build knows format %d: start the release of kcoord that wrote it, or a newer one", l.Format, ledgerFormat)
 	}
@@ -143,7 +153,7 @@ func (l *ledger) with(f Finalized) *ledger {
 	if l != nil {
 		out.Rewrite, out.Last, out.Restored = l.Rewrite.clone(), l.Last.clone(), l.Restored
 		out.HadOwners, out.PrefersCluster, out.Pending = l.HadOwners, l.PrefersCluster, l.Pending
-		out.ClusterHadGroupVersion = l.ClusterHadGroupVersion
+		out.ClusterHadGroupVersion, out.LostEpochs = l.ClusterHadGroupVersion, l.hasLostEpochs()
 	}
 	for _, feature := range metadataversion.Features() {
 		out.Features[feature.String()] = f.Levels[feature]
@@ -198,6 +208,7 @@ func parseLedger(value []byte) (*ledger, error) {
 
 func (l *ledger) encode() ([]byte, error) {
 	stored := *l
+	stored.LostEpochs = l.hasLostEpochs()
 	stored.Rewrite, stored.Last = l.Rewrite.clone(), l.Last.clone()
 	stored.Rewrite.locate("")
 	stored.Last.locate("")

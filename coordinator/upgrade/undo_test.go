@@ -106,6 +106,38 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 	}
 }
 
+func TestEpochsDoNotRepeatAfterADowngrade(t *testing.T) {
+	for _, wayBack := range []string{"upgrade", "restore"} {
+		t.Run(wayBack, func(t *testing.T) {
+			fs := vfs.NewMem()
+			b := openPebble(t, fs)
+			defer b.Close()
+			n := openNode(t, b, b.Checkpoint, withConsumers)
+			old := joinConsumer(t, n, "g", "zombie")
+			checkpoint := forceOldFormats(t, n, fs)
+			var err error
+			if wayBack == "upgrade" {
+				_, err = n.Versions.Change(t.Context(), upgrade.Change{To: metadataversion.TargetOf(metadataversion.Latest)})
+			}
+			n.Close()
+			if wayBack == "restore" {
+				err = undoAll(b, checkpoint)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			n = openNode(t, b, nil, withConsumers)
+			defer n.Close()
+			if epoch := joinConsumer(t, n, "g", "zombie"); epoch <= old {
+				t.Errorf("the member had the epoch %d, and now has %d", old, epoch)
+			}
+			if commitAs(t, n, "g", "zombie", old, 200) == nil {
+				t.Error("a commit with the old epoch is accepted")
+			}
+		})
+	}
+}
+
 // A large group takes several steps to delete. It gets one event, and an undo brings no member back. It refuses half a group.
 func TestRemovalOfMembers(t *testing.T) {
 	fs := vfs.NewCrashableMem()

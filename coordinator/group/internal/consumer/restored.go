@@ -1,8 +1,8 @@
 package consumer
 
 // A member keeps its id when it joins again, so only its epoch marks a late commit as stale. A restored log does not show
-// which epochs were used after its end: it may even lack the group, or have been restored before. So the first member of a
-// group then gets an epoch from the clock, which advances by one each millisecond.
+// which epochs were used after its end: it may even lack the group, or have been restored before. A downgrade deletes
+// the group's epoch too. So the first member of a group then gets an epoch from the clock, which advances by one each millisecond.
 //
 // These epochs wrap after 12 days. That is safe, because a commit with a higher epoch than the member's is refused too.
 const (

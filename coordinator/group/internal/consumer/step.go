@@ -29,7 +29,7 @@ type Step struct {
 	Catalog func() *Catalog
 	// UsedMemberBytes returns the memory of the members of the whole node, as it was before the step.
 	UsedMemberBytes func() int
-	// WasRestored reports whether the log has ever been restored or recovered.
+	// WasRestored reports whether a restore, a recovery or a downgrade has ever removed records from the log.
 	WasRestored func() bool
 	// SessionGrace is added to the sessions that RestartTimers starts.
 	SessionGrace time.Duration
