@@ -78,8 +78,6 @@ func (n *Node) groupEffect(e group.Effect) {
 		n.members.refused(e)
 	case membercheck.Warning:
 		n.memberChecks.addWarning(e)
-	case membercheck.Doubt:
-		n.memberChecks.addDoubt(e)
 	default:
 		n.checks.add(e)
 	}

@@ -2,59 +2,36 @@ package coordinator
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // memberChecks is the node's part of package membercheck.
 type memberChecks struct {
 	warnings chan membercheck.Warning // for the process's log; see rebalances
 	isLoaded []atomic.Bool            // by shard: its machine has seen the stored refusals
-
-	// A doubt's line is the only trace of skipped records, so none is dropped. There is at most one for each refused partition.
-	mu        sync.Mutex
-	doubts    []membercheck.Doubt
-	hasDoubts chan struct{}
 }
 
 func newMemberChecks(shardCount int) *memberChecks {
-	return &memberChecks{warnings: make(chan membercheck.Warning, 1000), isLoaded: make([]atomic.Bool, shardCount), hasDoubts: make(chan struct{}, 1)}
+	return &memberChecks{warnings: make(chan membercheck.Warning, 1000), isLoaded: make([]atomic.Bool, shardCount)}
 }
 
 func (c *memberChecks) addWarning(w membercheck.Warning) {
 	select {
 	case c.warnings <- w:
 	default:
-	}
-}
-
-func (c *memberChecks) addDoubt(d membercheck.Doubt) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.doubts = append(c.doubts, d)
-	wait.Signal(c.hasDoubts)
-}
-
-func (c *memberChecks) logDoubts(log zerolog.Logger) {
-	c.mu.Lock()
-	doubts := c.doubts
-	c.doubts = nil
-	c.mu.Unlock()
-	for _, d := range doubts {
-		logDoubt(log, d)
 	}
 }
 
@@ -88,7 +65,7 @@ func askRefused(s shards.Group, request func(id string) group.Request) error {
 	return err
 }
 
-// runMemberChecks logs warnings and doubts, and lets refusals expire.
+// runMemberChecks logs warnings, and lets refusals expire.
 func (n *Node) runMemberChecks() {
 	limited := n.o.Log.Sample(&zerolog.BurstSampler{Burst: 100, Period: 10 * time.Second}) // for all groups together
 	expiry := time.NewTicker(time.Hour)
@@ -97,8 +74,6 @@ func (n *Node) runMemberChecks() {
 		select {
 		case w := <-n.memberChecks.warnings:
 			logWithoutMember(limited, w)
-		case <-n.memberChecks.hasDoubts:
-			n.memberChecks.logDoubts(n.o.Log)
 		case <-expiry.C:
 			for _, s := range n.groups {
 				_ = askRefused(s, func(id string) group.Request { return membercheck.Expire{Group: id} }) // the next tick tries again
@@ -115,23 +90,37 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 		e = e.Int("unlogged", w.Unlogged)
 	}
 	const commit = "a transactional offset commit without a group member "
-	switch w.Refusals.Cause {
+	cure := "Stop the application first, and then run " + membercheck.CureCommand(w.Group)
+	switch w.Cause {
 	case membercheck.NoMember:
-		e.Msg(commit + "was denied (transaction.offset.commit.legacy). " + w.Refusals.Advice(w.Group))
+		e.Msg(commit + "was denied (transaction.offset.commit.legacy). " + cure)
 	case membercheck.NotRestarted:
-		e.Msg(commit + "was denied although its group is exempt, because it could skip records. " + w.Refusals.Advice(w.Group))
+		e.Msg(commit + "was denied although its group is exempt, because it could skip records. " + cure)
 	default:
 		e.Msg(commit + "was accepted with this warning (transaction.offset.commit.legacy): it may come from an instance that has lost its partitions")
 	}
 }
 
-// logDoubt replaces the event while the history is off.
-func logDoubt(log zerolog.Logger, d membercheck.Doubt) {
-	var before []string
-	for _, c := range d.Changes {
-		before = append(before, fmt.Sprintf("%s-%d=%d", c.Topic, c.Partition, c.Before.Offset))
+// noteRefusedTxn tells a group when the transaction began whose offsets it has refused. It then calls done, also after a failure.
+func (n *Node) noteRefusedTxn(r TxnCommit, done func()) {
+	key := workerKey{n.groups.Partition(r.Group), r.Group}
+	n.Txn(txn.Describe{TransactionalID: r.TransactionalID}, func(resp txn.Response, _ error) {
+		d, _ := resp.(*kmsg.DescribeTransactionsResponseTransactionState)
+		if d == nil || d.ErrorCode != 0 || d.StartTimestamp <= 0 {
+			done()
+			return
+		}
+		n.workers.run(key, func() {
+			n.Group(membercheck.Begin{Group: r.Group, At: time.UnixMilli(d.StartTimestamp)}, func(group.Response, error) { done() })
+		})
+	})
+}
+
+// listedTopic is a membercheck.TopicIDs.
+func (n *Node) listedTopic(name string) (id [16]byte, exists bool) {
+	if n.o.Catalog == nil || n.o.Catalog() == nil {
+		return id, true
 	}
-	log.Warn().Str("group", d.Group).Strs("lastAccepted", before).
-		Msg("a commit has passed refused offsets, and kcoord cannot tell whether their records were read again. " +
-			"If the application was not restarted, stop it, and go back to the last accepted offsets with kcoord offsets reset")
+	t, exists := n.o.Catalog().ByName(name)
+	return t.ID, exists
 }

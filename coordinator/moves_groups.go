@@ -26,7 +26,7 @@ const (
 
 func (n *Node) newGroupMover() *moves.Groups {
 	return moves.NewGroups(moves.GroupOptions{
-		Owners: n.owners, Mirror: n.mirror, Watcher: n.watcher, Log: n.o.Log, Space: n.o.Space, Context: n.ctx, Ask: n.groups.Ask,
+		Owners: n.owners, Mirror: n.mirror, Watcher: n.watcher, Log: n.o.Log, Space: n.o.Space, Context: n.ctx, Ask: n.groups.Ask, TopicIDs: n.listedTopic,
 		Writes:                func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
 		RequireConsumerGroups: func() error { return n.Versions.Require(upgrade.ConsumerGroups) },
 		CheckOffsetsReplicas:  n.o.CheckOffsetsReplicas,

@@ -325,7 +325,6 @@ func (n *Node) Close() {
 	n.drainer.Wait()
 	n.workers.close()
 	n.done.Wait()
-	n.memberChecks.logDoubts(n.o.Log)
 	n.releaseMachines()
 }
 

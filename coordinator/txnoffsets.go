@@ -106,8 +106,14 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 			reply(done, err)
 			return
 		}
-		n.workers.run(workerKey{n.groups.Partition(r.Group), r.Group}, func() {
-			n.Txn(refused, func(txn.Response, error) { reply(done, err) })
+		key := workerKey{n.groups.Partition(r.Group), r.Group}
+		n.workers.run(key, func() {
+			addEvent := func() { n.Txn(refused, func(txn.Response, error) { reply(done, err) }) }
+			if done.Legacy == group.LegacyDenied && r.ProducerID >= 0 {
+				n.noteRefusedTxn(r, func() { n.workers.run(key, addEvent) })
+			} else {
+				addEvent()
+			}
 		})
 	})
 }

@@ -39,6 +39,9 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	if err != nil {
 		return nil, err
 	}
+	if nextPage == nil && req.GetLag() && len(list.States)+len(list.Types) == 0 {
+		own = append(own, g.onlyRefused(pattern)...)
+	}
 	slices.SortFunc(own, func(a, b group.Listed) int { return strings.Compare(a.ID, b.ID) })
 	resp := &adminpb.ListGroupsResponse{NextPage: nextPage, MirrorOff: g.inspector.HasOwners && !g.inspector.HasMirror()}
 	judge := lags.Judge{Node: g.inspector.Node(), Rules: g.lags.Cache.Rules()}
@@ -61,6 +64,21 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 		resp.EndsUnknown = cmp.Or(resp.EndsUnknown, errorText(judge.Snapshot.BrokerEndsUnknown))
 	}
 	return resp, nil
+}
+
+// onlyRefused returns the groups that do not exist yet, because kcoord has refused all their commits.
+func (g *groups) onlyRefused(pattern *regexp.Regexp) (found []group.Listed) {
+	node := g.inspector.Node()
+	if node == nil {
+		return nil
+	}
+	report, _ := node.MemberChecks() // the list of the other groups fails for the same reasons
+	for _, checked := range report.Groups {
+		if checked.Denied > 0 && !node.HasGroup(checked.ID) && (pattern == nil || pattern.MatchString(checked.ID)) {
+			found = append(found, group.Listed{ID: checked.ID, State: "Dead"})
+		}
+	}
+	return found
 }
 
 // listedGroups converts the groups of one owner.

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -56,16 +57,15 @@ func (a *refusedApp) run(steps string) {
 		"stale":    func() { a.send(0, a.member, 0) },
 		"named":    func() { a.send(0, a.member, 1) },
 		"plain":    func() { a.commit("g", 0, a.positions[0]) },
-		"leave":    func() { a.leave("g", a.member) },
-		"repeat":   func() { a.positions[0]-- },
-		"half":     func() { a.commit("g", 0, 10) },
-		"broker":   func() { a.producer = -1 },
+		"early":    func() { a.commit("g", 0, a.positions[0]+1) },
+		"cure": func() {
+			s, _ := a.node.Inspect(a.t.Context(), entity.Name{Kind: entity.Group, ID: "g"})
+			ask[bool](a.t, a.node, membercheck.End{Group: "g", Refusals: membercheck.Decode(s.Records[membercheck.Label]).Count})
+		},
+		"half":   func() { a.commit("g", 0, 10) },
+		"broker": func() { a.producer = -1 },
 		"step-back": func() {
 			change := group.OffsetChange{Topic: "orders", Expected: a.positions[0], New: a.positions[0] - 1}
-			ask[any](a.t, a.node, group.SetOffsets{Group: "g", By: history.Actor{User: "op"}, Changes: []group.OffsetChange{change}})
-		},
-		"reset-other": func() {
-			change := group.OffsetChange{Topic: "orders", Partition: 1, Expected: a.positions[1], New: 5}
 			ask[any](a.t, a.node, group.SetOffsets{Group: "g", By: history.Actor{User: "op"}, Changes: []group.OffsetChange{change}})
 		},
 		"20s":      func() { a.wait(20 * time.Second) },
@@ -74,9 +74,6 @@ func (a *refusedApp) run(steps string) {
 		"producer": func() { a.epoch++ },
 		"rewind":   func() { a.positions = [2]int64{10, 10} },
 		"delete":   func() { ask[any](a.t, a.node, group.Delete{Group: "g"}) },
-		"fetch": func() {
-			ask[any](a.t, a.node, group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: "g", MemberEpoch: -1}, Memory: &group.FetchMemory{}})
-		},
 		"exempt": func() {
 			a.node.Configure(group.Config{Retention: time.Hour, RetentionCheckInterval: time.Minute, LegacyTxnCommit: group.AllowLegacy})
 		},
@@ -90,38 +87,38 @@ func (a *refusedApp) run(steps string) {
 }
 
 func TestFindingsAboutRefusals(t *testing.T) {
-	const refused = " nameless nameless nameless 20s "
+	const refused, passed, cure = " nameless nameless nameless 20s ", "went-past-refused", "kcoord groups cure g"
 	for steps, want := range map[string][]string{
-		"offsets join" + refused + "20m":                       {"commits-refused", `3 transactional commits, the last one from client "pay"`, "group metadata", `"g=allow"`},
-		"offsets join nameless 20m":                            {"commits-refused"},
-		"offsets nameless 20m":                                 {"commits-refused"},
-		refused:                                                {"commits-refused", "no offset for orders-0"},
-		"nameless 20m":                                         {"commits-refused"},
-		refused + "3h":                                         {""},
-		refused + "delete":                                     {""},
-		"offsets join nameless 20s":                            {""},
-		"offsets join" + refused + "named":                     {""},
-		"offsets join stale stale stale 20s":                   {""},
-		"offsets join stale 20m":                               {"stuck"},
-		"offsets join stale 20s stale 20s stale":               {"commits-refused", "ILLEGAL_GENERATION"},
-		"offsets join stale 20s named stale 20s stale stale":   {""},
-		"offsets" + refused + "exempt producer nameless":       {"commits-refused", "is now exempt"},
-		"offsets" + refused + "exempt rewind nameless":         {""},
-		"offsets" + refused + "exempt producer fetch nameless": {"went-past-refused", "up to 4 records", "kcoord offsets undo g"},
-		"offsets" + refused + "plain":                          {"went-past-refused", "outside a transaction", "up to 3 records", "kcoord offsets undo g"},
-		refused + "exempt producer fetch nameless":             {"went-past-refused", "auto.offset.reset", "start of the log", "kcoord offsets undo g"},
+		"offsets join" + refused + "20m": {"commits-refused", `3 transactional commits without a member`, `the last one from client "pay"`, cure},
+		"offsets join nameless 20m":      {"commits-refused"},
+		"offsets nameless 20m":           {"commits-refused"},
+		refused:                          {"commits-refused", cure},
+		"nameless 20s":                   {"commits-refused"},
+		"nameless 20m":                   {"commits-refused"},
+		"offsets join nameless 20s":      {""},
 
-		"nameless 20s":                       {"commits-refused"},
-		"join nameless named":                {""},
-		"nameless join producer fetch named": {"went-past-refused", "no offset in 1 partition"},
-		"join nameless leave exempt producer fetch repeat nameless":                {"went-past-refused", "no offset in 1 partition"},
-		"half nameless other exempt producer fetch nameless other":                 {"went-past-refused", "up to 2 records", "no offset in 1 partition"},
-		"offsets other" + refused + "exempt producer fetch rewind nameless":        {""},
-		"half other nameless exempt producer fetch rewind nameless 20m":            {"commits-refused", "commits again", "orders-1"},
-		"offsets broker" + refused + "exempt producer fetch nameless":              {"commits-refused", "give-back --force"},
-		"offsets" + refused + "exempt producer fetch nameless 20s step-back":       {"went-past-refused"},
-		"offsets broker nameless exempt producer fetch nameless nameless 20s":      {"commits-refused"},
-		"half nameless other exempt producer fetch nameless other 20s reset-other": {"went-past-refused", "up to 2 records", "kcoord offsets undo g --event"},
+		refused + "3h":                     {""},
+		"offsets" + refused + "plain 3h":   {"expired"},
+		refused + "delete":                 {""},
+		"offsets" + refused + "cure":       {""},
+		"offsets" + refused + "plain cure": {""},
+		"offsets" + refused + "cure exempt producer rewind nameless": {""},
+
+		"offsets join stale stale stale 20s":                 {""},
+		"offsets join stale 20m":                             {"stuck"},
+		"offsets join stale 20s stale 20s stale":             {"commits-refused", "ILLEGAL_GENERATION"},
+		"offsets join stale 20s named stale 20s stale stale": {""},
+
+		"offsets" + refused + "exempt nameless":                        {"commits-refused", "4 transactional commits"},
+		"offsets" + refused + "exempt rewind nameless":                 {"commits-refused"},
+		"offsets broker" + refused + "exempt producer nameless":        {"commits-refused", "4 transactional commits"},
+		"offsets" + refused + "exempt producer nameless":               {passed, "orders-0", "cannot tell", cure},
+		"offsets" + refused + "exempt producer rewind nameless":        {passed, cure},
+		refused + "exempt producer nameless":                           {passed, cure},
+		"offsets join" + refused + "named":                             {passed, cure},
+		"offsets" + refused + "plain":                                  {"commits-refused" + passed, cure},
+		"offsets early nameless":                                       {passed, cure},
+		"offsets" + refused + "exempt producer nameless 20s step-back": {passed + "reset"},
 	} {
 		withFakeTime(t, func(w *harness, s *lagService) {
 			(&refusedApp{harness: w}).run(steps)
@@ -153,7 +150,7 @@ func TestUndoLeadsBackToTheLastAcceptedOffsets(t *testing.T) {
 
 func expectUndo(t *testing.T, start, want string) {
 	withFakeTime(t, func(w *harness, _ *lagService) {
-		(&refusedApp{harness: w}).run(start + " nameless other nameless other exempt producer fetch nameless nameless 20m other other nameless")
+		(&refusedApp{harness: w}).run(start + " nameless other nameless other exempt producer nameless nameless 20m other other nameless")
 		events, err := w.node.GroupHistory(w.t.Context(), "g", history.Query{Kinds: restore.Evidence, WithCurrent: true})
 		if err != nil {
 			w.t.Fatal(err)

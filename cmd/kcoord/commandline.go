@@ -235,7 +235,7 @@ func callsAPI(command *kong.Node) bool { return findFlag(command, "--tls-ca") !=
 func worksAtWatch(command *kong.Node) bool {
 	switch family, name, _ := strings.Cut(command.Path(), " "); family {
 	case "groups":
-		return !slices.Contains([]string{"take", "give-back", "resume-mirror", "quarantined", "member-check"}, name)
+		return !slices.Contains([]string{"take", "give-back", "resume-mirror", "quarantined", "member-check", "cure"}, name)
 	case "txns":
 		return name == "list" || name == "find-hanging"
 	default:

@@ -22,7 +22,7 @@ type helpSection struct {
 var commonSections = []helpSection{
 	{"Run kcoord:", []string{"demo", "dev", "check", "serve", "watch"}},
 	{"Everyday commands:", []string{"status", "groups list", "groups describe", "offsets reset", "offsets undo"}},
-	{"Stored records, stale commits and downgrades:", []string{"record list", "groups member-check", "txns explain", "downgrade"}},
+	{"Stored records, stale commits and downgrades:", []string{"record list", "groups member-check", "groups cure", "txns explain", "downgrade"}},
 }
 
 // allSections are the commands in kcoord help --all.
@@ -34,7 +34,7 @@ var allSections = []helpSection{
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",
 	}},
 	{"Move between the broker and kcoord:", []string{
-		"place-topics", "groups member-check", "groups take", "groups give-back", "groups resume-mirror",
+		"place-topics", "groups member-check", "groups cure", "groups take", "groups give-back", "groups resume-mirror",
 		"txns take", "txns give-back", "offsets import", "offsets export",
 	}},
 	{"More on groups, offsets and clients:", []string{"groups", "offsets", "clients"}},

@@ -16,6 +16,7 @@ var examples = map[string][]string{
 	"groups watch":        {"kcoord groups watch billing"},
 	"groups history":      {"kcoord groups history billing --since 2h"},
 	"groups member-check": {"kcoord groups member-check"},
+	"groups cure":         {"kcoord groups cure billing --dry-run", "kcoord groups cure billing --topic returns"},
 	"groups take":         {"kcoord groups take 'billing.*' --dry-run"},
 	"groups give-back":    {"kcoord groups give-back billing --dry-run"},
 

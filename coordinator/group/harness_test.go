@@ -274,9 +274,6 @@ func (h *harness) effect(eff Effect) {
 	if w, is := eff.(membercheck.Warning); is {
 		h.Printf("%s: warning, %d left out\n", w.Group, w.Unlogged)
 	}
-	if d, is := eff.(membercheck.Doubt); is {
-		h.Printf("%s: warning of a skip from %d\n", d.Group, d.Changes[0].Before.Offset)
-	}
 	c, is := eff.(Check)
 	if !is { // a Refusal or a history.Written
 		return

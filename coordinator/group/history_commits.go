@@ -108,7 +108,7 @@ func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
 		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
 	}
 	ev.Changes = slices.DeleteFunc(ev.Changes, func(c history.Change) bool {
-		return m.doubts[offsetKey{id, entity.PartitionOf(c.Topic, c.Partition)}]
+		return m.passed[offsetKey{id, entity.PartitionOf(c.Topic, c.Partition)}]
 	})
 	add := m.journal.Add
 	switch {

@@ -49,7 +49,7 @@ type Machine struct {
 	unsampled  map[*entry]struct{} // see Unsampled
 
 	checked membercheck.Table
-	doubts  map[offsetKey]bool // the offsets for which reportDoubts has written an event in this step
+	passed  map[offsetKey]bool // the offsets for which rememberPassed has written an event in this step
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -88,7 +88,7 @@ type Counters struct {
 // New returns a machine without groups. rand is the source of member ids.
 func New(cfg Config, rand io.Reader) *Machine {
 	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}, unsampled: map[*entry]struct{}{}}
-	m.doubts = map[offsetKey]bool{}
+	m.passed = map[offsetKey]bool{}
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}
@@ -193,7 +193,7 @@ func (m *Machine) begin(now time.Time, out *output) {
 	m.step.Now, m.step.Out = m.now, out
 	m.consumers.Now, m.consumers.Out, m.isUnlimited = m.now, out, false
 	m.expiry.Begin(m.now)
-	clear(m.doubts)
+	clear(m.passed)
 	if m.mustThaw {
 		m.thaw()
 	}

@@ -12,11 +12,21 @@ import (
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
-// This file keeps a group's refused offsets, so that no later commit skips their records silently. Package membercheck decides.
+// This file keeps a group's way back after a refusal, so that no later commit skips records silently. Package membercheck decides.
 
 // MemberChecks adds the groups whose transactional commits name no current member. It must not be called during a step.
 func (m *Machine) MemberChecks(report *membercheck.Report) {
-	m.checked.AddTo(report, m.now, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
+	m.checked.AddTo(report, m.listedTopic, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
+}
+
+// listedTopic is a membercheck.TopicIDs.
+func (m *Machine) listedTopic(name string) (id [16]byte, exists bool) {
+	catalog := m.consumers.Catalog()
+	if catalog == nil {
+		return id, true
+	}
+	t, exists := catalog.ByName(name)
+	return t.ID, exists
 }
 
 func (e *entry) hasRefused() bool { return e.own.Record(membercheck.Label) != nil }
@@ -33,14 +43,19 @@ func (e *entry) writeRefused(r *membercheck.Record, out *output) {
 
 func (e *entry) dropRefused(out *output) { e.writeRefused(&membercheck.Record{}, out) }
 
-func (e *entry) memberFingerprints() (all []membercheck.Fingerprint) {
-	if e.members == nil || e.members.Empty() {
+// subscriptions returns the topics that the members are known to read.
+func (m *Machine) subscriptions(e *entry) (topics []string) {
+	catalog := m.consumers.Catalog()
+	if e.members == nil || e.members.Empty() || catalog == nil {
 		return nil
 	}
-	for _, mb := range e.members.Observe().Members {
-		all = append(all, membercheck.FingerprintOf(mb.MemberID))
+	for t := range catalog.All() {
+		if is, _ := e.members.Subscribes(t.Name); is {
+			topics = append(topics, t.Name)
+		}
 	}
-	return all
+	slices.Sort(topics)
+	return topics
 }
 
 func (r TxnCommit) client() membercheck.Client {
@@ -50,7 +65,7 @@ func (r TxnCommit) client() membercheck.Client {
 func (m *Machine) checkedOffset(e *entry, rec *state.Record) membercheck.Offset {
 	return membercheck.Offset{
 		TopicPartition: entity.PartitionOf(rec.Topic, rec.Partition), TopicID: rec.Offset.TopicID, Offset: rec.Offset.Offset,
-		Accepted: committedOffset(m.hard.Group(e.id), rec).Offset,
+		Committed: committedOffset(m.hard.Group(e.id), rec).Offset,
 	}
 }
 
@@ -64,21 +79,24 @@ func (m *Machine) checkedOffsets(e *entry, r TxnCommit) (all []membercheck.Offse
 	return all
 }
 
-func (m *Machine) checkedCommit(e *entry, r TxnCommit, legacy LegacyCommit) *membercheck.Commit {
-	c := &membercheck.Commit{
-		At: m.now, Offsets: m.checkedOffsets(e, r), Members: e.memberFingerprints(), IsTransactional: true, HasMember: legacy == LegacyNot, Epoch: r.ProducerEpoch,
-		Member:   membercheck.FingerprintOf(r.MemberID),
-		Producer: membercheck.Producer{Name: membercheck.FingerprintOf(r.TransactionalID), ID: r.ProducerID, NextEpoch: r.ProducerEpoch},
+func (m *Machine) checkedRecords(e *entry, recs []state.Record) (all []membercheck.Offset) {
+	for i := range recs {
+		all = append(all, m.checkedOffset(e, &recs[i]))
 	}
-	if isVersion2 := r.Version >= 5; isVersion2 {
-		c.Producer.NextEpoch++
-	}
-	return c
+	return all
 }
 
-// skipsRefused reports whether an exempt commit comes from an instance that has gone past refused records.
-func (m *Machine) skipsRefused(e *entry, r TxnCommit) bool {
-	return e.hasRefused() && e.readRefused().Skips(m.checkedCommit(e, r, LegacyAllowed))
+func (r TxnCommit) checkedProducer() membercheck.Producer {
+	p := membercheck.Producer{Name: membercheck.FingerprintOf(r.TransactionalID), ID: r.ProducerID, NextEpoch: r.ProducerEpoch}
+	if isVersion2 := r.Version >= 5; isVersion2 {
+		p.NextEpoch++
+	}
+	return p
+}
+
+// wasRefused reports whether a commit comes from a refused producer, which may have gone past the refused records.
+func (e *entry) wasRefused(r TxnCommit) bool {
+	return e.hasRefused() && e.readRefused().IsRefused(r.TransactionalID, r.ProducerID, r.ProducerEpoch)
 }
 
 // noteTxnCommit follows the decision of mayTxnCommit.
@@ -87,7 +105,7 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 	case legacy != LegacyNot:
 		m.checked.NoteWithoutMember(e.id, r.client(), m.now, false)
 		if legacy == LegacyWarned {
-			m.warnOfLegacy(r, membercheck.Refusals{}, out)
+			m.warnOfLegacy(r, 0, out)
 		}
 	case code == none:
 		m.checked.NoteMember(e.id, r.TransactionalID)
@@ -95,25 +113,27 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		m.noteStale(e, r, code)
 		return
 	}
-	m.checked.NoteOutcome(e.id, code == none)
-	if code == none && !e.hasRefused() {
+	// kcoord refuses each commit of a broker's transaction until the group has followed it to the broker. That move waits for the cure.
+	awaitsCure := r.ProducerID < 0 && legacy != LegacyNot && e.hasRefused() && len(e.readRefused().WithoutEnded(m.listedTopic).Topics) > 0
+	if code == none && !awaitsCure {
 		return
 	}
-	refused, c := e.readRefused(), m.checkedCommit(e, r, legacy)
-	switch {
-	case code != none:
-		refused.Refuse(c, r.client())
-		refusals := refused.Refusals()
-		refusals.Cause = m.causeOf(e.id, legacy)
-		m.warnOfLegacy(r, refusals, out)
-	case r.ProducerID < 0 && refused.HasRestarted(c): // the broker's transaction needs a give-back, which the other partitions would prevent
-		refused = &membercheck.Record{}
-	case r.ProducerID < 0 && !c.HasMember: // the commit fails until the group is given back
-		refused.Count++
-	default:
-		refused.Accept(c)
+	refused := e.readRefused()
+	mayReturn := func(name string) ([16]byte, bool) { // an absent topic keeps its way back
+		id, _ := m.listedTopic(name)
+		return id, true
 	}
+	if len(refused.WithoutEnded(mayReturn).Topics) == 0 {
+		refused = membercheck.Decode(nil) // new topics have replaced those of the earlier refusals
+	}
+	if refused.Count == 0 {
+		refused.Inputs = m.subscriptions(e)
+	}
+	refused.Refuse(m.now, r.client(), r.checkedProducer(), m.checkedOffsets(e, r))
 	e.writeRefused(refused, out)
+	if code != none {
+		m.warnOfLegacy(r, m.causeOf(e.id, legacy), out)
+	}
 }
 
 func (m *Machine) noteStale(e *entry, r TxnCommit, code int16) {
@@ -121,14 +141,14 @@ func (m *Machine) noteStale(e *entry, r TxnCommit, code int16) {
 		return
 	}
 	offsets := m.checkedOffsets(e, r)
-	if i := slices.IndexFunc(offsets, func(o membercheck.Offset) bool { return o.Offset > o.Accepted }); i >= 0 {
+	if i := slices.IndexFunc(offsets, func(o membercheck.Offset) bool { return o.Offset > o.Committed }); i >= 0 {
 		m.checked.NoteStale(e.id, r.client(), m.now, code, offsets[i].TopicPartition)
 	}
 }
 
-func (m *Machine) warnOfLegacy(r TxnCommit, refusals membercheck.Refusals, out *output) {
+func (m *Machine) warnOfLegacy(r TxnCommit, cause membercheck.Cause, out *output) {
 	if unlogged, isDue := m.checked.MayWarn(r.Group, m.now); isDue {
-		out.Effect(membercheck.Warning{Group: r.Group, By: r.client(), Version: r.Version, Refusals: refusals, Unlogged: unlogged})
+		out.Effect(membercheck.Warning{Group: r.Group, By: r.client(), Version: r.Version, Cause: cause, Unlogged: unlogged})
 	}
 }
 
@@ -160,27 +180,6 @@ func (m *Machine) notePassage(e *entry) {
 	}
 }
 
-// noteFetch stores that a client has read refused partitions. Its first commit may come after a restart of kcoord.
-func (m *Machine) noteFetch(e *entry, r Fetch, out *output) {
-	if isClient := r.Memory != nil; !isClient || !e.hasRefused() || m.isBlocked() {
-		return
-	}
-	refused := e.readRefused()
-	if r.Topics == nil {
-		for _, p := range refused.All {
-			p.WasFetched = true
-		}
-	}
-	for _, t := range r.Topics {
-		for _, number := range t.Partitions {
-			if p := refused.Find(entity.PartitionOf(t.Topic, number)); p != nil {
-				p.WasFetched = true
-			}
-		}
-	}
-	e.writeRefused(refused, out)
-}
-
 // noteReset gets the records of an operator's change.
 func (m *Machine) noteReset(e *entry, recs []state.Record, out *output) {
 	if !e.hasRefused() {
@@ -189,7 +188,7 @@ func (m *Machine) noteReset(e *entry, recs []state.Record, out *output) {
 	refused := e.readRefused()
 	for _, rec := range recs {
 		if rec.Kind == state.KindOffset && !rec.Tombstone {
-			refused.Reset(entity.PartitionOf(rec.Topic, rec.Partition), rec.Offset.Offset)
+			refused.Reset(m.now, entity.PartitionOf(rec.Topic, rec.Partition), rec.Offset.Offset)
 		}
 	}
 	e.writeRefused(refused, out)
@@ -205,15 +204,13 @@ func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *
 		m.noteReset(e, recs, out)
 		return
 	}
-	refused, c := e.readRefused(), &membercheck.Commit{Members: e.memberFingerprints()}
-	for i := range recs {
-		c.Offsets = append(c.Offsets, m.checkedOffset(e, &recs[i]))
-	}
-	refused.Accept(c)
-	m.reportDoubts(e, refused, recs, withMember(m.sender.Actor, r.MemberID, r.Generation), out)
+	refused := e.readRefused()
+	passed := refused.CommitPlain(m.now, m.checkedRecords(e, recs))
+	e.writeRefused(refused, out)
+	m.rememberPassed(e, passed, recs, withMember(m.sender.Actor, r.MemberID, r.Generation), out)
 }
 
-// noteMarker reports the offsets of a committed transaction that were accepted in doubt.
+// noteMarker gets the marker of each transaction, before its offsets are committed.
 func (m *Machine) noteMarker(r Marker, out *output) {
 	if !r.Commit {
 		return
@@ -221,7 +218,10 @@ func (m *Machine) noteMarker(r Marker, out *output) {
 	hasRefused := func(_ *state.Group, rec state.Record) bool { return m.dir.Find(rec.Group).hasRefused() }
 	for _, recs := range m.hard.Outcome(r.Producer, hasRefused) {
 		e := m.dir.Find(recs[0].Group)
-		m.reportDoubts(e, e.readRefused(), recs, m.senderOf(r, e.id), out)
+		refused := e.readRefused()
+		passed := refused.CommitInTxn(m.now, m.checkedRecords(e, recs))
+		e.writeRefused(refused, out)
+		m.rememberPassed(e, passed, recs, m.senderOf(r, e.id), out)
 	}
 }
 
@@ -231,32 +231,45 @@ type offsetKey struct {
 	entity.TopicPartition
 }
 
-// reportDoubts writes an event for those committed offsets that are in doubt, and forgets their refusals.
-func (m *Machine) reportDoubts(e *entry, refused *membercheck.Record, recs []state.Record, by history.Actor, out *output) {
-	ev := history.Event{Kind: history.Committed, IsCommit: true, By: by, Detail: history.PastRefused.Phrase()}
-	for _, c := range changesOf(m.hard.Group(e.id), recs) {
-		tp := entity.PartitionOf(c.Topic, c.Partition)
-		if p := refused.Find(tp); p != nil && p.IsInDoubt && isForward(c) {
-			refused.Forget(tp)
-			ev.Changes = append(ev.Changes, c)
-			m.doubts[offsetKey{e.id, tp}] = true
-		}
-	}
-	e.writeRefused(refused, out)
-	if ev.Changes == nil {
+// rememberPassed writes an event for the offsets of a commit that have passed the way back. It replaces their ordinary event.
+func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs []state.Record, by history.Actor, out *output) {
+	if len(passed) == 0 || !m.cfg.History {
 		return
 	}
-	if m.cfg.History {
+	for _, tp := range passed {
+		m.passed[offsetKey{e.id, tp}] = true
+	}
+	ev := history.Event{Kind: history.Committed, IsCommit: true, By: by, Detail: history.PastRefused.Phrase()}
+	ev.Changes = slices.DeleteFunc(changesOf(m.hard.Group(e.id), recs), func(c history.Change) bool {
+		return !m.passed[offsetKey{e.id, entity.PartitionOf(c.Topic, c.Partition)}]
+	})
+	if len(ev.Changes) > 0 {
 		m.writeEvent(e.id, ev, m.journal.Add, out)
-	} else {
-		out.Effect(membercheck.Doubt{Group: e.id, Changes: ev.Changes})
 	}
 }
 
-// expireRefused keeps the refusals of a group that exists, because its application may still run.
+func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done {
+	refused := e.readRefused()
+	refused.Begin(r.At, func(tp entity.TopicPartition) time.Time {
+		return committedOffset(m.hard.Group(e.id), &state.Record{Topic: tp.Topic, Partition: tp.Number}).Committed
+	})
+	e.writeRefused(refused, out)
+	return Done{}
+}
+
+func (m *Machine) endRefused(e *entry, r membercheck.End, out *output) (isEnded bool) {
+	if e.readRefused().Count != r.Refusals {
+		return false
+	}
+	e.dropRefused(out)
+	return true
+}
+
+func refuseEndRefused(membercheck.End, int16) bool { return false }
+
 func (m *Machine) expireRefused(e *entry, _ membercheck.Expire, out *output) Done {
 	end := time.UnixMilli(e.readRefused().At).Add(m.cfg.Retention)
-	if !e.exists() && e.own.Move() == nil && !end.After(m.now) && m.until(end, m.cfg.Retention) <= 0 {
+	if e.own.Move() == nil && !end.After(m.now) && m.until(end, m.cfg.Retention) <= 0 {
 		e.dropRefused(out)
 		m.checked.Forget(e.id)
 	}

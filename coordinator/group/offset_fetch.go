@@ -57,13 +57,12 @@ func (m *FetchMemory) add(p kmsg.OffsetFetchResponseGroupTopicPartition, metadat
 }
 
 // fetch returns committed offsets. If the group does not exist, it has no offsets, and that is not an error.
-func (m *Machine) fetch(e *entry, r Fetch, out *output) *kmsg.OffsetFetchResponseGroup {
+func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseGroup {
 	if e.members != nil {
 		if code := e.members.MayFetch(r.MemberID, r.MemberEpoch); code != none {
 			return refuseFetch(r, code)
 		}
 	}
-	m.noteFetch(e, r, out)
 	g, mem := m.hard.Group(e.id), r.Memory
 	if mem == nil {
 		mem = &FetchMemory{}

@@ -61,6 +61,10 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).putBack, refuseSetAside)
 	case setaside.Expire:
 		answer(o, r, (*Machine).expireSetAside, refuseSetAside)
+	case membercheck.Begin:
+		answer(o, r, (*Machine).beginRefused, ignore)
+	case membercheck.End:
+		answer(o, r, (*Machine).endRefused, refuseEndRefused)
 	case membercheck.Expire:
 		answer(o, r, (*Machine).expireRefused, ignore)
 	case SetOffsets:

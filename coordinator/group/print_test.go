@@ -219,12 +219,9 @@ func refusedRecord(value []byte) string {
 	}
 	text := "refused:"
 	for tp, p := range membercheck.Decode(value).All {
-		text += fmt.Sprintf(" %s=%d..%d", tp, p.Lowest, p.Highest)
-		if p.WasFetched {
-			text += " (fetched)"
-		}
-		if p.IsInDoubt {
-			text += " (in doubt)"
+		text += fmt.Sprintf(" %s=%d, back to %d", tp, p.Refused, p.WayBack)
+		if p.IsPassed {
+			text += " (passed)"
 		}
 	}
 	return text

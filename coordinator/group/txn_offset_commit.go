@@ -122,7 +122,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 
 // mayTxnCommit is the fence. A commit passes if it names a current member, with a valid generation or member epoch.
 // Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides. No policy lets a
-// commit skip the records of refused ones.
+// refused producer go on.
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
@@ -136,7 +136,7 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 		return none, LegacyNot
 	}
 	switch legacy := m.cfg.legacy(r.Group); {
-	case legacy != LegacyDenied && !m.skipsRefused(e, r):
+	case legacy != LegacyDenied && !e.wasRefused(r):
 		return none, legacy
 	case r.HasMember:
 		return unknownMemberID, LegacyDenied // the Java client aborts the transaction and can continue

@@ -17,6 +17,7 @@ const (
 	Undone        // the plan of an undo
 	GroupRestored // the plan that brings a deleted group back
 	RestoredTo    // the plan that brings back the offsets of a time
+	Cured         // the plan that ends a group's refusals
 
 	TopicDeleted   // offsets were deleted together with their topic
 	TopicReturned  // kcoord has put such offsets back
@@ -56,6 +57,7 @@ var origins = [...]struct {
 	Undone:         {phrase: "undo", isRepair: true, reversedBy: undoOfOne, isByClient: true},
 	GroupRestored:  {phrase: "restore of the group", isRepair: true, reversedBy: undoOfOne, isByClient: true},
 	RestoredTo:     {phrase: "restore to ", isRepair: true, reversedBy: anyUndo, isByClient: true},
+	Cured:          {phrase: "cure of refused commits", isRepair: true, reversedBy: undoOfOne, isByClient: true},
 	TopicDeleted:   {phrase: "the topic was deleted", reversedBy: noUndo},
 	TopicReturned:  {phrase: "the topic has returned", reversedBy: noUndo},
 	TopicMissing:   {phrase: "the topic was missing", reversedBy: anyUndo},

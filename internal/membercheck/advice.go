@@ -3,65 +3,63 @@ package membercheck
 import (
 	"fmt"
 	"strings"
+
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
-const (
-	stopStep = "Stop the application first, because it may have gone past the refused records."
-	// A consumer with auto-commit commits its position when it stops, so the finding can appear only then.
-	undoStep = "Turn off its auto-commit. If kcoord groups describe shows the finding went-past-refused, run the undo that it prints."
-)
+// CureCommand returns the command that ends the refusals of a group.
+func CureCommand(group string) string { return shell.Command("kcoord groups cure %s", group) }
 
-// remedyStep returns the two ways in which a group's commits can pass the check.
-func remedyStep(group string) string {
-	return "Pass the consumer's group metadata to sendOffsetsToTransaction (sarama: AddOffsetsToTxnWithGroupMetadata). " +
-		"If you cannot, as with assign(), aiokafka or kafkajs, exempt the group: " + Exemption(group) + "."
+// libraries has the change with which each library names a member, by the start of its default client id. Those without a
+// change cannot name one.
+var libraries = []struct{ clientID, name, change string }{
+	{"producer-", "the Java client", "use subscribe(), and pass consumer.groupMetadata() to sendOffsetsToTransaction"},
+	{"rdkafka", "librdkafka", "use subscribe(), and pass the current consumer_group_metadata() each time"},
+	{"sarama", "sarama", "use AddOffsetsToTxnWithGroupMetadata or AddMessageToTxnWithGroupMetadata"},
+	{"kafka-python-", "kafka-python", "use subscribe(), and pass consumer.group_metadata()"},
+	{"aiokafka-", "aiokafka", ""},
+	{"kafkajs", "kafkajs", ""},
 }
 
-// offsetsStep speaks of all partitions, because an application that ends at its first refusal may read more than kcoord has seen.
-func (r *Refusals) offsetsStep() string {
-	text := "Check with kcoord groups describe that all partitions of its input have an offset, or auto.offset.reset=latest skips their records. "
-	if r.HasNoOffset {
-		text += fmt.Sprintf("The group has no offset for %s, and may lack others. ", r.Partition)
+// Remedy says how the commits of a client can pass the check. A client id proves no library, so the text names its source.
+func Remedy(group, clientID string) string {
+	change := "Let the consumer join the group, and pass its group metadata to sendOffsetsToTransaction."
+	for _, l := range libraries {
+		switch {
+		case !strings.HasPrefix(clientID, l.clientID):
+		case l.change == "":
+			return fmt.Sprintf("The client id suggests %s, which cannot name a member. So exempt the group: %s.", l.name, Exemption(group))
+		default:
+			change = fmt.Sprintf("The client id suggests %s: %s.", l.name, l.change)
+		}
 	}
-	return text + "Set each missing one with kcoord offsets reset GROUP --topic TOPIC:PARTITION --to-earliest."
+	return fmt.Sprintf("%s If you cannot, exempt the group: %s.", change, Exemption(group))
 }
 
-// steps returns the steps that end the refusals, in their order.
-func (r *Refusals) steps(group string) (steps []string) {
-	switch r.Cause {
-	case StaleMember:
-		return []string{"Kafka refuses such commits too, so no exemption helps. Stop that instance. " +
-			"If it is the only one, let it get the consumer's group metadata again for each sendOffsetsToTransaction."}
-	case NotReread:
-		return []string{"With auto.offset.reset=latest it has skipped them: stop the application, and set all missing offsets with kcoord offsets reset."}
-	case NotRestarted:
-		steps = []string{"Stop all instances of the application.", undoStep, r.offsetsStep(),
-			"If the application keeps its position outside Kafka, set the group's offsets to that position with kcoord offsets reset."}
+// AfterCure returns the steps that follow a cure, in their order.
+func (g Group) AfterCure() (steps []string) {
+	switch {
+	case g.IsExempt:
+	case g.Refusals.HasResumed:
+		steps = append(steps, "Skip this step if all instances name a member by now. "+Remedy(g.ID, g.By.ID))
 	default:
-		steps = []string{stopStep, undoStep, r.offsetsStep(), remedyStep(group)}
+		steps = append(steps, Remedy(g.ID, g.By.ID))
 	}
-	if r.IsTxnAtBroker {
-		steps = append(steps, "The broker owns the transactional id, so move the group there too, with kcoord groups give-back --force.")
+	if g.Refusals.IsTxnAtBroker {
+		steps = append(steps, "The broker owns the transactional id, so move the group there too: "+shell.Command("kcoord groups give-back %s", g.ID))
 	}
 	return append(steps, "Start the application.")
 }
 
-// Advice says in one line how to end the refusals.
-func (r *Refusals) Advice(group string) string { return strings.Join(r.steps(group), " ") }
-
 // NextStep says what to do about the group's commits without a member, with one step on each line. It returns "" if they need nothing.
 func (g Group) NextStep() string {
 	switch {
-	case g.Denied > 0:
-		return strings.Join(g.Refusals.steps(g.ID), "\n")
+	case g.Denied > 0, !g.Refusals.Passed.IsZero():
+		return strings.Join(append([]string{"Stop the application.", "Run " + CureCommand(g.ID)}, g.AfterCure()...), "\n")
 	case g.IsExempt:
 		return ""
 	case g.IsAtBroker:
-		return "Before you take the group, choose a remedy. " + remedyStep(g.ID)
+		return "Before you take the group, choose a remedy. " + Remedy(g.ID, g.By.ID)
 	}
-	// An auto-commit may have ended earlier refusals, and the next refusal can come at any time.
-	next := Refusals{Cause: NoMember}
-	steps := next.steps(g.ID)
-	steps[0] = "If that client still runs, stop it first."
-	return strings.Join(steps, "\n")
+	return Remedy(g.ID, g.By.ID)
 }

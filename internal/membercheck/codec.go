@@ -33,23 +33,22 @@ type partitions map[int32]*Partition
 
 // The stored flags of a partition.
 const (
+	// wasFetched is always set. Without it, a leader of 0.6.0 could refuse an application that has started again.
 	wasFetched = 1 << iota
-	isInDoubt
+	isPassed
 )
 
-// MarshalJSON writes each number as the difference from a similar one.
+// MarshalJSON writes each number as the difference from a similar one. The two zeros are further refused offsets, which only
+// 0.6.0 uses.
 func (all partitions) MarshalJSON() ([]byte, error) {
 	var b []byte
 	var since int64
 	for _, number := range slices.Sorted(maps.Keys(all)) {
-		p, flags := all[number], int64(0)
-		if p.WasFetched {
-			flags |= wasFetched
+		p, flags := all[number], int64(wasFetched)
+		if p.IsPassed {
+			flags |= isPassed
 		}
-		if p.IsInDoubt {
-			flags |= isInDoubt
-		}
-		for _, n := range [...]int64{int64(number), flags, p.Accepted, p.Lowest - p.Accepted, p.Highest - p.Lowest, p.Latest - p.Highest, p.First, p.Since - since} {
+		for _, n := range [...]int64{int64(number), flags, p.WayBack, p.Refused - p.WayBack, 0, 0, p.First, p.Since - since} {
 			b = binary.AppendVarint(b, n)
 		}
 		since = p.Since
@@ -66,10 +65,9 @@ func (all *partitions) UnmarshalJSON(value []byte) error {
 	*all = partitions{}
 	for since := int64(0); len(r.Rest) > 0; {
 		number, flags := int32(r.Int()), r.Int()
-		p := &Partition{WasFetched: flags&wasFetched != 0, IsInDoubt: flags&isInDoubt != 0, Accepted: r.Int()}
-		p.Lowest = p.Accepted + r.Int()
-		p.Highest = p.Lowest + r.Int()
-		p.Latest = p.Highest + r.Int()
+		p := &Partition{IsPassed: flags&isPassed != 0, WayBack: r.Int()}
+		p.Refused = p.WayBack + r.Int()
+		_, _ = r.Int(), r.Int()
 		p.First = r.Int()
 		p.Since = since + r.Int()
 		(*all)[number], since = p, p.Since

@@ -1,9 +1,11 @@
 package membercheck
 
 import (
+	"cmp"
 	"hash/fnv"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
 )
@@ -14,46 +16,53 @@ const Label = "membercheck.refused"
 // maxProducers limits Record.Producers. The oldest one makes room, and then counts as restarted.
 const maxProducers = 256
 
-// Record has the offsets of a group that were refused because they named no member. An accepted commit removes its partitions.
+// Record describes the commits of a group that were refused because they named no member. Its times are in Unix milliseconds.
 type Record struct {
 	Topics map[string]Topic `json:"topics"`
 	Count  int64            `json:"count"` // of all refusals
 
 	// These fields describe the latest refusal.
-	At            int64         `json:"at"` // in Unix milliseconds
-	By            Client        `json:"by"`
-	Members       []Fingerprint `json:"members,omitempty"` // of the group
-	IsTxnAtBroker bool          `json:"txnAtBroker,omitempty"`
-	// Resumed is the time of the first transactional commit that was accepted since, from a new producer. 0 means none.
+	At            int64  `json:"at"`
+	By            Client `json:"by"`
+	IsTxnAtBroker bool   `json:"txnAtBroker,omitempty"`
+	// Resumed is the time at which a transaction has first committed since. 0 means none.
 	Resumed int64 `json:"resumed,omitempty"`
 
-	// Producers have been refused, and have not started again since.
 	Producers []Producer `json:"producers,omitempty"`
+
+	// Release 0.6.0 lacks the other fields, and drops them when it writes the record.
+
+	// Inputs has the topics to which the group's members subscribed at the first refusal.
+	Inputs []string `json:"inputs,omitempty"`
+	// Began is the earliest start of a refused transaction. 0 means unknown.
+	Began int64 `json:"began,omitempty"`
+	// IsPreceded means that another commit may have stored the offsets of a transaction before it was refused.
+	IsPreceded bool `json:"preceded,omitempty"`
+	// HasPlainCommit means that a client has committed outside a transaction since, as an auto-commit does.
+	HasPlainCommit bool `json:"plainCommit,omitempty"`
+	// Passed is the time at which a commit has first passed the way back.
+	Passed int64 `json:"passed,omitempty"`
 }
 
-// Topic has the refused offsets of a topic.
+// Topic has the partitions of a topic that have a way back.
 type Topic struct {
 	ID         [16]byte   `json:"id"`
 	Partitions partitions `json:"partitions"`
 }
 
-// Partition has the refused offsets of a partition.
+// Partition has the way back of a partition.
 type Partition struct {
-	// Accepted is the committed offset at the latest refusal, or -1.
-	Accepted int64
-	Lowest   int64
-	Highest  int64
-	Latest   int64
-	// First and Since are Record.Count and Record.At of the partition's first refusal.
-	First int64
-	Since int64
-	// WasFetched means that a client has read the committed offset since the partition's latest refusal.
-	WasFetched bool
-	// IsInDoubt means that a pending offset was accepted in doubt. Its marker has not committed it yet.
-	IsInDoubt bool
+	// WayBack is the committed offset when the partition entered the record, or -1.
+	WayBack int64
+	// Refused is the offset in the commit that has added the partition.
+	Refused int64
+	// First is the number of that commit among the refusals, or 0 for a plain commit. Since is its time.
+	First, Since int64
+	// IsPassed means that the committed offset may be beyond unprocessed records.
+	IsPassed bool
 }
 
-// Producer is a transactional producer.
+// Producer is a refused producer.
 type Producer struct {
 	Name Fingerprint `json:"name"` // of its transactional id
 	ID   int64       `json:"id"`   // -1 if the broker owns the transactional id
@@ -71,7 +80,15 @@ func FingerprintOf(id string) Fingerprint {
 	return Fingerprint(h.Sum64())
 }
 
-// All visits the partitions in order. The visitor may change or forget its partition.
+// Offset is one partition of a commit.
+type Offset struct {
+	entity.TopicPartition
+	TopicID   [16]byte
+	Offset    int64
+	Committed int64 // the offset before the commit, or -1
+}
+
+// All visits the partitions in order.
 func (r *Record) All(visit func(entity.TopicPartition, *Partition) bool) {
 	for _, topic := range slices.Sorted(maps.Keys(r.Topics)) {
 		partitions := r.Topics[topic].Partitions
@@ -83,54 +100,23 @@ func (r *Record) All(visit func(entity.TopicPartition, *Partition) bool) {
 	}
 }
 
-// Find returns nil if no offset of the partition was refused.
+// Find returns nil if the record lacks the partition.
 func (r *Record) Find(tp entity.TopicPartition) *Partition {
 	return r.Topics[tp.Topic].Partitions[tp.Number]
 }
 
-// Forget deletes the refused offsets of a partition.
-func (r *Record) Forget(tp entity.TopicPartition) {
-	partitions := r.Topics[tp.Topic].Partitions
-	delete(partitions, tp.Number)
-	if len(partitions) == 0 {
-		delete(r.Topics, tp.Topic)
-	}
-}
+// TopicIDs returns the current id of a topic, or zero if that is unknown. It returns false if the topic does not exist.
+type TopicIDs func(name string) (id [16]byte, exists bool)
 
-// HasRecords is false if the application has only repeated the committed offset, or an earlier one.
-func (p *Partition) HasRecords() bool { return p.Highest > max(p.Accepted, 0) }
-
-// Refuse adds the offsets of a refused commit.
-func (r *Record) Refuse(c *Commit, by Client) {
-	r.Count++
-	r.At, r.By, r.Members = c.At.UnixMilli(), by.clone(), c.Members
-	r.IsTxnAtBroker, r.Resumed = c.Producer.ID < 0, 0
-	r.setProducer(c.Producer)
-	for _, o := range c.Offsets {
-		p := r.current(o)
-		if p == nil {
-			p = &Partition{First: r.Count, Since: r.At, Accepted: o.Accepted}
-			if t, has := r.Topics[o.Topic]; !has || isOtherTopic(t.ID, o.TopicID) {
-				r.Topics[o.Topic] = Topic{ID: o.TopicID, Partitions: partitions{}}
-			}
-			r.Topics[o.Topic].Partitions[o.Number] = p
-		}
-		p.Accepted, p.Latest, p.WasFetched = o.Accepted, o.Offset, false
-		switch {
-		case !p.HasRecords():
-			p.Lowest, p.Highest = o.Offset, o.Offset
-		case o.Offset > o.Accepted:
-			p.Lowest, p.Highest = min(p.Lowest, o.Offset), max(p.Highest, o.Offset)
-		}
-	}
-}
-
-// current is like Find, but ignores the offsets of an earlier topic with the same name.
-func (r *Record) current(o Offset) *Partition {
-	if isOtherTopic(r.Topics[o.Topic].ID, o.TopicID) {
-		return nil
-	}
-	return r.Find(o.TopicPartition)
+// WithoutEnded returns a copy without the topics that were deleted. It shares its partitions with r.
+func (r *Record) WithoutEnded(current TopicIDs) *Record {
+	live := *r
+	live.Topics = maps.Clone(r.Topics)
+	maps.DeleteFunc(live.Topics, func(name string, t Topic) bool {
+		id, exists := current(name)
+		return !exists && t.ID != [16]byte{} || isOtherTopic(t.ID, id) // a catalog lacks the topics without an id
+	})
+	return &live
 }
 
 func isOtherTopic(a, b [16]byte) bool {
@@ -138,20 +124,135 @@ func isOtherTopic(a, b [16]byte) bool {
 	return a != b && a != unknown && b != unknown
 }
 
-func (r *Record) setProducer(p Producer) {
-	r.Producers = slices.DeleteFunc(r.Producers, func(other Producer) bool { return other.Name == p.Name })
-	r.Producers = append(r.Producers[max(len(r.Producers)+1-maxProducers, 0):], p)
-}
+// Refuse notes a refused commit.
+func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []Offset) {
+	r.Count++
+	r.At, r.By, r.IsTxnAtBroker, r.Resumed = now.UnixMilli(), by.clone(), producer.ID < 0, 0
+	r.Producers = slices.DeleteFunc(r.Producers, func(other Producer) bool { return other.Name == producer.Name })
+	r.Producers = append(r.Producers[max(len(r.Producers)+1-maxProducers, 0):], producer)
 
-// Reset notes that an operator has chosen an offset. The application then counts as restarted, so that it can go on
-// even if it never fetches offsets. Its next commit may still be in doubt.
-func (r *Record) Reset(tp entity.TopicPartition, offset int64) {
-	p := r.Find(tp)
-	if p == nil {
+	// Many applications send their positions in all partitions, so one offset without new records means nothing.
+	hasNewRecords := false
+	for _, o := range offsets {
+		p := r.enter(now, o, r.Count)
+		hasNewRecords = hasNewRecords || o.Offset > p.WayBack
+	}
+	if hasNewRecords {
 		return
 	}
-	p.Accepted, p.WasFetched, r.Producers = offset, true, nil
-	if !p.HasRecords() {
-		r.Forget(tp)
+	for _, o := range offsets {
+		if p := r.Find(o.TopicPartition); p.First == r.Count {
+			r.IsPreceded = true
+			r.pass(now, p)
+		}
 	}
+}
+
+// enter returns a partition, which it adds if necessary.
+func (r *Record) enter(now time.Time, o Offset, first int64) *Partition {
+	if t, has := r.Topics[o.Topic]; !has || isOtherTopic(t.ID, o.TopicID) {
+		r.Topics[o.Topic] = Topic{ID: o.TopicID, Partitions: partitions{}}
+	}
+	if r.Find(o.TopicPartition) == nil {
+		r.Topics[o.Topic].Partitions[o.Number] = &Partition{WayBack: o.Committed, Refused: o.Offset, First: first, Since: now.UnixMilli()}
+	}
+	return r.Find(o.TopicPartition)
+}
+
+func (r *Record) pass(now time.Time, p *Partition) {
+	p.IsPassed = true
+	if r.Passed == 0 {
+		r.Passed = now.UnixMilli()
+	}
+}
+
+// Begin notes the start of a refused transaction. A way back that was stored since may contain records of that transaction.
+// The function committedAt returns the time of a partition's offset.
+func (r *Record) Begin(began time.Time, committedAt func(entity.TopicPartition) time.Time) {
+	at := began.UnixMilli()
+	if r.Began == 0 || at < r.Began {
+		r.Began = at
+	}
+	for tp, p := range r.All {
+		r.IsPreceded = r.IsPreceded || at <= p.Since && committedAt(tp).After(began)
+	}
+}
+
+// IsRefused reports whether a producer was refused, and has not started again since.
+func (r *Record) IsRefused(transactionalID string, id int64, epoch int16) bool {
+	name := FingerprintOf(transactionalID)
+	return slices.ContainsFunc(r.Producers, func(p Producer) bool { return p.Name == name && p.ID == id && epoch <= p.NextEpoch })
+}
+
+// CommitInTxn notes the offsets of a transaction that commits. It returns the partitions in which they first pass the way back.
+func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+	if r.Resumed == 0 {
+		r.Resumed = now.UnixMilli()
+	}
+	return r.commit(now, offsets)
+}
+
+// CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that the
+// application has polled, but has not sent to kcoord yet. So these get a way back too.
+func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+	r.HasPlainCommit = true
+	for _, o := range offsets {
+		if o.Offset > o.Committed {
+			r.enter(now, o, 0)
+		}
+	}
+	return r.commit(now, offsets)
+}
+
+func (r *Record) commit(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+	for _, o := range offsets {
+		p := r.Find(o.TopicPartition)
+		if p != nil && !p.IsPassed && o.Offset > p.WayBack && !isOtherTopic(r.Topics[o.Topic].ID, o.TopicID) {
+			r.pass(now, p)
+			passed = append(passed, o.TopicPartition)
+		}
+	}
+	return passed
+}
+
+// Reset notes that an operator has chosen an offset. It becomes the way back if there is none, or if it is earlier.
+func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
+	switch p := r.Find(tp); {
+	case p == nil:
+	case p.WayBack >= 0 && offset > p.WayBack:
+		r.pass(now, p)
+	default:
+		p.WayBack, p.IsPassed = offset, false
+	}
+}
+
+// FirstRefusals returns the earliest start of a refused transaction, or else the time of the first refusal. It also returns
+// the offsets of each refusal that has added partitions, by its number.
+func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.TopicPartition]int64) {
+	at, offsets := cmp.Or(r.Began, r.At), map[int64]map[entity.TopicPartition]int64{}
+	for tp, p := range r.All {
+		at = min(at, p.Since)
+		if offsets[p.First] == nil {
+			offsets[p.First] = map[entity.TopicPartition]int64{}
+		}
+		offsets[p.First][tp] = p.Refused
+	}
+	delete(offsets, 0)
+	return time.UnixMilli(at), offsets
+}
+
+// WayBack returns the offset from which a partition skips no record, or -1 for the start of its log. The argument committed is
+// its current offset, or -1. If r.IsPreceded is true, the map earlier has the known offsets from before FirstRefusals.
+func (r *Record) WayBack(tp entity.TopicPartition, committed int64, earlier map[entity.TopicPartition]int64) int64 {
+	back := committed
+	if p := r.Find(tp); p != nil && (committed < 0 || p.WayBack < committed) {
+		back = p.WayBack
+	}
+	if !r.IsPreceded {
+		return back
+	}
+	if offset, isKnown := earlier[tp]; isKnown {
+		return min(back, offset)
+	}
+	return -1
 }

@@ -1,11 +1,12 @@
 package membercheck
 
 import (
+	"cmp"
+	"maps"
 	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
 )
 
 // Client is the sender of a transactional commit.
@@ -26,15 +27,13 @@ type Cause uint8
 const (
 	// NoMember is a refusal by transaction.offset.commit.legacy.
 	NoMember Cause = iota + 1
-	// NotRestarted means that the group is exempt now, but its refused records were not read again.
+	// NotRestarted means that the group is exempt now, but its refused producers must still start again.
 	NotRestarted
-	// NotReread means that the group commits again, except in refused partitions without an offset.
-	NotReread
 	// StaleMember is a refusal that Kafka has too.
 	StaleMember
 )
 
-// Refusals describes the refused commits of a group since the last accepted one. It is zero if there are none.
+// Refusals describes the refused commits of a group. It is zero if there are none.
 type Refusals struct {
 	Cause         Cause
 	Since, Last   time.Time
@@ -42,56 +41,60 @@ type Refusals struct {
 	By            Client // of the last one
 	Code          int16  // only for StaleMember
 	IsTxnAtBroker bool
+	HasNoOffset   bool // a refused partition has no way back, and no offset
 
-	// HasNoOffset means that a refused partition has no committed offset. Partition is then one of those.
-	HasNoOffset bool
-	Partition   entity.TopicPartition
+	// Passed is the time at which a commit has passed the way back, or zero. Partition is then one of the passed partitions.
+	Passed    time.Time
+	Partition entity.TopicPartition
+	// HasResumed means that the group's transactions commit again, and have passed the way back.
+	HasResumed bool
 }
 
-// Refusals returns the refusals that need attention. It leaves out the partitions that a restarted application is about to read.
+// Refusals sums up the record.
 func (r *Record) Refusals() (all Refusals) {
-	cause := NotReread
-	for tp, p := range r.All {
-		hasNoOffset := p.Accepted < 0 && p.HasRecords()
-		if r.Resumed == 0 || !p.WasFetched {
-			cause = NoMember
-		} else if !hasNoOffset || p.IsInDoubt {
-			continue
-		}
-		if count := r.Count - p.First + 1; count > all.Count {
-			all.Count, all.Since = count, time.UnixMilli(p.Since)
-		}
-		if hasNoOffset && !all.HasNoOffset {
-			all.HasNoOffset, all.Partition = true, tp
-		}
-	}
-	if all.Count == 0 {
+	if len(r.Topics) == 0 {
 		return all
 	}
-	all.Cause, all.By, all.Last, all.IsTxnAtBroker = cause, r.By, time.UnixMilli(r.At), r.IsTxnAtBroker
-	if cause == NotReread {
-		all.Since = time.UnixMilli(r.Resumed)
+	all = Refusals{Cause: NoMember, Count: r.Count, By: r.By, IsTxnAtBroker: r.IsTxnAtBroker, Last: time.UnixMilli(r.At)}
+	since := r.At
+	for tp, p := range r.All {
+		since = min(since, p.Since)
+		all.HasNoOffset = all.HasNoOffset || p.WayBack < 0 && !p.IsPassed
+		if p.IsPassed && all.Passed.IsZero() {
+			all.Passed, all.Partition, all.HasResumed = time.UnixMilli(cmp.Or(r.Passed, r.At)), tp, r.Resumed != 0
+		}
 	}
+	all.Since = time.UnixMilli(since)
 	return all
+}
+
+// shrink removes the parts that Refusals does not need, because a Table outlasts the eviction of its groups.
+func (r *Record) shrink() {
+	type kind struct {
+		topic                string
+		isPassed, hasWayBack bool
+	}
+	kinds := map[kind]*Partition{}
+	for tp, p := range r.All {
+		k := kind{tp.Topic, p.IsPassed, p.WayBack >= 0}
+		if kept := kinds[k]; kept != nil {
+			kept.Since = min(kept.Since, p.Since)
+			delete(r.Topics[tp.Topic].Partitions, tp.Number)
+		} else {
+			kinds[k] = p
+		}
+	}
+	for name, t := range r.Topics { // a map keeps the memory of its deleted entries
+		r.Topics[name] = Topic{ID: t.ID, Partitions: maps.Collect(maps.All(t.Partitions))}
+	}
+	r.Producers, r.Inputs = nil, nil
 }
 
 // Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".
 type Warning struct {
 	Group    string
 	By       Client
-	Version  int16    // of the request
-	Refusals Refusals // zero if it was accepted
-	Unlogged int      // the commits since the group's previous warning
+	Version  int16 // of the request
+	Cause    Cause // zero if it was accepted
+	Unlogged int   // the commits since the group's previous warning
 }
-
-// Doubt is an effect of the machine: a commit may have skipped refused records.
-type Doubt struct {
-	Group   string
-	Changes []history.Change
-}
-
-// Expire deletes the Record of a group that does not exist, if its retention time is over. The response is a group.Done.
-type Expire struct{ Group string }
-
-// Entity implements group.Request.
-func (r Expire) Entity() (string, bool) { return r.Group, true }

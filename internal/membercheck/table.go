@@ -17,8 +17,6 @@ const (
 	warningPause = time.Minute
 	// MaxStalePause is the longest time between two refusals of stale members that count together.
 	MaxStalePause = 10 * time.Minute
-	// maxDeniedAge is the time for which a refusal is reported although the group has committed outside a transaction.
-	maxDeniedAge = 24 * time.Hour
 )
 
 // Group describes the transactional commits of a group that name no current member.
@@ -31,7 +29,7 @@ type Group struct {
 	IsAtBroker bool
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
-	// Denied counts the refusals of commits without a member. It is 0 once the application has gone on after a restart.
+	// Denied counts the refusals of commits without a member. It is 0 after a cure, and once the group has resumed.
 	Denied int64
 }
 
@@ -50,11 +48,17 @@ type Table struct {
 
 type row struct {
 	Group
-	// denied counts the refusals since the last accepted transactional commit. An auto-commit ends the Record, but cures nothing.
-	denied   int64
+	refused  *Record // nil: none; see Record.shrink
 	stale    Refusals
 	warnedAt time.Time
 	unlogged int
+}
+
+func (r *row) refusedAt() int64 {
+	if r.refused == nil {
+		return 0
+	}
+	return r.refused.At
 }
 
 // Has reports whether the table knows a group.
@@ -78,7 +82,7 @@ func (t *Table) row(id string) *row {
 // dropOlderHalf drops the groups with refusals last.
 func (t *Table) dropOlderHalf() {
 	rows := slices.SortedFunc(maps.Values(t.rows), func(a, b *row) int {
-		return cmp.Or(a.Refusals.Last.Compare(b.Refusals.Last), a.Seen.Compare(b.Seen), a.stale.Last.Compare(b.stale.Last), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(a.refusedAt(), b.refusedAt()), a.Seen.Compare(b.Seen), a.stale.Last.Compare(b.stale.Last), cmp.Compare(a.ID, b.ID))
 	})
 	for _, r := range rows[:len(rows)/2] {
 		delete(t.rows, r.ID)
@@ -103,28 +107,23 @@ func (t *Table) NoteMember(id, transactionalID string) {
 	}
 }
 
-// NoteOutcome notes whether a transactional commit was accepted, or refused because it named no member.
-func (t *Table) NoteOutcome(id string, isAccepted bool) {
-	switch r := t.rows[id]; {
-	case r == nil:
-	case isAccepted:
-		r.denied = 0
-	default:
-		r.denied++
-	}
-}
-
 // NoteRecord notes the stored form of a group's Record, which may be nil.
 func (t *Table) NoteRecord(id string, value []byte) {
-	if value == nil && !t.Has(id) {
+	isNew := !t.Has(id)
+	if value == nil && isNew {
 		return
 	}
 	r := t.row(id)
-	r.Refusals = Decode(value).Refusals()
-	if r.Seen.IsZero() {
-		r.By, r.Seen = r.Refusals.By, r.Refusals.Last
+	if value == nil {
+		r.refused = nil
+		t.dropIfEmpty(r)
+		return
 	}
-	t.dropIfEmpty(r)
+	r.refused = Decode(value)
+	r.refused.shrink()
+	if isNew {
+		r.By, r.Seen = r.refused.By, time.UnixMilli(r.refused.At)
+	}
 }
 
 // NoteStale notes that a stale member has tried to move a partition's offset forward.
@@ -149,7 +148,7 @@ func (t *Table) NoteAccepted(id string, tp entity.TopicPartition) {
 // NoteMove notes the new owner of a group.
 func (t *Table) NoteMove(id string, isAtBroker bool) {
 	if r := t.rows[id]; r != nil {
-		r.IsAtBroker, r.stale, r.denied = isAtBroker, Refusals{}, 0
+		r.IsAtBroker, r.stale = isAtBroker, Refusals{}
 		t.dropIfEmpty(r)
 	}
 }
@@ -158,7 +157,7 @@ func (t *Table) NoteMove(id string, isAtBroker bool) {
 func (t *Table) Forget(id string) { delete(t.rows, id) }
 
 func (t *Table) dropIfEmpty(r *row) {
-	if r.Seen.IsZero() && r.Refusals.Cause == 0 && r.stale.Cause == 0 {
+	if r.Seen.IsZero() && r.refused == nil && r.stale.Cause == 0 {
 		t.Forget(r.ID)
 	}
 }
@@ -175,21 +174,29 @@ func (t *Table) MayWarn(id string, now time.Time) (unlogged int, isDue bool) {
 }
 
 // AddTo appends the groups to a report, in any order.
-func (t *Table) AddTo(report *Report, now time.Time, isExempt func(id string) bool) {
+func (t *Table) AddTo(report *Report, topics TopicIDs, isExempt func(id string) bool) {
 	report.IsTruncated = report.IsTruncated || t.isTruncated
 	for _, r := range t.rows {
 		g := r.Group
 		g.IsExempt = isExempt(g.ID)
-		if !g.IsAtBroker && g.Refusals.Cause == NoMember {
+		if r.refused != nil && !g.IsAtBroker {
+			g.Refusals = r.refused.WithoutEnded(topics).Refusals()
+		}
+		if g.Seen.IsZero() {
+			g.By, g.Seen = g.Refusals.By, g.Refusals.Last
+		}
+		if !g.Refusals.HasResumed {
 			g.Denied = g.Refusals.Count
 		}
-		if g.Denied == 0 && r.stale.Cause != 0 {
+		switch {
+		case g.Denied == 0 && r.stale.Cause != 0:
+			passed := g.Refusals
 			g.Refusals = r.stale
-		} else if g.IsExempt && g.Refusals.Cause == NoMember {
+			if !passed.Passed.IsZero() {
+				g.Refusals.Passed, g.Refusals.Partition = passed.Passed, passed.Partition
+			}
+		case g.IsExempt && g.Refusals.Cause == NoMember:
 			g.Refusals.Cause = NotRestarted
-		}
-		if g.Refusals.Cause == 0 && !g.IsExempt && now.Sub(g.Seen) < maxDeniedAge {
-			g.Denied = r.denied
 		}
 		report.Groups = append(report.Groups, g)
 	}

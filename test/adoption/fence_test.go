@@ -59,8 +59,8 @@ func TestOutsiderCommit(t *testing.T) {
 					return err
 				})
 			}
-			rig.Await(t, "a log line with the remedy", func() bool {
-				return strings.Contains(g.Log(), "assign()") && strings.Contains(g.Log(), "transaction.offset.commit.legacy.groups")
+			rig.Await(t, "a log line with the cure", func() bool {
+				return strings.Contains(g.Log(), "kcoord groups cure "+name)
 			})
 			rig.Retry(t, "the offset of the exempt group", func() error { return send(exempt, -1) })
 			ended, err := (&kmsg.EndTxnRequest{TransactionalID: name, ProducerID: id, ProducerEpoch: epoch, Commit: true}).RequestWith(t.Context(), client)

@@ -4,6 +4,7 @@ package frameworks
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,10 +26,13 @@ const (
 )
 
 type framework struct {
-	name      string
-	attempts  int    // how often it tries a record before it goes on
-	failure   string // its log has this text once for each failed attempt
-	classPath func() (string, error)
+	name     string
+	attempts int    // how often it tries a record before it goes on
+	failure  string // its log has this text once for each failed attempt
+	// A framework has either a class path or a package for Python.
+	classPath   func() (string, error)
+	python      string
+	autoCommits bool
 }
 
 var (
@@ -41,6 +45,9 @@ var (
 			"io.micronaut:micronaut-json-core:4.9.9", "io.micronaut:micronaut-jackson-databind:4.9.9", "io.micronaut.kafka:micronaut-kafka:5.9.0")}
 
 	frameworks = []framework{spring, micronaut}
+
+	aiokafka   = framework{name: "aiokafka", attempts: 1, failure: "was not copied", python: "aiokafka==0.14.0"}
+	librdkafka = framework{name: "librdkafka", attempts: 1, failure: "was not copied", python: rig.ConfluentKafka}
 )
 
 // compileOnce runs the compiler itself, because rig.Java would leave out Micronaut's annotation processors.
@@ -74,7 +81,8 @@ type application struct {
 
 func newApplication(t *testing.T, f framework, broker *rig.Broker, address rig.Address) *application {
 	t.Helper()
-	a := &application{framework: f, t: t, group: strings.ReplaceAll(t.Name(), "/", "."), address: address}
+	group := fmt.Sprintf("%s.%s.%t", strings.ReplaceAll(t.Name(), "/", "."), f.name, f.autoCommits)
+	a := &application{framework: f, t: t, group: group, address: address}
 	broker.CreateTopic(a.group+"-in", partitions, 1)
 	broker.CreateTopic(a.group+"-out", 1, 1)
 	a.client = broker.Direct.Franz(t, kgo.ConsumeTopics(a.group+"-out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -83,17 +91,30 @@ func newApplication(t *testing.T, f framework, broker *rig.Broker, address rig.A
 
 func (a *application) start() {
 	a.t.Helper()
+	a.process, a.failures = rig.Background(a.t, a.name, a.command()), 0
+}
+
+func (a *application) command() *exec.Cmd {
+	a.t.Helper()
+	if a.python != "" {
+		python, err := rig.Python(a.python)
+		rig.Check(a.t, err)
+		commits := map[bool]string{true: "auto-commit", false: "manual"}[a.autoCommits]
+		return exec.CommandContext(a.t.Context(), python, "testdata/copy_app.py", a.name, string(a.address), a.group, commits)
+	}
 	classPath, err := a.classPath()
 	rig.Check(a.t, err)
-	cmd := rig.Java(a.t.Context(), classPath, springLog, positionLog,
+	return rig.Java(a.t.Context(), classPath, springLog, positionLog,
 		"-Dgroup="+a.group, "-Dkafka.bootstrap.servers="+string(a.address), "copy."+a.name+"Copy")
-	a.process, a.failures = rig.Background(a.t, a.name, cmd), 0
 }
 
 // startAsNewGroup waits until the consumer stands at the end of the empty input, by the default of auto.offset.reset.
 func (a *application) startAsNewGroup() {
 	a.t.Helper()
 	a.start()
+	if a.python != "" { // it begins at the start of the input
+		return
+	}
 	rig.Await(a.t, "the consumer's first positions", func() bool { return strings.Count(a.process.Log(), "Resetting offset") >= partitions })
 }
 

@@ -19,11 +19,12 @@ import (
 
 const exemptions = "transaction.offset.commit.legacy.groups"
 
-// operator runs a gateway with default settings. Parallel tests share it, because a second kcoord would abort their
+// operator runs gateways with default settings. Parallel tests share them, because a second kcoord would abort their
 // open transactions at its start.
 type operator struct {
 	broker *rig.Broker
-	kcoord *rig.Node
+	nodes  *rig.Cluster
+	kcoord *rig.Node // the first of the nodes
 	file   string
 
 	mu      sync.Mutex
@@ -32,11 +33,20 @@ type operator struct {
 
 func newOperator(t *testing.T) *operator {
 	t.Helper()
-	o := &operator{broker: rig.Kafka(t), file: filepath.Join(t.TempDir(), "kcoord.yaml"), entries: map[string]string{}}
-	rig.Check(t, os.WriteFile(o.file, nil, 0o600))
-	o.kcoord = rig.NewGateway(o.broker, nil)
-	o.kcoord.Flags = []string{"--config", o.file}
+	broker := rig.Kafka(t)
+	o := operatorOf(t, broker, rig.Alone(rig.NewGateway(broker, nil)))
 	o.kcoord.Start()
+	return o
+}
+
+// operatorOf gives a settings file to nodes that do not run yet.
+func operatorOf(t *testing.T, broker *rig.Broker, nodes *rig.Cluster) *operator {
+	t.Helper()
+	o := &operator{broker: broker, nodes: nodes, kcoord: nodes.Nodes[0], file: filepath.Join(t.TempDir(), "kcoord.yaml"), entries: map[string]string{}}
+	rig.Check(t, os.WriteFile(o.file, nil, 0o600))
+	for _, n := range nodes.Nodes {
+		n.Flags = []string{"--config", o.file}
+	}
 	return o
 }
 
@@ -48,9 +58,11 @@ func (o *operator) setEntry(a *application, entry string) {
 	o.entries[a.group] = entry
 	text := exemptions + ": |\n  " + strings.Join(slices.Sorted(maps.Values(o.entries)), "\n  ")
 	rig.Check(a.t, os.WriteFile(o.file, []byte(text), 0o600))
-	before := len(o.kcoord.Log())
-	rig.Check(a.t, o.kcoord.Signal(syscall.SIGHUP))
-	rig.Await(a.t, "the new settings", func() bool { return strings.Contains(o.kcoord.Log()[before:], "SIGHUP: "+exemptions) })
+	for _, n := range o.nodes.Nodes {
+		before := len(n.Log())
+		rig.Check(a.t, n.Signal(syscall.SIGHUP))
+		rig.Await(a.t, "the new settings", func() bool { return strings.Contains(n.Log()[before:], "SIGHUP: "+exemptions) })
+	}
 }
 
 // startWithOffsets returns a running application that has copied some records. Its next commits will be refused.
@@ -70,31 +82,41 @@ func (o *operator) describe(a *application) (string, error) {
 	return strings.Join(strings.Fields(out), " "), err
 }
 
-// awaitAdvice waits for the finding commits-refused with some advice, and returns the submatches.
-func (o *operator) awaitAdvice(a *application, pattern string) (match []string) {
+// awaitFinding waits for a finding whose next command is the cure.
+func (o *operator) awaitFinding(a *application, kind string) {
 	a.t.Helper()
-	advice := regexp.MustCompile(pattern)
-	rig.Retry(a.t, "the advice "+pattern, func() error {
-		out, _ := o.describe(a) // for a group without offsets, the command prints the finding and fails
-		if match = advice.FindStringSubmatch(out); match == nil || !strings.Contains(out, "commits-refused") {
+	finding := regexp.MustCompile("finding " + kind + ` since \S+ next kcoord groups cure ` + regexp.QuoteMeta(a.group))
+	rig.Retry(a.t, "the finding "+kind, func() error {
+		if out, _ := o.describe(a); !finding.MatchString(out) { // for a group without offsets, the command prints the finding and fails
 			return fmt.Errorf("the description is: %s", out)
 		}
 		return nil
 	})
-	return match
 }
 
-// advisedEntry returns the exemption that kcoord prints.
-func (o *operator) advisedEntry(a *application) string {
+// cure runs the cure of a stopped application, and adds the exemption if kcoord prints one.
+func (o *operator) cure(a *application, flags ...string) {
 	a.t.Helper()
-	return o.awaitAdvice(a, `Stop the application first.* add "(.*?)" to `+exemptions+` in each kcoord, and send SIGHUP`)[1]
+	var out string
+	rig.Retry(a.t, "the cure", func() (err error) { // the members may still be leaving
+		out, err = o.kcoord.Admin(append([]string{"groups", "cure", a.group, "--yes"}, flags...)...)
+		if _, topics, asks := strings.Cut(out, "run: kcoord groups cure "+a.group); asks {
+			flags = append(flags, strings.Fields(topics)...)
+		}
+		return err
+	})
+	advice := regexp.MustCompile(`add "(.*?)" to ` + exemptions + ` in each kcoord, and send SIGHUP`)
+	if match := advice.FindStringSubmatch(strings.Join(strings.Fields(out), " ")); match != nil {
+		o.setEntry(a, match[1])
+	}
 }
 
-// restartAsAdvised follows the advice for an application that was exempted while it ran.
-func (o *operator) restartAsAdvised(a *application) {
+// followManual takes the four steps of "Lift a refusal".
+func (o *operator) followManual(a *application) {
 	a.t.Helper()
-	o.awaitAdvice(a, "Stop all instances of the application.* Start the application")
+	o.awaitFinding(a, "commits-refused")
 	a.stop()
+	o.cure(a)
 	a.start()
 }
 

@@ -37,31 +37,28 @@ func TestExemption(t *testing.T) {
 	inParallel(t, "running", frameworks, func(t *testing.T, f framework) {
 		a := o.startWithOffsets(t, f)
 		a.expectRefusals()
-		o.setEntry(a, o.advisedEntry(a))
+		o.setEntry(a, a.group+"=allow")
 		a.expectRefusals()
-		o.restartAsAdvised(a)
+		o.followManual(a)
 		o.expectRecovery(a)
 	})
 	inParallel(t, "stopped", frameworks, func(t *testing.T, f framework) {
 		a := o.startWithOffsets(t, f)
 		a.expectRefusals()
 		rig.Expect(t, a.process.Log(), "CommitFailedException.*The coordinator is not aware of this member")
-		entry := o.advisedEntry(a)
-		a.stop()
-		o.setEntry(a, entry)
-		a.start()
+		o.followManual(a)
 		o.expectRecovery(a)
 	})
-	inParallel(t, "new-group", frameworks, func(t *testing.T, f framework) {
-		a := newApplication(t, f, o.broker, o.kcoord.Address)
-		a.startAsNewGroup()
+	inParallel(t, "without-a-cure", frameworks, func(t *testing.T, f framework) {
+		a := o.startWithOffsets(t, f)
 		a.expectRefusals()
-		entry := o.advisedEntry(a)
-		o.awaitAdvice(a, "has no offset for .* Set each missing one")
 		a.stop()
-		o.setEntry(a, entry)
-		_, err := o.kcoord.Admin("offsets", "reset", a.group, "--topic", a.group+"-in", "--to-earliest", "--yes")
-		rig.Check(t, err)
+		o.setEntry(a, a.group+"=allow")
+		a.start()
+		a.expectExactCopy()
+		o.awaitFinding(a, "went-past-refused")
+		a.stop()
+		o.cure(a, "--keep")
 		a.start()
 		o.expectRecovery(a)
 	})
@@ -71,9 +68,42 @@ func TestExemption(t *testing.T) {
 		a.write(60 * partitions)
 		rig.Await(t, "the first refusals", func() bool { return a.countFailures() >= partitions })
 		o.setEntry(a, a.group+"=allow")
-		o.restartAsAdvised(a)
+		o.followManual(a)
 		o.expectRecovery(a)
 	})
+}
+
+// TestCureAfterAnElection uses new groups, whose partitions have no offsets.
+func TestCureAfterAnElection(t *testing.T) {
+	broker := rig.Kafka(t)
+	o := operatorOf(t, broker, rig.NewQuorum(broker, nil))
+	o.nodes.Form()
+	withAutoCommit := func(f framework) framework {
+		f.autoCommits = true
+		return f
+	}
+	var all []*application
+	for _, f := range []framework{spring, micronaut, aiokafka, librdkafka, withAutoCommit(aiokafka), withAutoCommit(librdkafka)} {
+		a := newApplication(t, f, broker, o.kcoord.Address)
+		a.startAsNewGroup()
+		a.expectRefusals()
+		a.stop()
+		all = append(all, a)
+	}
+	o.nodes.Leader().Kill()
+	o.nodes.Start()
+	for _, a := range all {
+		if a.autoCommits {
+			o.awaitFinding(a, "went-past-refused")
+			o.cure(a, "--go-back")
+			a.autoCommits = false
+		} else {
+			o.awaitFinding(a, "commits-refused")
+			o.cure(a)
+		}
+		a.start()
+		o.expectRecovery(a)
+	}
 }
 
 func TestExemptionAndRestartOfKcoord(t *testing.T) {
@@ -82,11 +112,11 @@ func TestExemptionAndRestartOfKcoord(t *testing.T) {
 			o := newOperator(t)
 			a := o.startWithOffsets(t, f)
 			a.expectRefusals()
-			o.setEntry(a, o.advisedEntry(a))
+			o.setEntry(a, a.group+"=allow")
 			o.kcoord.Stop()
 			o.kcoord.Start()
 			a.expectRefusals()
-			o.restartAsAdvised(a)
+			o.followManual(a)
 			o.expectRecovery(a)
 		})
 	}

@@ -284,7 +284,8 @@ type ListGroupsRequest struct {
 	Types []string `protobuf:"bytes,2,rep,name=types,proto3" json:"types,omitempty"`
 	// Return only groups whose id matches this regular expression (RE2) completely. Empty: all.
 	Pattern string `protobuf:"bytes,3,opt,name=pattern,proto3" json:"pattern,omitempty"`
-	// Return the members and lag of each group too. This reads the offsets of all listed groups.
+	// Return the members and lag of each group too. This reads the offsets of all listed groups. Without "states" and
+	// "types", it also lists the groups that have only refused commits, in the state Dead.
 	Lag bool `protobuf:"varint,4,opt,name=lag,proto3" json:"lag,omitempty"`
 	// Return the groups that the broker owns too, in "broker_groups".
 	Broker bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`

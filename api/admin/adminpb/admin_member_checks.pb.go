@@ -141,7 +141,7 @@ type MemberCheck struct {
 	ClientHost      string `protobuf:"bytes,5,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
 	TransactionalId string `protobuf:"bytes,6,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	LastSeenMs      int64  `protobuf:"varint,7,opt,name=last_seen_ms,json=lastSeenMs,proto3" json:"last_seen_ms,omitempty"`
-	// The number of refused commits. 0: there were none, or the application has gone on after a restart.
+	// The number of refused commits. 0: there were none, the group was cured, or its transactions have passed the refused offsets.
 	Refusals int64 `protobuf:"varint,8,opt,name=refusals,proto3" json:"refusals,omitempty"`
 	// What to do, with one step on each line. Empty: nothing.
 	NextStep      string `protobuf:"bytes,9,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`

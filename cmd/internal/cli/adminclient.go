@@ -61,6 +61,7 @@ type API struct {
 	adminpb.LagsClient
 	adminpb.ProducersClient
 	adminpb.MemberChecksClient
+	adminpb.CuresClient
 }
 
 // WatchesOnly reports whether the server is known to be a kcoord watch.
@@ -111,7 +112,7 @@ func NewAPI(conn grpc.ClientConnInterface) API {
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
 		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
 		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn), adminpb.NewRecordsClient(conn), adminpb.NewLagsClient(conn),
-		adminpb.NewProducersClient(conn), adminpb.NewMemberChecksClient(conn),
+		adminpb.NewProducersClient(conn), adminpb.NewMemberChecksClient(conn), adminpb.NewCuresClient(conn),
 	}
 }
 

@@ -139,7 +139,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	case d.Type == "" && len(status.Records) == 0:
 		return Report{Name: id}, first, errUnchanged
 	}
-	refusedNote, err := checkRefused(status, d, force)
+	refusedNote, err := m.checkRefused(id, status, force)
 	if err != nil {
 		return rep, first, err
 	}
@@ -162,7 +162,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
-	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was), Accepted: latestRefusal(status)}
+	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
 	if refusedNote != "" {
 		first.Accepted = allRefusals
 	}
@@ -242,7 +242,7 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	if err != nil {
 		return move, err
 	}
-	if err := checkRefusedSince(status, move); err != nil {
+	if err := m.checkRefusedSince(id, status, move); err != nil {
 		return keepGroup(err), nil
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)

@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -48,7 +49,8 @@ type GroupOptions struct {
 	// Watcher may be nil. A move waits briefly for it, so that it can tell the records of clients from those of kcoord.
 	Watcher *watcher.Watcher
 	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
-	Ask func(group.Request) (group.Response, error)
+	Ask      func(group.Request) (group.Response, error)
+	TopicIDs membercheck.TopicIDs
 	// Writes returns the versions in which kcoord writes records.
 	Writes func() metadataversion.RecordVersions
 	// RequireConsumerGroups must succeed before a consumer group is stored.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 func TestGiveBackAfterRefusals(t *testing.T) {
@@ -33,11 +34,14 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 			w.t.Errorf("%+v", report)
 		}
 	})
-	inWorld(t, "the members leave", func(w *world) {
+	cure := func(w *world) { do[bool](w.kcoord, membercheck.End{Group: "g", Refusals: 1}) }
+	inWorld(t, "the members leave, and the group is cured", func(w *world) {
 		m := join(w.kcoord, "g", false)
 		refuse(w)
 		w.expect(giveBack, advice)
 		leave(w, m)
+		w.expect(giveBack, advice)
+		cure(w)
 		w.expect(giveBack, "moved")
 	})
 	refuseDuringMove := func(w *world) {
@@ -55,6 +59,7 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 		m := join(w.kcoord, "g", false)
 		refuse(w)
 		leave(w, m)
+		cure(w)
 		refuseDuringMove(w)
 		w.expect(giveBack, advice)
 	})

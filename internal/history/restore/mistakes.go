@@ -131,7 +131,7 @@ func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 // include merges the move of a later reset into a recent skip or deletion, unless consumers have worked in between.
 // An undo of that reset is merged too.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
-	if o.isIntended || c.isIntended {
+	if o.isIntended || c.isIntended || o.Origin() == history.PastRefused { // a cure ends that one, but not the reset
 		return false
 	}
 	own, m := o.moves[p], c.moves[p]

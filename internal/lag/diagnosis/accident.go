@@ -30,7 +30,8 @@ type Reset struct {
 	// IsRewind means that a consumer has gone back by itself.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	PastRefused           *PastRefused // nil for other accidents
+	// IsPastRefused is only counted and logged. Its finding comes from Facts.Refusals, because a cure ends it.
+	IsPastRefused bool
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
 	Event   string // the value of that command's flag --event; empty: it needs none
@@ -44,7 +45,7 @@ func (r *Reset) Kind() Kind {
 		return Expired
 	case r.IsGone:
 		return Deleted
-	case r.PastRefused != nil:
+	case r.IsPastRefused:
 		return WentPastRefused
 	case r.Lost > 0:
 		return WentPastLost
@@ -57,6 +58,8 @@ func (r *Reset) Explain(group string) (text, command string) {
 	switch {
 	case r.IsGone:
 		command = shell.Command("kcoord groups restore %s", group)
+	case r.IsPastRefused:
+		return explainPastRefused(group, "")
 	case r.CanUndo && r.Event != "":
 		command = shell.Command("kcoord offsets undo %s --event %s", group, r.Event)
 	case r.CanUndo:
@@ -88,8 +91,6 @@ func (r *Reset) explainChange() string {
 		return fmt.Sprintf("was %s with its offsets", deleted)
 	case r.IsGroupDeletion:
 		return fmt.Sprintf("was %s with its offsets of %s, and exists again", deleted, partitions(r.Deleted))
-	case r.PastRefused != nil:
-		return r.explainPastRefused()
 	case r.Lost > 0:
 		return fmt.Sprintf("went past %s that the broker had deleted", records(r.Lost))
 	case r.Back > 0 && r.Forward > 0:

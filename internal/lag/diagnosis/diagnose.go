@@ -116,6 +116,9 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.Age >= Late && f.Members == 0 && f.OffsetRetention.EndsSoon(now) {
 		add(OffsetsExpireSoon, f.OffsetRetention.soonFrom())
 	}
+	if at := f.Refusals.Passed; !at.IsZero() {
+		add(WentPastRefused, at)
+	}
 	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
 		add(f.Past.Reset.Kind(), at)
 	}

@@ -34,7 +34,9 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case OffsetsExpireSoon:
 		r := &f.OffsetRetention
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
-	case WasReset, WentPastLost, WentPastRefused, Deleted, Expired:
+	case WentPastRefused:
+		return explainPastRefused(f.Group, ", for example in "+f.Refusals.Partition.String())
+	case WasReset, WentPastLost, Deleted, Expired:
 		return f.Past.Reset.Explain(f.Group)
 	case FallingBehind:
 		text, command = fmt.Sprintf("is %s behind, and its lag grows by %s a minute", span(max(f.Age, f.Waited)), records(f.Trend)), commits

@@ -52,7 +52,7 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 	return p, nil
 }
 
-// isHarmless reports whether a change concerns only records that are gone anyway. Either their topics were deleted, or an undo
+// isHarmless reports whether a change concerns only records that are gone anyway. Either their topics were deleted, or an undo or a cure
 // has moved the offsets up to the starts of their logs.
 func isHarmless(ctx context.Context, e *history.Event, logs inspect.LogRanges) bool {
 	ranges, err := logs.SharedRanges(ctx, topicsOf(e))
@@ -61,7 +61,7 @@ func isHarmless(ctx context.Context, e *history.Event, logs inspect.LogRanges) b
 		if !isKnown {
 			return err != nil || ranges[c.Topic] != nil
 		}
-		isClamped := e.Origin() == history.Undone && c.After.Offset <= log.Start
+		isClamped := (e.Origin() == history.Undone || e.Origin() == history.Cured) && c.After.Offset <= log.Start
 		return !isClamped && !restore.IsOtherTopic(c.Before.TopicID, log.TopicID)
 	})
 }
@@ -82,7 +82,10 @@ func (p *past) accident(id string) *lag.Accident {
 	a := &lag.Accident{Cleared: p.clearedAt()}
 	for i := range p.mistakes {
 		reset := p.describe(i)
-		if i == 0 || reset.CanUndo {
+		if reset.Kind() == diagnosis.WentPastRefused {
+			continue
+		}
+		if a.Reset.At.IsZero() || reset.CanUndo {
 			a.Reset = reset
 		}
 		if reset.CanUndo || reset.IsGone {
@@ -151,12 +154,9 @@ func (p *past) describe(i int) diagnosis.Reset {
 		r.Event = inspect.FormatEventTime(m.Reverses.At)
 	}
 	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
-	if cause.Origin() == history.PastRefused {
-		r.PastRefused = &diagnosis.PastRefused{IsTransactional: cause.IsTransactional(), WithoutOffset: len(cause.Changes) - len(changes)}
-	}
+	r.IsPastRefused = cause.Origin() == history.PastRefused
 	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool { return !p.isChangedByUndo(m, c) })
-	goesToStart := r.PastRefused != nil && r.PastRefused.WithoutOffset > 0
-	r.CanUndo = (len(undone) > 0 || goesToStart) && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
+	r.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
 	if r.CanUndo {
 		changes = undone
 	}

@@ -48,7 +48,7 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			deletion := findDeletion(ctx, api, g)
 			if deletion != nil {
 				errs = append(errs, deletedError(g.GetGroup(), deletion))
-			} else {
+			} else if !d.All || !hasOnlyRefusals(g) {
 				errs = append(errs, groupError(g))
 			}
 			if a.IsData() {

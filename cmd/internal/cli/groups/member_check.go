@@ -80,11 +80,7 @@ func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string 
 		}
 		shown[kind]++
 		fmt.Fprintf(&text, "\nGroup %q:\n", c.GetGroup())
-		for i, step := range strings.Split(c.GetNextStep(), "\n") {
-			const indent = "   "
-			lines := wrap(table.Plain(step), width-len(indent))
-			fmt.Fprintf(&text, "%d. %s\n", i+1, strings.ReplaceAll(lines, "\n", "\n"+indent))
-		}
+		text.WriteString(formatSteps(strings.Split(c.GetNextStep(), "\n"), width))
 	}
 	if omitted > 0 {
 		fmt.Fprintf(&text, "\n%s may need other steps. Add -o yaml to see them.\n", table.Count(omitted, "more group"))
@@ -96,4 +92,15 @@ func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string 
 	limits := fmt.Sprintf("The list lacks commits that bypass kcoord, and those that were accepted before its last start or election, at %s.",
 		cli.FormatTime(resp.GetSinceMs()))
 	return text.String() + "\n" + wrap(limits, width)
+}
+
+// formatSteps returns a numbered list.
+func formatSteps(steps []string, width int) string {
+	const indent = "   "
+	var text strings.Builder
+	for i, step := range steps {
+		lines := wrap(table.Plain(step), width-len(indent))
+		fmt.Fprintf(&text, "%d. %s\n", i+1, strings.ReplaceAll(lines, "\n", "\n"+indent))
+	}
+	return text.String()
 }

@@ -1,0 +1,171 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// cureTest has a producer that commits to the group g without a member. The partition orders-0 has the offsets 2 to 10, and
+// orders-1 has 0 to 10.
+type cureTest struct {
+	*harness
+	cures    adminpb.CuresClient
+	producer *kmsg.InitProducerIDResponse
+}
+
+func newCureTest(t *testing.T) *cureTest {
+	w := newHarness(t)
+	init := txn.Init{InitProducerIDRequest: &kmsg.InitProducerIDRequest{TransactionalID: new("pay-1"), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}}
+	return &cureTest{w, adminpb.NewCuresClient(dial(t, w.server)), w.txn(init).(*kmsg.InitProducerIDResponse)}
+}
+
+// nextMillisecond returns once the clock has moved, because records have only milliseconds.
+func nextMillisecond() {
+	for began := time.Now().UnixMilli(); time.Now().UnixMilli() == began; {
+		continue
+	}
+}
+
+// begin returns the code with which the producer begins a transaction.
+func (w *cureTest) begin() int16 {
+	nextMillisecond()
+	defer nextMillisecond()
+	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "pay-1", Group: "g", ProducerID: w.producer.ProducerID, ProducerEpoch: w.producer.ProducerEpoch}
+	return w.txn(txn.AddOffsets{AddOffsetsToTxnRequest: add, Partition: int32(coordinator.ShardOf("g", 2))}).(*kmsg.AddOffsetsToTxnResponse).ErrorCode
+}
+
+func (w *cureTest) refuse(offset int64) {
+	w.t.Helper()
+	w.begin()
+	req := coordinator.TxnCommit{Client: txn.Client{ID: "aiokafka-producer-1"}, TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+		TransactionalID: "pay-1", ProducerID: w.producer.ProducerID, ProducerEpoch: w.producer.ProducerEpoch, Group: "g", Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}}}},
+	}}}
+	done, err := wait.Reply(w.t.Context(), func(reply func(group.TxnCommitted, error)) { w.node.CommitInTxn(req, reply) })
+	if err != nil || done.Legacy != group.LegacyDenied {
+		w.t.Fatalf("the commit is not refused: %+v, %v", done, err)
+	}
+}
+
+func (w *cureTest) plan(req *adminpb.PlanCureRequest) *adminpb.CurePlan {
+	w.t.Helper()
+	req.Group = "g"
+	plan, err := w.cures.PlanCure(w.t.Context(), req)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return plan
+}
+
+func (w *cureTest) expectApply(plan *adminpb.CurePlan, want codes.Code) {
+	w.t.Helper()
+	if _, err := w.cures.ApplyCure(w.t.Context(), plan); status.Code(err) != want {
+		w.t.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func TestCureSetsOffsets(t *testing.T) {
+	orders := []*adminpb.TopicPartitions{{Topic: "orders"}}
+	goBack, keep := &adminpb.PlanCureRequest{Choice: "go-back"}, &adminpb.PlanCureRequest{Choice: "keep"}
+	for name, c := range map[string]struct {
+		before        func(*cureTest)
+		req           *adminpb.PlanCureRequest
+		want, warning string
+	}{
+		"a new group": {func(w *cureTest) { w.refuse(8) }, &adminpb.PlanCureRequest{Partitions: orders}, "orders-0=2 orders-1=0 ", ""},
+		"a new group that starts at the end": {
+			func(w *cureTest) { w.refuse(8) }, &adminpb.PlanCureRequest{Partitions: orders, Start: &adminpb.PlanCureRequest_Latest{Latest: true}},
+			"orders-0=10 orders-1=10 ", "past the refused records of orders-0,",
+		},
+		"further input": {
+			func(w *cureTest) { w.commit("g", 0, 4); w.refuse(8) },
+			&adminpb.PlanCureRequest{Partitions: []*adminpb.TopicPartitions{{Topic: "empty"}, {Topic: "orders", Partitions: []int32{0}}}}, "empty-0=0 orders-0=4 ", "",
+		},
+		"the way back is before the log": {func(w *cureTest) { w.commit("g", 0, 1); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
+		"an auto-commit afterwards": {
+			func(w *cureTest) {
+				w.commit("g", 0, 4)
+				w.commit("g", 1, 5)
+				w.refuse(8)
+				w.commit("g", 0, 8)
+				w.commit("g", 1, 9)
+			}, goBack, "orders-0=4 orders-1=5 ", "as an auto-commit does",
+		},
+		"the operator keeps it": {func(w *cureTest) { w.commit("g", 0, 4); w.refuse(8); w.commit("g", 0, 8) }, keep, "orders-0=8 orders-1=0 ", "past the refused"},
+		"an auto-commit before the transaction": {
+			func(w *cureTest) { w.commit("g", 0, 4); w.commit("g", 0, 8); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+		},
+		"an auto-commit during the transaction": {
+			func(w *cureTest) { w.commit("g", 0, 4); w.begin(); w.commit("g", 0, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCureTest(t)
+			c.before(w)
+			plan := w.plan(c.req)
+			w.expectApply(plan, codes.OK)
+			if got := w.offsets("g"); got != c.want || !strings.Contains(fmt.Sprint(plan.Warnings), c.warning) {
+				t.Errorf("the offsets are %q, after the plan %v", got, plan)
+			}
+			if _, err := w.cures.PlanCure(t.Context(), &adminpb.PlanCureRequest{Group: "g"}); status.Code(err) != codes.NotFound {
+				t.Errorf("a second cure: %v", err)
+			}
+		})
+	}
+}
+
+func TestCureFencesAndAdvises(t *testing.T) {
+	w := newCureTest(t)
+	w.commit("g", 0, 4)
+	w.refuse(8)
+	plan := w.plan(&adminpb.PlanCureRequest{})
+	if got := fmt.Sprint(plan.TransactionalIds, plan.NextSteps); !strings.Contains(got, "[pay-1]") || !strings.Contains(got, `aiokafka, which cannot name a member. So exempt the group: add "g=allow"`) {
+		t.Error(got)
+	}
+	w.expectApply(plan, codes.OK)
+	if code := w.begin(); code != kerr.ProducerFenced.Code {
+		t.Errorf("the refused producer gets the code %d", code)
+	}
+}
+
+func TestCureIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, meanwhile func(*cureTest)
+		want              codes.Code
+	}{
+		"it needs a choice":     {before: func(w *cureTest) { w.commit("g", 0, 8) }, want: codes.InvalidArgument},
+		"a member has joined":   {meanwhile: func(w *cureTest) { w.join("g") }, want: codes.FailedPrecondition},
+		"another refusal":       {meanwhile: func(w *cureTest) { w.refuse(9) }, want: codes.FailedPrecondition},
+		"an offset has changed": {meanwhile: func(w *cureTest) { w.commit("g", 0, 8) }, want: codes.FailedPrecondition},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCureTest(t)
+			w.commit("g", 0, 4)
+			w.refuse(8)
+			if c.before != nil {
+				c.before(w)
+			}
+			plan := w.plan(&adminpb.PlanCureRequest{})
+			if c.meanwhile != nil {
+				c.meanwhile(w)
+			}
+			w.expectApply(plan, c.want)
+			if code := w.begin(); code != 0 {
+				t.Errorf("the producer gets the code %d", code)
+			}
+		})
+	}
+}

@@ -1,0 +1,284 @@
+package plans
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// Choice says what a cure does with offsets that have passed the refused ones.
+type Choice string
+
+// The choices. The empty one goes back only if no commit has passed.
+const (
+	GoBack Choice = "go-back"
+	Keep   Choice = "keep"
+)
+
+// Cure asks for the plan that ends a group's refusals. See package membercheck.
+type Cure struct {
+	Group      string
+	Choice     Choice
+	Partitions inspect.Selection // further input
+	// Start and Time say where a partition without an offset begins, like Reset.Target and Reset.Number.
+	Start Target
+	Time  int64
+}
+
+// CurePlan has a change for each input partition.
+type CurePlan struct {
+	Plan
+	Refusals    int64
+	NeedsChoice bool
+
+	TransactionalIDs, Warnings, NextSteps []string
+}
+
+// PlanCure fails if the group has members.
+func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
+	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
+		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
+	}
+	refused, g, err := pl.readRefused(ctx, req.Group)
+	if err != nil {
+		return nil, err
+	}
+	refused, inputs, err := pl.findInputs(ctx, refused, g, req.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	if lacksInputs(req, refused, g) {
+		return nil, askForTopics(req.Group, inputs)
+	}
+	mayBePassed := refused.IsPreceded || !refused.Refusals().Passed.IsZero()
+	plan := &CurePlan{Plan: Plan{Group: req.Group}, Refusals: refused.Count, NeedsChoice: req.Choice == "" && mayBePassed}
+	if plan.Changes, err = pl.cureChanges(ctx, req, refused, inputs); err != nil {
+		return nil, err
+	}
+	keepUnmoved(plan.Changes, g.Offsets, false)
+	producers, err := pl.refusedProducers(ctx, refused)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range producers {
+		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
+	}
+	plan.Warnings = cureWarnings(req, refused, plan.Changes, inputs)
+	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
+	if mayAutoCommit(refused) {
+		plan.NextSteps = slices.Insert(plan.NextSteps, 0, "Set enable.auto.commit=false in the application.")
+	}
+	return plan, err
+}
+
+// lacksInputs reports whether only refused commits show what the application reads. They may name just one of its topics.
+func lacksInputs(req *Cure, refused *membercheck.Record, g *inspect.Group) bool {
+	return len(refused.Topics) > 0 && len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(g.Offsets) == 0
+}
+
+func askForTopics(id string, known []string) error {
+	format, values := "kcoord groups cure %s", []any{id}
+	for _, topic := range known {
+		format, values = format+" --topic %s", append(values, topic)
+	}
+	return status.Errorf(codes.InvalidArgument, "group %q has no offsets yet, so name all topics that its application reads. If it reads no others, run: %s",
+		id, shell.Command(format, values...))
+}
+
+func mayAutoCommit(refused *membercheck.Record) bool {
+	return refused.IsPreceded || refused.HasPlainCommit
+}
+
+// readRefused returns the record of a group that has refusals and no members.
+func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Record, *inspect.Group, error) {
+	node := pl.Inspector.Node()
+	if node == nil {
+		return nil, nil, status.Error(codes.Unimplemented, "this server cannot cure groups")
+	}
+	s, err := node.Inspect(ctx, entity.Name{Kind: entity.Group, ID: id})
+	if err != nil {
+		return nil, nil, inspect.Status(err)
+	}
+	if s.Records[membercheck.Label] == nil {
+		return nil, nil, status.Errorf(codes.NotFound, "group %q has no refused commits to cure: kcoord groups member-check lists such groups", id)
+	}
+	g, err := pl.readGroup(ctx, id, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	return membercheck.Decode(s.Records[membercheck.Label]), g, checkUnused(g)
+}
+
+// findInputs returns the topics that the application is known to read. It leaves deleted topics out of them, and out of the record.
+func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, []string, error) {
+	known := slices.AppendSeq(slices.Clone(refused.Inputs), maps.Keys(refused.Topics))
+	for _, o := range g.Offsets {
+		known = append(known, o.Topic)
+	}
+	known = slices.Compact(slices.Sorted(slices.Values(known)))
+	topics, err := pl.Broker.CurrentTopics(ctx, known)
+	if err != nil {
+		return nil, nil, status.Error(codes.Unavailable, err.Error())
+	}
+	current := func(name string) ([16]byte, bool) {
+		return topics[name].ID, !errors.Is(topics[name].Err, kerr.UnknownTopicOrPartition)
+	}
+	known = slices.DeleteFunc(known, func(name string) bool {
+		_, exists := current(name)
+		return !exists
+	})
+	inputs := slices.Compact(slices.Sorted(slices.Values(append(known, named.Topics()...))))
+	return refused.WithoutEnded(current), inputs, nil
+}
+
+// cureChanges never moves an offset forward, except to the start of its log.
+func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *membercheck.Record, inputs []string) (changes []Change, _ error) {
+	if len(inputs) == 0 {
+		return nil, nil
+	}
+	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true}
+	for _, topic := range inputs {
+		reset.Partitions = append(reset.Partitions, entity.TopicPartitions{Topic: topic})
+	}
+	earliest, err := pl.PlanReset(ctx, &reset)
+	if err != nil {
+		return nil, err
+	}
+	starts, err := pl.chosenStarts(ctx, req, reset, earliest)
+	if err != nil {
+		return nil, err
+	}
+	earlier, err := pl.offsetsBeforeRefusal(ctx, req, refused)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range earliest.Changes {
+		tp, committed, logStart := entity.PartitionOf(c.Topic, c.Partition), orMinusOne(c.Current), *c.New
+		to := committed
+		if req.Choice != Keep {
+			to = refused.WayBack(tp, committed, earlier)
+		}
+		isLeftOut := slices.Contains(req.Partitions.Topics(), tp.Topic) && !req.Partitions.Has(tp.Topic, tp.Number)
+		switch {
+		case committed < 0 && isLeftOut && refused.Find(tp) == nil:
+			continue
+		case to < 0 && committed < 0:
+			to, c.Note = starts[tp], "it has no offset"
+		case to < 0:
+			to, c.Note = max(min(starts[tp], committed), logStart), "kcoord knows no offset from before the refusal"
+		case to < logStart:
+			to, c.Note = logStart, fmt.Sprintf("offset %d is before the log", to)
+		}
+		c.New = new(to)
+		changes = append(changes, c)
+	}
+	return changes, nil
+}
+
+// chosenStarts returns the start that the operator has chosen for partitions without an offset.
+func (pl *Planner) chosenStarts(ctx context.Context, req *Cure, reset Reset, earliest *Plan) (map[entity.TopicPartition]int64, error) {
+	chosen := earliest
+	if req.Start != ToEarliest {
+		reset.Target, reset.Number = req.Start, req.Time
+		var err error
+		if chosen, err = pl.PlanReset(ctx, &reset); err != nil {
+			return nil, err
+		}
+	}
+	starts := map[entity.TopicPartition]int64{}
+	for _, c := range chosen.Changes {
+		starts[entity.PartitionOf(c.Topic, c.Partition)] = *c.New
+	}
+	return starts, nil
+}
+
+// offsetsBeforeRefusal reads the history only if the stored way back may be too late.
+func (pl *Planner) offsetsBeforeRefusal(ctx context.Context, req *Cure, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
+	if !refused.IsPreceded || req.Choice == Keep {
+		return nil, nil
+	}
+	began, offsets := refused.FirstRefusals()
+	events, err := pl.Inspector.Node().GroupHistory(ctx, req.Group, history.Query{})
+	if err != nil {
+		return nil, inspect.Status(err)
+	}
+	return restore.BeforeRefusals(events, began, offsets), nil
+}
+
+func cureWarnings(req *Cure, refused *membercheck.Record, changes []Change, inputs []string) (all []string) {
+	var unread []string
+	for _, c := range changes {
+		if p := refused.Find(entity.PartitionOf(c.Topic, c.Partition)); p != nil && (*c.New > p.WayBack || p.IsPassed) && *c.New >= p.Refused {
+			unread = append(unread, fmt.Sprintf("%s-%d", c.Topic, c.Partition))
+		}
+	}
+	if len(unread) > 0 {
+		all = append(all, fmt.Sprintf("the new offsets are past the refused records of %s, so the application will not read these again", table.FirstNames(unread, 10)))
+	}
+	if mayAutoCommit(refused) {
+		all = append(all, "another commit may have stored the offsets of refused transactions, as an auto-commit does")
+	}
+	if refused.IsPreceded && req.Choice != Keep {
+		all = append(all, "the way back is an earlier offset from the history, or else the start of the log, so records can repeat")
+	}
+	if len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(inputs) > 0 {
+		all = append(all, fmt.Sprintf("if the application reads other topics than %s, name them with --topic", table.FirstNames(inputs, 10)))
+	}
+	if refused.IsTxnAtBroker {
+		all = append(all, fmt.Sprintf("the broker owns the transactional id %q, so kcoord does not fence its producer", refused.By.TransactionalID))
+	}
+	return all
+}
+
+func (pl *Planner) stepsAfterCure(id string) ([]string, error) {
+	report, err := pl.Inspector.Node().MemberChecks()
+	if i := slices.IndexFunc(report.Groups, func(g membercheck.Group) bool { return g.ID == id }); i >= 0 {
+		return report.Groups[i].AfterCure(), nil
+	}
+	return membercheck.Group{ID: id}.AfterCure(), inspect.Status(err)
+}
+
+// ApplyCure ends the refusals last, so a cure that fails can be planned again.
+func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Actor, caller txn.Client) (a Applied, _ error) {
+	if plan.NeedsChoice {
+		return a, status.Errorf(codes.InvalidArgument, "a commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)
+	}
+	refused, _, err := pl.readRefused(ctx, plan.Group)
+	if err != nil {
+		return a, err
+	}
+	stillRuns := status.Errorf(codes.FailedPrecondition, "kcoord has refused another commit of group %q since the plan was made: stop the application, and cure the group again", plan.Group)
+	if refused.Count != plan.Refusals {
+		return a, stillRuns
+	}
+	plan.Reason = history.Cured.Phrase()
+	if _, err := pl.submit(ctx, &plan.Plan, by, true); err != nil { // an outdated plan must fence nobody
+		return a, err
+	}
+	if err := pl.fenceRefused(ctx, refused, caller); err != nil {
+		return a, err
+	}
+	if a, err = pl.Apply(ctx, &plan.Plan, by); err != nil {
+		return Applied{}, err
+	}
+	isEnded, err := inspect.AskGroup[bool](context.WithoutCancel(ctx), pl.Inspector.Coordinator, membercheck.End{Group: plan.Group, Refusals: plan.Refusals})
+	if err == nil && !isEnded {
+		err = stillRuns
+	}
+	return a, err
+}

@@ -1,0 +1,138 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type cureCommand struct {
+	Group      string   `arg:"" help:"Group id."`
+	GoBack     bool     `xor:"choice" help:"Go back to the offsets from before the refusal, although a later commit has passed them. Records can repeat."`
+	Keep       bool     `xor:"choice" help:"Keep the offsets. If the application has not processed the refused records, they are skipped."`
+	Topic      []string `sep:"none" placeholder:"TOPIC[:PARTITIONS]" help:"Name a topic that the application reads. May be repeated."`
+	ToLatest   bool     `xor:"start" help:"Start partitions that had no offset at their end, instead of their beginning. This skips their refused records."`
+	ToDatetime string   `xor:"start" placeholder:"TIME" help:"Start partitions that had no offset at the first record since this time. The default time zone is UTC."`
+	cli.ChangeFlags
+}
+
+// Run prints the plan, applies it, and says what is left to do.
+func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	req, err := c.request()
+	if err != nil {
+		return err
+	}
+	var plan *adminpb.CurePlan
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		plan, err = api.PlanCure(ctx, req)
+		if status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err) {
+			return usererror.Errorf("the server on %s cannot cure groups: upgrade it to kcoord 0.7.0 or later", a.Admin)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := printCure(a, plan); err != nil {
+		return err
+	}
+	if plan.GetNeedsChoice() {
+		return c.refuseToChoose(a, plan)
+	}
+	if ok, err := c.Confirm(ctx, a, "confirm that the application has stopped, and cure the group"); !ok {
+		return err
+	}
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ApplyCure(ctx, plan)
+		cli.WarnOfMirror(c.Group, resp.GetMirrorProblem())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	steps := formatSteps(plan.GetNextSteps(), cmp.Or(cli.OutputStyle(a.Output).Width, 100))
+	return a.PrintNote(fmt.Sprintf("Cured group %s. This is left to do:\n%s", table.Plain(c.Group), strings.TrimSuffix(steps, "\n")))
+}
+
+func (c *cureCommand) request() (req *adminpb.PlanCureRequest, err error) {
+	req = &adminpb.PlanCureRequest{Group: c.Group}
+	if req.Partitions, err = cli.ParseTopics(c.Topic); err != nil {
+		return nil, err
+	}
+	if c.GoBack {
+		req.Choice = "go-back"
+	} else if c.Keep {
+		req.Choice = "keep"
+	}
+	if c.ToLatest {
+		req.Start = &adminpb.PlanCureRequest_Latest{Latest: true}
+	} else if c.ToDatetime != "" {
+		at, err := cli.ParseTime("--to-datetime", c.ToDatetime, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		req.Start = &adminpb.PlanCureRequest_Timestamp{Timestamp: at.UnixMilli()}
+	}
+	return req, nil
+}
+
+func printCure(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
+	defer cli.PrintWarnings(plan.GetWarnings())
+	if a.IsData() {
+		return a.PrintData(plan)
+	}
+	title := "Plan for group %s, after %s:\n"
+	if plan.GetNeedsChoice() {
+		title = "The way back for group %s, after %s:\n"
+	}
+	fmt.Printf(title, table.Plain(plan.GetGroup()), table.Count(plan.GetRefusals(), "refused commit"))
+	if err := a.PrintTable(cli.PlanTable([]*adminpb.OffsetsPlan{{Changes: plan.GetChanges()}}, false), "Its topics no longer exist."); err != nil {
+		return err
+	}
+	if ids := plan.GetTransactionalIds(); len(ids) > 0 {
+		return a.PrintNote(fmt.Sprintf("The cure fences %s: %s.", table.Count(int64(len(ids)), "producer"), table.Plain(table.FirstNames(ids, 10))))
+	}
+	return nil
+}
+
+// refuseToChoose describes both choices, and recommends neither.
+func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
+	var records int64
+	for _, change := range plan.GetChanges() {
+		records += max(change.GetCurrent()-change.GetNew(), 0)
+	}
+	between := "up to " + table.Count(records, "record")
+	note := "\nAnother commit may have passed the refused records. kcoord cannot tell whether the application has processed them.\n" +
+		fmt.Sprintf("  %s\n    Goes back, and can repeat %s.\n", c.withChoice("--go-back"), between) +
+		fmt.Sprintf("  %s\n    Keeps the offsets, and can skip %s.", c.withChoice("--keep"), between)
+	if err := a.PrintNote(note); err != nil {
+		return err
+	}
+	return cli.Refuse(fmt.Errorf("nothing was changed: choose between --go-back and --keep for group %q", plan.GetGroup()))
+}
+
+// withChoice returns this command with one more flag.
+func (c *cureCommand) withChoice(flag string) string {
+	format, values := "kcoord groups cure %s "+flag, []any{c.Group}
+	for _, topic := range c.Topic {
+		format, values = format+" --topic %s", append(values, topic)
+	}
+	if c.ToLatest {
+		format += " --to-latest"
+	} else if c.ToDatetime != "" {
+		format, values = format+" --to-datetime %s", append(values, c.ToDatetime)
+	}
+	return table.Plain(shell.Command(format, values...))
+}
