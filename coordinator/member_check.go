@@ -90,7 +90,7 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 		e = e.Int("unlogged", w.Unlogged)
 	}
 	const commit = "a transactional offset commit without a group member "
-	cure := "Stop the application first, and then run " + membercheck.CureCommand(w.Group)
+	cure := (&membercheck.Refusals{Cause: w.Cause}).Advice(w.Group)
 	switch w.Cause {
 	case membercheck.NoMember:
 		e.Msg(commit + "was denied (transaction.offset.commit.legacy). " + cure)

@@ -51,6 +51,11 @@ func (g Group) AfterCure() (steps []string) {
 	return append(steps, "Start the application.")
 }
 
+// Advice says in one line how to end the refusals.
+func (r *Refusals) Advice(group string) string {
+	return "Stop the application first, and then run " + CureCommand(group)
+}
+
 // NextStep says what to do about the group's commits without a member, with one step on each line. It returns "" if they need nothing.
 func (g Group) NextStep() string {
 	switch {

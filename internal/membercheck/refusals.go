@@ -29,6 +29,7 @@ const (
 	NoMember Cause = iota + 1
 	// NotRestarted means that the group is exempt now, but its refused producers must still start again.
 	NotRestarted
+	_ // released programs know the numbers
 	// StaleMember is a refusal that Kafka has too.
 	StaleMember
 )

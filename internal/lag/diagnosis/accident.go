@@ -30,12 +30,19 @@ type Reset struct {
 	// IsRewind means that a consumer has gone back by itself.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	// IsPastRefused is only counted and logged. Its finding comes from Facts.Refusals, because a cure ends it.
-	IsPastRefused bool
+	// PastRefused is nil for other accidents. It is only counted and logged. Its finding comes from Facts.Refusals, because a
+	// cure ends it.
+	PastRefused *PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
 	Event   string // the value of that command's flag --event; empty: it needs none
 	Earlier int    // the number of other such changes within ResetWindow
+}
+
+// PastRefused describes a commit that may have skipped the records of refused ones.
+type PastRefused struct {
+	IsTransactional bool
+	WithoutOffset   int // the partitions that had no offset before
 }
 
 // Kind returns the kind of the accident's finding.
@@ -45,7 +52,7 @@ func (r *Reset) Kind() Kind {
 		return Expired
 	case r.IsGone:
 		return Deleted
-	case r.IsPastRefused:
+	case r.PastRefused != nil:
 		return WentPastRefused
 	case r.Lost > 0:
 		return WentPastLost
@@ -58,7 +65,7 @@ func (r *Reset) Explain(group string) (text, command string) {
 	switch {
 	case r.IsGone:
 		command = shell.Command("kcoord groups restore %s", group)
-	case r.IsPastRefused:
+	case r.PastRefused != nil:
 		return explainPastRefused(group, "")
 	case r.CanUndo && r.Event != "":
 		command = shell.Command("kcoord offsets undo %s --event %s", group, r.Event)
