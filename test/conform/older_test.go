@@ -39,9 +39,6 @@ var olderDifferences = []struct {
 	{"4.0-IV2", "PRODUCER_FENCED", []string{"better/crash/last-epoch-asked-for-again"}},
 	{"4.0-IV2", "INVALID_PRODUCER_EPOCH", []string{"txn/timeout-aborts-and-fences"}},
 
-	// An abort after a restart ends the producer's epoch. TransactionLogValue 0 can store that only as a higher epoch.
-	{"4.0-IV2", `"ProducerEpoch":1,`, []string{"crash/ongoing-transactions"}},
-
 	// Before version 3, GroupMetadataValue has no group.instance.id. After a crash all members are dynamic.
 	{"2.3-IV0", `"InstanceID":null`, []string{"crash/classic-group-goes-on"}},
 	{"2.3-IV0", "UNKNOWN_MEMBER_ID", []string{"crash/static-members"}},
