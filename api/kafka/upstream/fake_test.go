@@ -39,6 +39,7 @@ type broker struct {
 	producers  map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 	nodes      []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
 	throttle   time.Duration // how long a connection is not read after each response; set it before the first one
+	delay      time.Duration // how long it takes to respond
 	dropsDials bool          // a dial waits until its context ends
 	password   string        // empty: no SASL
 
@@ -142,6 +143,9 @@ func (b *broker) serve(nc net.Conn) {
 		if b.isHanging() {
 			continue
 		}
+		var delay time.Duration
+		b.with(func() { delay = b.delay })
+		time.Sleep(delay)
 		if r, ok := resp.(kmsg.SetThrottleResponse); ok {
 			r.SetThrottle(int32(b.throttle.Milliseconds()))
 		}

@@ -20,7 +20,7 @@ type verification struct {
 	askedAt     map[string]time.Time // by name; each refresh clears it
 	silentSince time.Time            // the first timeout since the latest answer, or zero
 	timedOutAt  time.Time            // the latest timeout
-	isSuspended bool                 // the brokers hang, so Verify does not ask before the next successful refresh
+	isSuspended bool                 // the brokers hang, so Verify does not ask before their next answer
 	failedAt    time.Time            // the first failed question or refresh since the latest answer, or zero
 }
 
@@ -29,6 +29,8 @@ func (v *verification) noteFailure(now time.Time) {
 		v.failedAt = now
 	}
 }
+
+func (v *verification) noteAnswer() { v.isSuspended, v.failedAt = false, time.Time{} }
 
 // SilentSince returns the time since which Verify has had no answer from any broker. It is zero while they answer.
 func (t *Topics) SilentSince() time.Time {
@@ -69,24 +71,23 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
+	mustRepeat := func(err error) bool { return errors.Is(err, errDeleting) || isUnconfirmed(err, names) }
 	err := t.askHedged(ctx, names)
-	if errors.Is(err, errDeleting) || isUnconfirmed(err, names) {
-		return err
-	}
-	if err != nil && ctx.Err() == nil { // a new connection may help
+	if err != nil && !mustRepeat(err) && ctx.Err() == nil { // a new connection may help
 		err = t.askHedged(ctx, names)
 	}
-	switch {
-	case t.deletingAmong(names).names != nil:
-		return errDeleting
-	case errors.Is(err, errDeleting), isUnconfirmed(err, names):
-		return err
-	case err != nil && ctx.Err() != nil:
+	if !mustRepeat(err) && t.deletingAmong(names).names != nil {
+		err = errDeleting
+	}
+	if err != nil && !mustRepeat(err) && ctx.Err() != nil {
 		return t.noteSilence(err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.verification.silentSince = time.Time{}
+	if mustRepeat(err) {
+		return err
+	}
 	if isAnswer(err) {
 		t.verification.failedAt = time.Time{}
 	} else {

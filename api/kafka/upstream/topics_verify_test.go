@@ -250,6 +250,27 @@ func TestOffsetsWithoutBrokers(t *testing.T) {
 	}
 }
 
+func TestOffsetsWithSlowBroker(t *testing.T) {
+	answerAfter := func(w *offsetsWorld, delay time.Duration) {
+		w.fleet.each(func(b *broker) { b.delay = delay })
+	}
+	runWithOffsets(t, "a fetch waits", 1, func(w *offsetsWorld) {
+		answerAfter(w, 2*time.Second)
+		w.expect(0, 10)
+		answerAfter(w, 0)
+		time.Sleep(2 * time.Second) // until the broker has sent all answers
+	})
+	runWithOffsets(t, "a late answer ends the doubt", 1, func(w *offsetsWorld) {
+		answerAfter(w, 2*time.Second)
+		go w.topics.Ask(w.Context(), []string{"other"}, nil) // the fetch waits behind this question
+		synctest.Wait()
+		w.expectRetry(w.fetch(0))
+		answerAfter(w, 0)
+		time.Sleep(2 * time.Second)
+		w.expect(0, 10)
+	})
+}
+
 func (w *offsetsWorld) list() []kmsg.OffsetFetchResponseGroupTopic {
 	all := w.fetch(0)
 	all.Topics = nil

@@ -59,6 +59,9 @@ func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (re
 	for _, name := range absent {
 		t.hide(name)
 	}
+	if t.down == nil { // the question may have timed out, and the next refresh may be far away
+		t.verification.noteAnswer()
+	}
 	return replaced
 }
 
@@ -85,7 +88,7 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start ref
 	}
 	t.refreshed, t.stale, t.down = now, false, nil
 	t.changes.noteRefresh(start)
-	t.verification.isSuspended, t.verification.failedAt = false, time.Time{}
+	t.verification.noteAnswer()
 	clear(t.verification.askedAt)
 
 	t.listing = listing{connection: t.connections, isEmpty: len(present) == 0, hasOffsetsTopic: present[txn.OffsetsTopic]}

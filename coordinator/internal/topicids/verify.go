@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,6 +18,10 @@ import (
 type verifier interface {
 	Verify(ctx context.Context, names []string) error
 }
+
+// brokerWait is how long Verify waits for the brokers. A slow broker should only slow a fetch, because some libraries retry an
+// error for less than a second. But heartbeats wait behind the request, and a session may be as short as 6 s.
+const brokerWait = 2500 * time.Millisecond
 
 // From these versions on, the client names the topic id of a commit itself.
 const firstCommitByID, firstTxnCommitByID = 10, 6
@@ -35,7 +40,7 @@ func (c *Checker) Verify(req group.Request) error {
 	if len(names) == 0 {
 		return c.Await(req)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), topicWait)
+	ctx, cancel := context.WithTimeout(context.Background(), brokerWait)
 	defer cancel()
 	if err := topics.Verify(ctx, names); err != nil {
 		return fmt.Errorf("%w: checking the ids of topics: %w", shard.ErrLoading, err)
