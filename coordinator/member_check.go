@@ -118,9 +118,7 @@ func (n *Node) noteRefusedTxn(r TxnCommit, done func()) {
 
 // listedTopic is a membercheck.TopicIDs.
 func (n *Node) listedTopic(name string) (id [16]byte, exists bool) {
-	if n.o.Catalog == nil || n.o.Catalog() == nil {
-		return id, true
-	}
-	t, exists := n.o.Catalog().ByName(name)
-	return t.ID, exists
+	catalog := n.o.Catalog()
+	t, isListed := catalog.ByName(name)
+	return t.ID, isListed || catalog == nil
 }

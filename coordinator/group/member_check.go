@@ -22,11 +22,13 @@ func (m *Machine) MemberChecks(report *membercheck.Report) {
 // listedTopic is a membercheck.TopicIDs.
 func (m *Machine) listedTopic(name string) (id [16]byte, exists bool) {
 	catalog := m.consumers.Catalog()
-	if catalog == nil {
-		return id, true
-	}
-	t, exists := catalog.ByName(name)
-	return t.ID, exists
+	t, isListed := catalog.ByName(name)
+	return t.ID, isListed || catalog == nil
+}
+
+// isInForce reports whether a refused topic still exists.
+func (m *Machine) isInForce(refused *membercheck.Record) bool {
+	return len(refused.WithoutEnded(m.listedTopic).Topics) > 0
 }
 
 func (e *entry) hasRefused() bool { return e.own.Record(membercheck.Label) != nil }
@@ -114,7 +116,7 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		return
 	}
 	// kcoord refuses each commit of a broker's transaction until the group has followed it to the broker. That move waits for the cure.
-	awaitsCure := r.ProducerID < 0 && legacy != LegacyNot && e.hasRefused() && len(e.readRefused().WithoutEnded(m.listedTopic).Topics) > 0
+	awaitsCure := r.ProducerID < 0 && legacy != LegacyNot && e.hasRefused() && m.isInForce(e.readRefused())
 	if code == none && !awaitsCure {
 		return
 	}
@@ -205,6 +207,9 @@ func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *
 		return
 	}
 	refused := e.readRefused()
+	if !m.isInForce(refused) {
+		return
+	}
 	passed := refused.CommitPlain(m.now, m.checkedRecords(e, recs))
 	e.writeRefused(refused, out)
 	m.rememberPassed(e, passed, recs, withMember(m.sender.Actor, r.MemberID, r.Generation), out)
