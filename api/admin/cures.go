@@ -2,12 +2,14 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/plans"
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/coordinator/group"
 )
 
 type cures struct {
@@ -43,9 +45,11 @@ func (c *cures) ApplyCure(ctx context.Context, req *adminpb.CurePlan) (*adminpb.
 	offsets := planOf(&adminpb.OffsetsPlan{Group: req.GetGroup(), Changes: req.GetChanges(), Reason: new("")})
 	plan := &plans.CurePlan{Plan: *offsets, Refusals: req.GetRefusals(), NeedsChoice: req.GetNeedsChoice()}
 	applied, err := c.planner.ApplyCure(ctx, plan, actorOf(ctx), caller(ctx))
-	if len(applied.Changes) > 0 {
-		audit.Offsets(c.log, auditCaller(ctx), plan.Group, applied.Changes, "changed offsets for a cure")
+	for _, id := range applied.Fenced {
+		audit.Line(c.log, "cure").Str("group", plan.Group).Str("transactionalId", id).EmbedObject(auditCaller(ctx)).Msg("fenced a refused producer")
 	}
+	moved := slices.DeleteFunc(applied.Changes, func(change group.OffsetChange) bool { return change.New == change.Expected })
+	audit.Offsets(c.log, auditCaller(ctx), plan.Group, moved, "changed offsets for a cure")
 	if err != nil {
 		return nil, planStatus(err)
 	}

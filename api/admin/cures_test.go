@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -138,6 +139,32 @@ func TestCureFencesAndAdvises(t *testing.T) {
 	w.expectApply(plan, codes.OK)
 	if code := w.begin(); code != kerr.ProducerFenced.Code {
 		t.Errorf("the refused producer gets the code %d", code)
+	}
+}
+
+func TestCureWarnsOfAbsentTopic(t *testing.T) {
+	w := newCureTest(t)
+	w.commit("g", 0, 4)
+	w.refuse(8)
+	if _, err := w.kadm.DeleteTopic(t.Context(), "orders"); err != nil {
+		t.Fatal(err)
+	}
+	if plan := w.plan(&adminpb.PlanCureRequest{}); !strings.Contains(fmt.Sprint(plan.Warnings), "the brokers do not list orders,") {
+		t.Errorf("the plan is %v", plan)
+	}
+}
+
+func TestCureWarnsOfForgottenProducers(t *testing.T) {
+	w := newCureTest(t)
+	w.commit("g", 0, 4)
+	for i := range membercheck.MaxProducers + 1 {
+		ask[group.TxnCommitted](t, w.node, group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+			TransactionalID: fmt.Sprint("pay-", i), ProducerID: int64(i), Group: "g", Generation: -1,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 8}}}},
+		}})
+	}
+	if plan := w.plan(&adminpb.PlanCureRequest{}); !strings.Contains(fmt.Sprint(plan.Warnings), "fences only the 256 producers") {
+		t.Errorf("the warnings are %q", plan.Warnings)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 // Label is the label of a Record among the private records of its group.
 const Label = "membercheck.refused"
 
-// maxProducers limits Record.Producers. The oldest one makes room, and then counts as restarted.
-const maxProducers = 256
+// MaxProducers limits Record.Producers. The oldest one makes room, and then counts as restarted.
+const MaxProducers = 256
 
 // Record describes the commits of a group that were refused because they named no member. Its times are in Unix milliseconds.
 type Record struct {
@@ -129,9 +129,10 @@ func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []O
 	r.Count++
 	r.At, r.By, r.IsTxnAtBroker, r.Resumed = now.UnixMilli(), by.clone(), producer.ID < 0, 0
 	r.Producers = slices.DeleteFunc(r.Producers, func(other Producer) bool { return other.Name == producer.Name })
-	r.Producers = append(r.Producers[max(len(r.Producers)+1-maxProducers, 0):], producer)
+	r.Producers = append(r.Producers[max(len(r.Producers)+1-MaxProducers, 0):], producer)
 
-	// Many applications send their positions in all partitions, so one offset without new records means nothing.
+	// If none of the offsets is new, an auto-commit may have stored them already. It is not enough that some are old,
+	// because many applications send their positions in all partitions.
 	hasNewRecords := false
 	for _, o := range offsets {
 		p := r.enter(now, o, r.Count)

@@ -147,7 +147,7 @@ type CurePlan struct {
 	// The producers that the cure fences.
 	TransactionalIds []string `protobuf:"bytes,5,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
 	Warnings         []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// What is left to do after the cure, in order.
+	// The steps that follow the cure, in order.
 	NextSteps     []string `protobuf:"bytes,7,rep,name=next_steps,json=nextSteps,proto3" json:"next_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -33,7 +33,7 @@ type CuresClient interface {
 	// PlanCure returns the changes that a cure would make. Errors:
 	//
 	//	INVALID_ARGUMENT     the group has no offsets yet, kcoord has seen no subscription, and "partitions" is empty
-	//	NOT_FOUND            the group has no refusals, or a named topic does not exist
+	//	NOT_FOUND            the group has no refusals, or a named topic or partition does not exist
 	//	FAILED_PRECONDITION  the group has members (detail: GroupInUse), or the process is "kcoord watch"
 	PlanCure(ctx context.Context, in *PlanCureRequest, opts ...grpc.CallOption) (*CurePlan, error)
 	// ApplyCure fences the refused producers, sets the offsets, and ends the refusals. After an error, make a new plan. Errors:
@@ -81,7 +81,7 @@ type CuresServer interface {
 	// PlanCure returns the changes that a cure would make. Errors:
 	//
 	//	INVALID_ARGUMENT     the group has no offsets yet, kcoord has seen no subscription, and "partitions" is empty
-	//	NOT_FOUND            the group has no refusals, or a named topic does not exist
+	//	NOT_FOUND            the group has no refusals, or a named topic or partition does not exist
 	//	FAILED_PRECONDITION  the group has members (detail: GroupInUse), or the process is "kcoord watch"
 	PlanCure(context.Context, *PlanCureRequest) (*CurePlan, error)
 	// ApplyCure fences the refused producers, sets the offsets, and ends the refusals. After an error, make a new plan. Errors:

@@ -50,5 +50,5 @@ func (f *Facts) explainRefusals() (text, command string) {
 
 // explainPastRefused says only what kcoord knows. The argument where may be empty.
 func explainPastRefused(group, where string) (text, command string) {
-	return "has committed past refused offsets" + where + ". kcoord cannot tell whether the application has processed their records.", membercheck.CureCommand(group)
+	return "may have skipped the records of refused commits" + where + ". kcoord cannot tell whether the application has processed them.", membercheck.CureCommand(group)
 }

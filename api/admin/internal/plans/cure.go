@@ -24,7 +24,7 @@ import (
 // Choice says what a cure does with offsets that have passed the refused ones.
 type Choice string
 
-// The choices. The empty one goes back only if no commit has passed.
+// The choices. Without a choice, a cure goes back, but it is refused if a commit may have passed the refused records.
 const (
 	GoBack Choice = "go-back"
 	Keep   Choice = "keep"
@@ -54,11 +54,11 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
 		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
 	}
-	refused, g, err := pl.readRefused(ctx, req.Group)
+	stored, g, err := pl.readRefused(ctx, req.Group)
 	if err != nil {
 		return nil, err
 	}
-	refused, inputs, err := pl.findInputs(ctx, refused, g, req.Partitions)
+	refused, inputs, err := pl.findInputs(ctx, stored, g, req.Partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	for _, p := range producers {
 		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
 	}
-	plan.Warnings = cureWarnings(req, refused, plan.Changes, inputs)
+	plan.Warnings = slices.Concat(warnOfAbsentTopics(stored, inputs), cureWarnings(req, refused, plan.Changes, inputs))
 	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
 	if mayAutoCommit(refused) {
 		plan.NextSteps = slices.Insert(plan.NextSteps, 0, "Set enable.auto.commit=false in the application.")
@@ -159,6 +159,9 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *memberch
 	if err != nil {
 		return nil, err
 	}
+	if err := checkNamedPartitions(req.Partitions, earliest.Changes); err != nil {
+		return nil, err
+	}
 	starts, err := pl.chosenStarts(ctx, req, reset, earliest)
 	if err != nil {
 		return nil, err
@@ -188,6 +191,17 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *memberch
 		changes = append(changes, c)
 	}
 	return changes, nil
+}
+
+func checkNamedPartitions(named inspect.Selection, existing []Change) error {
+	for _, t := range named {
+		for _, number := range t.Partitions {
+			if !slices.ContainsFunc(existing, func(c Change) bool { return c.Topic == t.Topic && c.Partition == number }) {
+				return status.Errorf(codes.NotFound, "topic %q has no partition %d: name only the topic, or its existing partitions", t.Topic, number)
+			}
+		}
+	}
+	return nil
 }
 
 // chosenStarts returns the start that the operator has chosen for partitions without an offset.
@@ -220,6 +234,16 @@ func (pl *Planner) offsetsBeforeRefusal(ctx context.Context, req *Cure, refused 
 	return restore.BeforeRefusals(events, began, offsets), nil
 }
 
+// warnOfAbsentTopics lets the operator confirm a deletion, because the brokers can leave out a topic that exists.
+func warnOfAbsentTopics(stored *membercheck.Record, inputs []string) []string {
+	absent := slices.DeleteFunc(slices.Sorted(maps.Keys(stored.Topics)), func(topic string) bool { return slices.Contains(inputs, topic) })
+	if len(absent) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the brokers do not list %s, so the cure deletes that way back. If nobody has deleted these topics, wait until they return",
+		table.FirstNames(absent, 10))}
+}
+
 func cureWarnings(req *Cure, refused *membercheck.Record, changes []Change, inputs []string) (all []string) {
 	var unread []string
 	for _, c := range changes {
@@ -231,13 +255,16 @@ func cureWarnings(req *Cure, refused *membercheck.Record, changes []Change, inpu
 		all = append(all, fmt.Sprintf("the new offsets are past the refused records of %s, so the application will not read these again", table.FirstNames(unread, 10)))
 	}
 	if mayAutoCommit(refused) {
-		all = append(all, "another commit may have stored the offsets of refused transactions, as an auto-commit does")
+		all = append(all, "another commit may have stored the offsets of refused transactions, as an auto-commit does. That would skip their records")
 	}
 	if refused.IsPreceded && req.Choice != Keep {
 		all = append(all, "the way back is an earlier offset from the history, or else the start of the log, so records can repeat")
 	}
 	if len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(inputs) > 0 {
 		all = append(all, fmt.Sprintf("if the application reads other topics than %s, name them with --topic", table.FirstNames(inputs, 10)))
+	}
+	if len(refused.Producers) == membercheck.MaxProducers {
+		all = append(all, fmt.Sprintf("the cure fences only the %d producers that were refused last. Open transactions of others end with their timeout", membercheck.MaxProducers))
 	}
 	if refused.IsTxnAtBroker {
 		all = append(all, fmt.Sprintf("the broker owns the transactional id %q, so kcoord does not fence its producer", refused.By.TransactionalID))
@@ -253,8 +280,14 @@ func (pl *Planner) stepsAfterCure(id string) ([]string, error) {
 	return membercheck.Group{ID: id}.AfterCure(), inspect.Status(err)
 }
 
+// Cured has the changes that a cure has made, also if it has then failed.
+type Cured struct {
+	Applied
+	Fenced []string // transactional ids
+}
+
 // ApplyCure ends the refusals last, so a cure that fails can be planned again.
-func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Actor, caller txn.Client) (a Applied, _ error) {
+func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Actor, caller txn.Client) (a Cured, _ error) {
 	if plan.NeedsChoice {
 		return a, status.Errorf(codes.InvalidArgument, "a commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)
 	}
@@ -267,15 +300,17 @@ func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Act
 		return a, stillRuns
 	}
 	plan.Reason = history.Cured.Phrase()
-	if _, err := pl.submit(ctx, &plan.Plan, by, true); err != nil { // an outdated plan must fence nobody
+	if _, err := pl.submit(ctx, &plan.Plan, by, true); err != nil { // check the plan before any producer is fenced
 		return a, err
 	}
-	if err := pl.fenceRefused(ctx, refused, caller); err != nil {
+	if a.Fenced, err = pl.fenceRefused(ctx, refused, caller); err != nil {
 		return a, err
 	}
-	if a, err = pl.Apply(ctx, &plan.Plan, by); err != nil {
-		return Applied{}, err
+	applied, err := pl.Apply(ctx, &plan.Plan, by)
+	if err != nil {
+		return a, err
 	}
+	a.Applied = applied
 	isEnded, err := inspect.AskGroup[bool](context.WithoutCancel(ctx), pl.Inspector.Coordinator, membercheck.End{Group: plan.Group, Refusals: plan.Refusals})
 	if err == nil && !isEnded {
 		err = stillRuns

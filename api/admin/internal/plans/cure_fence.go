@@ -48,15 +48,20 @@ func (pl *Planner) refusedProducers(ctx context.Context, refused *membercheck.Re
 	return found, nil
 }
 
-// fenceRefused initializes each id like a new producer. That also aborts its open transaction.
-func (pl *Planner) fenceRefused(ctx context.Context, refused *membercheck.Record, caller txn.Client) error {
+// fenceRefused initializes each id like a new producer. That also aborts its open transaction. After an error, it returns the
+// ids that it has fenced until then.
+func (pl *Planner) fenceRefused(ctx context.Context, refused *membercheck.Record, caller txn.Client) (fenced []string, _ error) {
 	producers, err := pl.refusedProducers(ctx, refused)
-	for _, d := range producers {
-		if err == nil {
-			err = pl.fence(ctx, d, caller)
-		}
+	if err != nil {
+		return nil, err
 	}
-	return err
+	for _, d := range producers {
+		if err := pl.fence(ctx, d, caller); err != nil {
+			return fenced, err
+		}
+		fenced = append(fenced, d.TransactionalID)
+	}
+	return fenced, nil
 }
 
 func (pl *Planner) fence(ctx context.Context, d *describedTxn, caller txn.Client) error {

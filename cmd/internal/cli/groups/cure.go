@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ type cureCommand struct {
 	cli.ChangeFlags
 }
 
-// Run prints the plan, applies it, and says what is left to do.
+// Run prints the plan, applies it, and prints the remaining steps.
 func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	req, err := c.request()
 	if err != nil {
@@ -98,7 +99,7 @@ func printCure(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 		title = "The way back for group %s, after %s:\n"
 	}
 	fmt.Printf(title, table.Plain(plan.GetGroup()), table.Count(plan.GetRefusals(), "refused commit"))
-	if err := a.PrintTable(cli.PlanTable([]*adminpb.OffsetsPlan{{Changes: plan.GetChanges()}}, false), "Its topics no longer exist."); err != nil {
+	if err := printCureChanges(a, plan.GetChanges()); err != nil {
 		return err
 	}
 	if ids := plan.GetTransactionalIds(); len(ids) > 0 {
@@ -107,16 +108,40 @@ func printCure(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 	return nil
 }
 
+// maxCureRows is the size from which a plan leaves out the offsets that stay.
+const maxCureRows = 20
+
+func printCureChanges(a *cli.AdminFlags, all []*adminpb.OffsetChange) error {
+	shown, none := all, "Its topics no longer exist."
+	if len(all) > maxCureRows {
+		shown = slices.DeleteFunc(slices.Clone(all), func(c *adminpb.OffsetChange) bool { return c.Current != nil && c.GetCurrent() == c.GetNew() })
+		none = "No offset changes."
+	}
+	if err := a.PrintTable(cli.PlanTable([]*adminpb.OffsetsPlan{{Changes: shown}}, false), none); err != nil || len(shown) == len(all) {
+		return err
+	}
+	var topics []string
+	for _, c := range all {
+		topics = append(topics, c.GetTopic())
+	}
+	return a.PrintNote(fmt.Sprintf("The cure keeps %s. It covers these topics: %s.", table.Count(int64(len(all)-len(shown)), "offset"),
+		table.Plain(table.FirstNames(slices.Compact(topics), 10))))
+}
+
 // refuseToChoose describes both choices, and recommends neither.
 func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 	var records int64
 	for _, change := range plan.GetChanges() {
 		records += max(change.GetCurrent()-change.GetNew(), 0)
 	}
-	between := "up to " + table.Count(records, "record")
+	repeated := "up to " + table.Count(records, "record")
+	skipped := repeated
+	if c.ToLatest || c.ToDatetime != "" { // the plan itself can begin behind refused records
+		skipped = "the refused records"
+	}
 	note := "\nAnother commit may have passed the refused records. kcoord cannot tell whether the application has processed them.\n" +
-		fmt.Sprintf("  %s\n    Goes back, and can repeat %s.\n", c.withChoice("--go-back"), between) +
-		fmt.Sprintf("  %s\n    Keeps the offsets, and can skip %s.", c.withChoice("--keep"), between)
+		fmt.Sprintf("  %s\n    Applies this plan, and can repeat %s.\n", c.withChoice("--go-back"), repeated) +
+		fmt.Sprintf("  %s\n    Keeps the offsets, and can skip %s.", c.withChoice("--keep"), skipped)
 	if err := a.PrintNote(note); err != nil {
 		return err
 	}
