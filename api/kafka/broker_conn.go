@@ -17,8 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// keepAliveDelay is how long the broker may hear nothing of a client that uses the coordinator. It is short, because
-// kcoord does not know the broker's connections.max.idle.ms.
+// keepAliveDelay is the shortest time between a request for the coordinator and the ping that tells the broker of it.
 const keepAliveDelay = time.Second
 
 // unknownSoftware is what brokers record for a client that does not name its software.
@@ -50,7 +49,7 @@ func (c *conn) ConnectToBroker() error {
 		return c.closeErr
 	}
 	c.broker, c.greeting, c.witness = b, greeting, liveness.Of(nc)
-	c.responsesEnded = make(chan error, 1)
+	c.responsesEnded, c.keptAliveAt = make(chan error, 1), time.Now()
 	go c.readResponses(b)
 	if c.socket != nil {
 		c.witness.SetClient(c.socket, c.isBrokerIdle)
@@ -218,15 +217,18 @@ func (c *conn) scheduleKeepAlive() {
 	}
 }
 
+// keepAliveLater leaves a third of the broker's idle time between two pings.
 func (c *conn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
-		time.AfterFunc(keepAliveDelay, func() { c.guard(func() { c.keepAlive(clientID) }) })
+		delay := max(c.srv.limits.Load().BrokerMaxIdle/3-time.Since(c.keptAliveAt), keepAliveDelay)
+		c.keepAliveTimer.Store(time.AfterFunc(delay, func() { c.guard(func() { c.keepAlive(clientID) }) }))
 	}
 }
 
 // keepAlive shows the broker that the connection is in use. It repeats this while a request is parked.
 func (c *conn) keepAlive(clientID string) {
 	c.pingBroker(clientID)
+	c.keptAliveAt = time.Now()
 	c.keepAliveIsDue.Store(false)
 	if c.endError() == nil && c.isWaiting() {
 		c.keepAliveLater(clientID)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -24,6 +25,8 @@ type strictBroker struct {
 	cluster  atomic.Value // string
 	software atomic.Value // string; from the latest ApiVersions request of a client
 	isDown   atomic.Bool
+	pings    atomic.Int64 // ApiVersions requests of clients
+	maxIdle  atomic.Int64 // 0: brokerMaxIdle
 	lifetime time.Duration
 
 	newestMetadata atomic.Int32 // the highest version that was requested
@@ -33,7 +36,7 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 	defer nc.Close()
 	var expires time.Time
 	for keepsOpen := true; keepsOpen; {
-		nc.SetReadDeadline(time.Now().Add(brokerMaxIdle))
+		nc.SetReadDeadline(time.Now().Add(cmp.Or(time.Duration(b.maxIdle.Load()), brokerMaxIdle)))
 		f, err := readFrame(nc)
 		if err != nil || b.isDown.Load() {
 			return
@@ -56,6 +59,7 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 				return
 			}
 			if req.ClientSoftwareName != upstream.SoftwareName {
+				b.pings.Add(1)
 				b.software.Store(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 			}
 			resp.(*kmsg.ApiVersionsResponse).ApiKeys = []kmsg.ApiVersionsResponseApiKey{apiRange(kmsg.ApiVersions, 0, 4), apiRange(kmsg.Metadata, 0, 12)}
@@ -107,12 +111,37 @@ func runWithStrictBroker(t *testing.T, lifetime time.Duration, test func(t *test
 	}
 }
 
-func TestBusyConnectionIsNotIdle(t *testing.T) {
+func TestHeartbeatsNeedFewPings(t *testing.T) {
 	runWithStrictBroker(t, 0, func(t *testing.T, s *testServer, b *strictBroker, connect func() *client) {
+		const kafkasDefault = 10 * time.Minute
+		b.maxIdle.Store(int64(kafkasDefault))
+		s.srv.Limit(Limits{BrokerMaxIdle: kafkasDefault})
+		c := connect()
+		do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
+		before := b.pings.Load()
+		for range 1000 {
+			time.Sleep(1500 * time.Millisecond) // fake time
+			do[*kmsg.HeartbeatResponse](c, 4, heartbeatOf("g"))
+		}
+		do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
+		if pings := b.pings.Load() - before; pings > 10 {
+			t.Errorf("%d pings", pings)
+		}
+	})
+}
+
+func TestBusyConnectionIsNotIdle(t *testing.T) {
+	t.Run("the broker's limit is unknown", func(t *testing.T) { testBusyConnection(t, 0) })
+	t.Run("it is known", func(t *testing.T) { testBusyConnection(t, brokerMaxIdle) })
+}
+
+func testBusyConnection(t *testing.T, known time.Duration) {
+	runWithStrictBroker(t, 0, func(t *testing.T, s *testServer, b *strictBroker, connect func() *client) {
+		s.srv.Limit(Limits{BrokerMaxIdle: known})
 		c := connect()
 		do[*kmsg.MetadataResponse](c, 4, kmsg.NewPtrMetadataRequest())
 		for range 5 {
-			time.Sleep(brokerMaxIdle * 2 / 3) // fake time
+			time.Sleep(brokerMaxIdle * 4 / 5) // fake time
 			do[*kmsg.HeartbeatResponse](c, 4, heartbeatOf("g"))
 		}
 		join := joinOf("g")

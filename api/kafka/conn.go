@@ -57,6 +57,8 @@ type conn struct {
 	witness        *liveness.Witness // of the connection to the broker; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
+	keepAliveTimer atomic.Pointer[time.Timer]
+	keptAliveAt    time.Time // the dial or the latest keepAlive; used by the goroutine that has set keepAliveIsDue
 
 	workarounds workarounds.Conn
 	isWoken     atomic.Bool // see wake
@@ -254,6 +256,7 @@ func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements in
 		return err
 	}
 	c.in.Discard(n)
+	c.noteNextRequest()
 	c.handled(k)
 	c.scheduleKeepAlive()
 	switch {
@@ -324,6 +327,9 @@ func (c *conn) finish(err error) {
 	c.flushed()
 	c.close(err)
 	c.flushed()
+	if timer := c.keepAliveTimer.Load(); timer != nil { // it would keep the connection in memory for minutes
+		timer.Stop()
+	}
 	if c.session != nil {
 		c.session.Close()
 	}

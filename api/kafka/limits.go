@@ -16,6 +16,7 @@ type Limits struct {
 	MaxConnections      int           // max.connections
 	MaxConnectionsPerIP int           // max.connections.per.ip
 	MaxIdle             time.Duration // connections.max.idle.ms; negative: no limit
+	BrokerMaxIdle       time.Duration // the lowest connections.max.idle.ms of the brokers; 0: unknown
 
 	MaxConnectionsOfIP       map[netip.Addr]int // max.connections.per.ip.overrides; here 0 allows none
 	MaxConnectionsOfListener map[string]int     // listener.name.NAME.max.connections, by Listener.Name; here 0 allows none

@@ -78,13 +78,16 @@ const (
 	slowRelay = 100 * time.Millisecond
 )
 
-// checkQueued fails if the next request has waited for too long. Its client may already use another connection.
-func (c *conn) checkQueued() error {
-	r := &c.relaying
-	if r.queued > 0 && !c.in.HasArrived() {
+// noteNextRequest must run before a response is written. Afterwards, the next request of any client may have arrived.
+func (c *conn) noteNextRequest() {
+	if r := &c.relaying; r.queued > 0 && !c.in.HasArrived() {
 		r.queued = 0
 	}
-	if r.queued > maxQueuedTime {
+}
+
+// checkQueued fails if the next request has waited for too long. Its client may already use another connection.
+func (c *conn) checkQueued() error {
+	if c.relaying.queued > maxQueuedTime {
 		return errQueued
 	}
 	return nil

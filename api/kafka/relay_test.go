@@ -389,6 +389,62 @@ func TestQueuedCommitIsNotRelayedLate(t *testing.T) {
 	}
 }
 
+// eagerConn is the server's end of a client whose next request arrives in the moment in which it gets a response.
+type eagerConn struct {
+	net.Conn
+	next        []byte
+	hasResponse atomic.Bool
+}
+
+func (*eagerConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+
+func (c *eagerConn) Write(b []byte) (int, error) {
+	c.hasResponse.Store(true)
+	return c.Conn.Write(b)
+}
+
+func (c *eagerConn) ReadArrived(b []byte) (n int) {
+	if c.hasResponse.Load() {
+		n = copy(b, c.next)
+		c.next = c.next[n:]
+	}
+	return n
+}
+
+func (c *eagerConn) Read(b []byte) (int, error) {
+	if n := c.ReadArrived(b); n > 0 {
+		return n, nil
+	}
+	return c.Conn.Read(b)
+}
+
+func TestRequestAfterSlowResponseIsRelayed(t *testing.T) {
+	s := newTestServer(t, func(group.Request) (group.Response, error, bool) { return nil, nil, false }, leading)
+	commit := commitOf(topicOf("t", s.topic("t"), 0))
+	commit.Version = 8
+	f := followerOf(t, s)
+	near, far := net.Pipe()
+	defer near.Close()
+	f.srv.start(newConn(f.srv, &eagerConn{Conn: far, next: frame(2, commit)}, &port{node: -1, listener: &Listener{}}))
+	go func() {
+		for _, delay := range []time.Duration{maxQueuedTime + time.Millisecond, 0} {
+			select {
+			case p := <-s.coordinator.parked:
+				<-time.After(delay)
+				resp, _, _ := replyOK(p.req)
+				p.reply(resp, nil)
+			case <-t.Context().Done():
+			}
+		}
+	}()
+	c := &client{t: t, nc: near}
+	if _, err := near.Write(frame(1, commit)); err != nil {
+		t.Fatal(err)
+	}
+	recv[*kmsg.OffsetCommitResponse](c, 1, commit)
+	recv[*kmsg.OffsetCommitResponse](c, 2, commit)
+}
+
 func TestRelayedConnectionsUseOnlyTheFollowersLimits(t *testing.T) {
 	s := newTestServer(t, replyOK, leading, func(o *Options) { o.MaxConnections = 1 })
 	f := followerOf(t, s)

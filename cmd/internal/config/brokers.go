@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // limit describes a setting that restricts clients, or decides when their data is deleted.
@@ -106,6 +107,21 @@ func (b Brokers) groupBatchBytes() (most int) {
 	return cmp.Or(b.OffsetsBatchBytes, most)
 }
 
+// lowestMaxIdle returns how long all brokers keep an idle connection, or 0 if one of them does not show that. The result is at
+// most Kafka's default, because a firewall may end idle connections too.
+func (b Brokers) lowestMaxIdle() time.Duration {
+	if b.IsPending || b.IsRefused || len(b.Values) == 0 {
+		return 0
+	}
+	lowest := int64(600_000)
+	for _, values := range b.Values {
+		if ms := numberOrZero(values["connections.max.idle.ms"]); ms >= 0 {
+			lowest = min(lowest, ms)
+		}
+	}
+	return time.Duration(lowest) * time.Millisecond
+}
+
 // SharedKeys returns the keys that mean the same to kcoord and to a broker.
 func SharedKeys() (names []string) {
 	for i := range table {
@@ -120,7 +136,7 @@ func SharedKeys() (names []string) {
 // Follow returns c with the brokers' values for those limits that are not set, if these values are more generous. It
 // replaces the values of an earlier call.
 func (c Config) Follow(b Brokers) Config {
-	c.Group.MaxBatchBytes = b.groupBatchBytes()
+	c.Group.MaxBatchBytes, c.BrokerMaxIdle = b.groupBatchBytes(), b.lowestMaxIdle()
 	for i := range table {
 		if k := &table[i]; k.limit.direction != "" {
 			_ = k.parse(&c, k.canonical(c.following(k, b).Value)) // all values were checked

@@ -102,6 +102,31 @@ func TestFollowBatchLimit(t *testing.T) {
 	}
 }
 
+func TestFollowMaxIdle(t *testing.T) {
+	of := func(values ...string) map[int32]map[string]string {
+		all := map[int32]map[string]string{}
+		for node, value := range values {
+			all[int32(node)] = map[string]string{"connections.max.idle.ms": value}
+		}
+		return all
+	}
+	for _, c := range []struct {
+		Brokers
+		want time.Duration
+	}{
+		{Brokers{}, 0},
+		{Brokers{Values: of("600000", "15000", "-1")}, 15 * time.Second},
+		{Brokers{Values: of("-1")}, 10 * time.Minute},
+		{Brokers{Values: of("600000", "")}, 0},
+		{Brokers{Values: of("600000"), IsPending: true}, 0},
+		{Brokers{Values: of("600000"), IsRefused: true}, 0},
+	} {
+		if got := (Config{}).Follow(c.Brokers).BrokerMaxIdle; got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
 func TestTableOfLimits(t *testing.T) {
 	for name, l := range limits {
 		switch k := byName[name]; {

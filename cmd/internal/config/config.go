@@ -61,6 +61,7 @@ type Config struct {
 	IdleMemory           int // bytes; 0 follows the memory of the process
 	MaxRequestBytes      int
 	MaxIdle              time.Duration // negative: no limit
+	BrokerMaxIdle        time.Duration // set by Follow; 0: unknown
 	MaxConnections       int
 	MaxConnectionsPerIP  int
 	MaxConnectionsOfHost map[string]int // exceptions from MaxConnectionsPerIP, by name or address

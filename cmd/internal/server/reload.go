@@ -143,7 +143,7 @@ func (s *server) kafkaLimits(c config.Config) kafka.Limits {
 	}
 	const none = -1 // in kafka.Limits, 0 stands for the default
 	return kafka.Limits{
-		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle,
+		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle, BrokerMaxIdle: c.BrokerMaxIdle,
 		MaxConnections: cmp.Or(c.MaxConnections, none), MaxConnectionsPerIP: cmp.Or(c.MaxConnectionsPerIP, none),
 		MaxConnectionsOfIP: s.resolveOverrides(c.MaxConnectionsOfHost), MaxConnectionsOfListener: ofListener,
 		AuthenticationTimeout: c.AuthenticationTimeout, MaxSASLBytes: c.MaxSASLBytes, AllowFor: c.AllowFor, DenyFor: c.DenyFor,
