@@ -11,7 +11,7 @@ import (
 const (
 	// maxFollowerDeferred is the most that a follower defers of one batch, in bytes. It must fold its tail before it can lead.
 	maxFollowerDeferred = 2 << 10
-	// maxDeferredOrphans limits the time to insert a key into tailIndex.orphans.
+	// maxDeferredOrphans limits the size of one fold. Few orphans are ever superseded, so they gain little from waiting.
 	maxDeferredOrphans = 10_000
 	// minCharge is the least that a deferred step or orphan counts against Options.DeferredBytes. This limits the memory of
 	// the tail indexes: each takes about a quarter of minCharge there.
@@ -102,7 +102,7 @@ func (b *Backend) foldOld() {
 	defer b.uses.Done()
 	for _, s := range b.allShards() {
 		s.mu.Lock()
-		old, isDue := s.tail.old, s.tail.weight.deferred > 0 || len(s.tail.orphans) > 0
+		old, isDue := s.tail.old, s.tail.weight.deferred > 0 || s.tail.orphans.Len() > 0
 		s.tail.old = storage.Offset(s.durable.Load())
 		s.mu.Unlock()
 		if isDue && (b.stopping.Load() || !b.foldShard(s, old)) {

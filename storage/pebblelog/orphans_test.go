@@ -78,7 +78,7 @@ func TestOrphansThatNeedAFold(t *testing.T) {
 		"pending":                  {[]storage.Record{{Key: plain.Key, Txn: storage.Txn{Kind: storage.Pending}}}, 1, 0, true},
 		"large":                    {[]storage.Record{{Key: plain.Key, Value: make([]byte, maxTailRead+1)}}, 1, 0, true},
 	} {
-		var x tailIndex
+		x := tailIndex{orphans: newOrphanTree()}
 		for i := range c.records {
 			x.addOrphan(&c.records[i], 0, storage.Offset(i))
 		}

@@ -16,7 +16,7 @@ type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
 	folded   storage.Offset // the argument of the latest dropFolded
 	entities tailEntities
-	orphans  []*tailOrphan // sorted by key; with pointers, an insertion moves less memory
+	orphans  *orphanTree
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control  storage.Offset
 	batches  []tailBatch // in log order, including those that are not committed yet
@@ -57,7 +57,7 @@ type tailBatch struct {
 }
 
 func (x *tailIndex) init(index func([]byte) ([]byte, storage.Class), total *totalWeight) {
-	*x = tailIndex{index: index, control: -1, total: total}
+	*x = tailIndex{index: index, orphans: newOrphanTree(), control: -1, total: total}
 }
 
 func (x *tailIndex) beginBatch(base storage.Offset, txn storage.Txn) {
@@ -83,7 +83,7 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 		b.names++
 	}
 	// The fold of a tombstone may free disk space.
-	if r.Value == nil || isOrphan && len(x.orphans) > maxDeferredOrphans {
+	if r.Value == nil || isOrphan && x.orphans.Len() > maxDeferredOrphans {
 		b.isDeferrable = false
 	}
 	if b.countsLive {
@@ -119,7 +119,7 @@ func (x *tailIndex) sizeBelow(to storage.Offset) (size int64) {
 // dropFolded removes everything below the fold position, which is the end of a batch.
 func (x *tailIndex) dropFolded(folded storage.Offset) {
 	x.entities.dropBelow(folded)
-	x.orphans = slices.DeleteFunc(x.orphans, func(o *tailOrphan) bool { return o.lastOffset < folded })
+	x.dropOrphansBelow(folded)
 	if x.control < folded {
 		x.control = -1
 	}
@@ -148,5 +148,5 @@ func (x *tailIndex) dropUncommitted(from storage.Offset) {
 			x.setSuperseded(b, false)
 		}
 	}
-	x.entities, x.orphans, x.control, x.superseded, x.replaced = tailEntities{}, nil, -1, nil, offsetSet{}
+	x.entities, x.orphans, x.control, x.superseded, x.replaced = tailEntities{}, newOrphanTree(), -1, nil, offsetSet{}
 }

@@ -3,7 +3,8 @@ package pebblelog
 import (
 	"bytes"
 	"iter"
-	"slices"
+
+	"github.com/RaduBerinde/btreemap"
 
 	"github.com/kcoord/kcoord/storage"
 )
@@ -18,26 +19,40 @@ type tailOrphan struct {
 	hasEarlier        bool // the tail may have another record of the key
 }
 
-func (x *tailIndex) searchOrphan(key []byte) (int, bool) {
-	return slices.BinarySearchFunc(x.orphans, key, func(o *tailOrphan, key []byte) int { return bytes.Compare(o.key, key) })
+// orphanTree has the orphans of a tail by their keys.
+type orphanTree = btreemap.BTreeMap[[]byte, *tailOrphan]
+
+func newOrphanTree() *orphanTree {
+	const degree = 16
+	return btreemap.New[[]byte, *tailOrphan](degree, bytes.Compare)
 }
 
 func (x *tailIndex) addOrphan(r *storage.Record, batch, at storage.Offset) {
-	i, found := x.searchOrphan(r.Key)
-	if !found {
-		x.orphans = slices.Insert(x.orphans, i, &tailOrphan{key: bytes.Clone(r.Key)})
+	o := &tailOrphan{key: bytes.Clone(r.Key), batch: batch, lastOffset: at, size: int32(len(r.Value)), isPlain: r.Txn.Kind == storage.Plain}
+	_, _, o.hasEarlier = x.orphans.ReplaceOrInsert(o.key, o)
+}
+
+func (x *tailIndex) dropOrphansBelow(folded storage.Offset) {
+	var keys [][]byte
+	for key, o := range x.orphans.Ascend(btreemap.Min[[]byte](), btreemap.Max[[]byte]()) {
+		if o.lastOffset < folded {
+			keys = append(keys, key)
+		}
 	}
-	o := x.orphans[i]
-	o.batch, o.lastOffset, o.size = batch, at, int32(len(r.Value))
-	o.isPlain, o.hasEarlier = r.Txn.Kind == storage.Plain, found
+	for _, key := range keys {
+		x.orphans.Delete(key)
+	}
 }
 
 // orphansIn returns the orphans that a read selects.
 func (x *tailIndex) orphansIn(keys orphanKeys) iter.Seq[*tailOrphan] {
 	return func(yield func(*tailOrphan) bool) {
 		for _, prefix := range keys.prefixes {
-			for i, _ := x.searchOrphan(keys.first(prefix)); i < len(x.orphans) && bytes.HasPrefix(x.orphans[i].key, prefix); i++ {
-				if !yield(x.orphans[i]) {
+			for key, o := range x.orphans.Ascend(btreemap.GE(keys.first(prefix)), btreemap.Max[[]byte]()) {
+				if !bytes.HasPrefix(key, prefix) {
+					break
+				}
+				if !yield(o) {
 					return
 				}
 			}

@@ -63,7 +63,7 @@ func TestReplacedRecords(t *testing.T) {
 				t.Errorf("the rows have the offsets %v, want %s; error %v", rows, want, err)
 			}
 			logtest.CheckLog(t, log, all)
-			if x := &s.tail; len(x.entities.latest)+len(x.entities.added)+len(x.orphans)+len(x.batches) != 0 || x.control != -1 || x.weight != (weight{}) {
+			if x := &s.tail; len(x.entities.latest)+len(x.entities.added)+x.orphans.Len()+len(x.batches) != 0 || x.control != -1 || x.weight != (weight{}) {
 				t.Errorf("%+v is left", x)
 			}
 		})
