@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/history/restore"
@@ -51,27 +52,41 @@ func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 		m.commits = nil // frees the space of a burst
 		return
 	}
-	topics := map[string]bool{}
-	for _, w := range m.commits {
-		e, _ := history.DecodeEvent([]byte(w.Commit))
-		for _, c := range e.Changes {
+	const mostDecoded = 1024 // limits the memory of a burst
+	logs, kept := newLogCache(t.brokers, nil), m.commits[:0]
+	for commits := range slices.Chunk(m.commits, mostDecoded) {
+		kept = append(kept, t.compareSome(ctx, m, commits, logs)...)
+	}
+	clear(m.commits[len(kept):])
+	m.commits = kept
+}
+
+// compareSome returns the commits that need another round.
+func (t *Tracker) compareSome(ctx context.Context, m *term, commits []history.Written, cache *inspect.RangeCache) (left []history.Written) {
+	events, topics := make([]history.Event, len(commits)), map[string]bool{}
+	for i, w := range commits {
+		events[i], _ = history.DecodeEvent([]byte(w.Commit))
+		for _, c := range events[i].Changes {
 			if mayPassStart(c) {
 				topics[c.Topic] = true
 			}
 		}
 	}
-	logs, err := newLogCache(t.brokers, nil).SharedRanges(ctx, slices.Collect(maps.Keys(topics)))
+	logs, err := cache.SharedRanges(ctx, slices.Collect(maps.Keys(topics)))
 	isUnknown := func(c history.Change) bool {
 		_, isKnown := logs[c.Topic][c.Partition]
 		return err != nil && !isKnown && mayPassStart(c)
 	}
-	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool {
-		e, _ := history.DecodeEvent([]byte(w.Commit))
-		if passed := t.passedStarts(&e, logs); len(passed) > 0 {
-			return m.node.AddLogStarts(ctx, w.Key, passed) == nil
+	for i, w := range commits {
+		isDone := !slices.ContainsFunc(events[i].Changes, isUnknown)
+		if passed := t.passedStarts(&events[i], logs); len(passed) > 0 {
+			isDone = m.node.AddLogStarts(ctx, w.Key, passed) == nil
 		}
-		return !slices.ContainsFunc(e.Changes, isUnknown)
-	})
+		if !isDone {
+			left = append(left, w)
+		}
+	}
+	return left
 }
 
 // mayPassStart ignores a single offset, which is usually a transaction marker.
