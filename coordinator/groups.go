@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/historystore"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
@@ -38,6 +39,7 @@ func (n *Node) newGroupShard(i int) shards.Group {
 			m.ShareSessionGrace(func() time.Duration { return max(0, time.Until(n.o.SessionsFrom)) })
 			m.ShareCalendar(n.calendar.Until)
 			m.ShareTopicIDs(n.topics.StoredID)
+			m.ShareSamples(historystore.ReadSamples)
 			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
 			m.ReportChanges(n.mirror.Changed)
 			n.groupTallies[i].begin(m)

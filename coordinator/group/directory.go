@@ -22,10 +22,11 @@ type entry struct {
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported    change // since the latest Copy
-	isUnsampled bool   // the group is in Machine.unsampled
-	wasLoaded   bool   // since the shard opened
-	hadPending  bool   // when the shard opened
+	reported      change // since the latest Copy
+	isUnsampled   bool   // the group is in Machine.unsampled
+	wasLoaded     bool   // since the shard opened
+	hadPending    bool   // when the shard opened
+	hasRebalanced bool   // since the shard opened; only while the history is on
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
@@ -42,7 +43,7 @@ type resident struct {
 	own         ownership.State
 	resets      int // state.Group.Resets at the latest report
 
-	committer history.Committer // of the latest commit that was unusual, or followed a reconnect
+	committer history.Committer // of the latest commit for which a habit has asked for an event
 }
 
 // notResident must not be changed: see residentEntry.
@@ -156,6 +157,9 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.resample(e)
 	m.restoreHabits(e)
 }
+
+// KeepLoaded counts a load as a use, because the group's next request is near. It must not be called during a step.
+func (m *Machine) KeepLoaded(id string) { m.used(m.dir.Find(id)) }
 
 // idle reports whether the group may be evicted.
 func (e *entry) idle() bool {

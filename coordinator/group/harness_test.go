@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/history"
 	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -50,6 +51,8 @@ type harness struct {
 	catalog  *Catalog
 	catalogs int64    // the version of the latest catalog
 	jobs     []Assign // that have not run yet
+
+	samples []history.Event // of the only group
 }
 
 func newHarness(fail func(string, ...any)) *harness {
@@ -72,6 +75,7 @@ func (h *harness) open() {
 	h.Machine.ShareCatalog(func() *Catalog { return h.catalog })
 	h.Machine.ShareTopicIDs(func(topic string) [16]byte { return map[string][16]byte{"known": {15: 9}}[topic] })
 	h.Machine.ShareSessionGrace(func() time.Duration { return h.grace })
+	h.Machine.ShareSamples(func([]byte) []history.Event { return h.samples[max(len(h.samples)-3, 0):] })
 	h.Machine.Opened(storage.Offset(len(h.Log)))
 	clear(h.waiting)
 	var load []string
@@ -173,6 +177,10 @@ func (h *harness) load(group string) {
 		if id, _, ok := ownership.ParseKey(r.Key); ok && id == group {
 			h.Machine.Apply(storage.Offset(at), &r)
 		}
+	}
+	if h.Machine.SamplesPrefix(group) != nil {
+		key := history.Key{Stream: history.RecentSamples, Name: entity.Name{Kind: entity.Group, ID: group}}
+		h.Machine.Apply(0, new(private(key.Bytes(), []byte{})))
 	}
 }
 

@@ -13,7 +13,10 @@ import (
 )
 
 // Opened implements machine.Historian.
-func (m *Machine) Opened(end storage.Offset) { m.journal.Begin(int64(end)) }
+func (m *Machine) Opened(end storage.Offset) {
+	m.openedAt = end
+	m.journal.Begin(int64(end))
+}
 
 // ShareTopicIDs sets the source of the topic ids for offsets whose records have none. Like the time, it is an input of
 // the machine. The function returns zero for an unknown topic.
@@ -41,6 +44,7 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 	for _, effect := range out.Effects {
 		if r, is := effect.(Rebalance); is {
+			e.hasRebalanced = true
 			m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
 		}
 	}

@@ -46,6 +46,7 @@ type txnSender struct {
 func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (causes history.Cause) {
 	g := m.hard.Group(e.id)
 	c.At = m.now
+	lacksSender := false // the commit repeats an offset from before the start
 	for i := range recs {
 		o, last := &recs[i].Offset, committedOffset(g, &recs[i])
 		c.HasClientTime = !o.Committed.Equal(m.now)
@@ -53,6 +54,16 @@ func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (cause
 		var cause history.Cause
 		o.Habit, cause = last.Habit.Follow(&c, last.Offset, o.Offset, last.Committed)
 		causes |= cause
+		lacksSender = lacksSender || !o.Habit.HasCommitter() && last.At < m.openedAt && !c.HadMembers
+	}
+	if causes == 0 && !lacksSender {
+		return 0
+	}
+	isOrdinary := c.MayBeOrdinary(causes) && m.isOrdinary(e, &c, recs)
+	e.committer = c.By
+	if isOrdinary {
+		m.presumeSender(g, c.By, recs)
+		return 0
 	}
 	for i := 0; causes != 0 && i < len(recs); i++ {
 		recs[i].Offset.Habit.Note(causes)
@@ -86,12 +97,6 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	if causes == 0 {
 		return
 	}
-	hasReconnected := !c.HadMembers && m.followReconnect(e, c.By, offsets)
-	e.committer = c.By
-	if hasReconnected {
-		m.follow(e, c, offsets) // with the inherited habits, the commit has no cause
-		return
-	}
 	ev := history.Event{By: withMember(m.sender.Actor, r.MemberID, r.Generation), Changes: changesOf(m.hard.Group(e.id), out.Records)}
 	if causes == history.GoesBack {
 		ev.Changes = slices.DeleteFunc(ev.Changes, isForward)
@@ -119,6 +124,9 @@ func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
 		ev.Kind, add = history.Rewind, m.journal.Repeat
 	default:
 		ev.Kind = history.Committed
+		if g := m.hard.Group(id); ev.Detail == "" && (g == nil || g.Offsets() == 0) {
+			ev.Detail = history.FirstCommit.Phrase()
+		}
 	}
 	ev.IsCommit = true
 	m.writeEvent(id, ev, add, out)
@@ -185,20 +193,4 @@ func (m *Machine) senderOf(r Marker, id string) history.Actor {
 	}
 	sender.TransactionalID = cmp.Or(sender.TransactionalID, r.TransactionalID)
 	return sender.Actor
-}
-
-// saveHabits keeps a summary of a group's habits for restoreHabits. Otherwise each eviction would cause an event.
-func (m *Machine) saveHabits(e *entry) {
-	if g := m.hard.Group(e.id); g != nil && m.cfg.History {
-		e.habit = history.SharedHabit(g.Habits)
-	}
-}
-
-func (m *Machine) restoreHabits(e *entry) {
-	if g := m.hard.Group(e.id); g != nil && e.habit != (history.Habit{}) {
-		for h := range g.Habits {
-			*h = e.habit
-		}
-	}
-	e.habit = history.Habit{}
 }

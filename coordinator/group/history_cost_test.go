@@ -14,15 +14,12 @@ type steadyApp struct {
 	offset  int64
 }
 
-// beginSteadyApp makes the first commit, which has all partitions.
-func beginSteadyApp(t *testing.T, seed uint64, style string, pace int64, percent int) *steadyApp {
-	a := &steadyApp{story: newStory(t.Fatalf, seed), percent: 100}
+func newSteadyApp(t *testing.T, seed uint64, style string, pace int64, percent int) *steadyApp {
+	a := &steadyApp{story: newStory(t.Fatalf, seed), percent: percent}
 	a.style, a.pace, a.tasks = style, pace, []*task{{client: "app", connection: a.connect() | history.HasFetched}}
 	if a.hasMembers() {
 		a.join(a.tasks...)
 	}
-	a.historyBytes(1)
-	a.percent = percent
 	return a
 }
 
@@ -37,7 +34,7 @@ func (a *steadyApp) historyBytes(commits int) (size int) {
 				offsets[p] = a.offset
 			}
 		}
-		a.h.Advance(5 * time.Second)
+		a.advance(5 * time.Second)
 		a.commit(a.tasks[0], offsets, a.style == "transactions")
 	}
 	for _, r := range a.h.Log[first:] {
@@ -48,53 +45,64 @@ func (a *steadyApp) historyBytes(commits int) (size int) {
 	return size
 }
 
-// TestHistoryBytesAfterInterruptions counts the bytes of a group's next four commits.
-func TestHistoryBytesAfterInterruptions(t *testing.T) {
-	const groups, commits = 10, 4
-	const oneEvent = 180
+// TestHistoryBytesOfSteadyGroup counts the bytes of ten commits in each phase.
+func TestHistoryBytesOfSteadyGroup(t *testing.T) {
 	phases := []struct {
-		name      string
-		begin     func(*steadyApp)
-		lacksPace bool
+		name  string
+		begin func(*steadyApp)
+		most  int
 	}{
-		{"the first commit", func(*steadyApp) {}, true},
-		{"a reconnect", (*steadyApp).reconnect, false},
+		{"its creation", func(*steadyApp) {}, 200},
+		{"a restart before its first sample", (*steadyApp).restart, 0},
+		{"a restart", (*steadyApp).restart, 0},
 		{"an eviction", func(a *steadyApp) {
 			if !a.hasMembers() {
-				a.reconnect()
-				a.historyBytes(1)
 				a.h.Machine.Unload("g")
 			}
-		}, false},
-		{"a restart", (*steadyApp).restart, true},
+		}, 0},
 	}
 	for _, style := range []string{"assign", "members", "transactions"} {
 		for _, pace := range []int64{1, 5000, 1 << 32} {
 			for _, percent := range []int{100, 80} {
-				sizes := make([]int, len(phases))
-				for seed := range uint64(groups) {
-					a := beginSteadyApp(t, seed, style, pace, percent)
-					for i, phase := range phases {
+				for seed := range uint64(10) {
+					a := newSteadyApp(t, seed, style, pace, percent)
+					for _, phase := range phases {
 						phase.begin(a)
-						sizes[i] += a.historyBytes(commits)
-						a.historyBytes(commits) // so that the next phase has only its own events
+						if size := a.historyBytes(10); size > phase.most {
+							t.Errorf("%s, steps of %d, %d %%, seed %d: %d bytes after %s", style, pace, percent, seed, size, phase.name)
+						}
 					}
-				}
-				for i, phase := range phases {
-					most := 0
-					if phase.lacksPace { // the first step may be an accident, and the second one tells
-						most = 2 * oneEvent
-					}
-					if percent < 100 { // a partition that is left out has its events later, and can make a jump in any phase
-						most = max(2*most, oneEvent)
-					}
-					report := t.Logf
-					if sizes[i] > groups*most {
-						report = t.Errorf
-					}
-					report("%s, steps of %d, %d %%, after %s: %d bytes; the limit is %d", style, pace, percent, phase.name, sizes[i]/groups, most)
 				}
 			}
+		}
+	}
+}
+
+// TestHistoryBytesOfQuietPartitions has a consumer that commits all partitions, although at most one has moved.
+func TestHistoryBytesOfQuietPartitions(t *testing.T) {
+	a := newSteadyApp(t, 0, "members", 100, 100)
+	a.historyBytes(3)
+	a.restart()
+	before, offsets := len(a.storedEvents()), map[int32]int64{0: a.offset, 1: a.offset, 2: a.offset}
+	a.commit(a.tasks[0], offsets, false)
+	for p := range int32(3) {
+		offsets[p] += a.pace
+		a.advance(time.Minute)
+		a.commit(a.tasks[0], offsets, false)
+	}
+	if events := a.storedEvents()[before:]; len(events) > 0 {
+		t.Errorf("%+v", events)
+	}
+}
+
+func TestHistoryBytesAfterReconnect(t *testing.T) {
+	for _, style := range []string{"assign", "members", "transactions"} {
+		a := newSteadyApp(t, 0, style, 5000, 100)
+		a.historyBytes(10)
+		a.reconnect()
+		a.percent = 80
+		if size := a.historyBytes(10); size > 0 {
+			t.Errorf("%s: %d bytes", style, size)
 		}
 	}
 }

@@ -108,8 +108,8 @@ func TestMistakeCases(t *testing.T) {
 		"assign app 100 200 300 restart; script adminclient-1 301": 1,
 		"start 500; member app 100 200 300 restart 5000 5100":      1,
 
-		"member app 5005 5009 restart; start 5015; member app 5009 5021":                    1,
-		"assign app 1150/2 2262/4 3668/9 restart _/1 restart 4472/5 5432/7 6014/12; wait 1": 1,
+		"member app 5005 5009 restart; start 5015; member app 5009 5021":                                  1,
+		"assign app 1150/2 sample 2262/4 sample 3668/9 restart _/1 restart 4472/5 5432/7 6014/12; wait 1": 1,
 	} {
 		s := newStory(t.Fatalf, 0)
 		s.ends, s.starts = make([]int64, 1), make([]int64, 1)

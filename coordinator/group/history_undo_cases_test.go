@@ -20,7 +20,7 @@ import (
 //	start OFFSET             the log starts here
 //	wait HOURS
 //
-// The words restart (of kcoord) and reconnect may stand among the offsets of a process. A partition with the offset _ is left out.
+// The words restart (of kcoord), reconnect and sample may stand among the offsets of a process. A partition with the offset _ is left out.
 func TestUndoCases(t *testing.T) {
 	const exact, lists = false, true
 	for name, c := range map[string]struct {
@@ -47,24 +47,28 @@ func TestUndoCases(t *testing.T) {
 		"a member's burst after the accident":  {"member app 10 20; reset 900; wait 2; member app 910 920 930 5000 5010", "20", exact},
 		"each process commits once":            {"member app 10 20; reset 900; member app 910 920; wait 2" + strings.Repeat("; member app +10 +10; member app +10; wait 1", 6), "20", exact},
 
-		"a jump as the second commit":         {"assign app 100 1900 2000 2100", "100", exact},
-		"the same, far into the log":          {"assign app 900000 905000 905010 905020", "900000", exact},
-		"the same, near the first offset":     {"assign app 6000 16000 17000 18000", "6000", exact},
-		"a jump at another partition's pace":  {"assign app 100/10 200/20 restart 300/_ 400/320 500/330", "300/20", exact},
-		"a script with a default id":          {"assign rdkafka 100 200 300; script rdkafka 400", "300", lists},
-		"a script for one partition":          {"assign app 100/100 200/200 300/300; script app 400/_", "300", lists},
-		"a script on another host":            {"assign app 100 200 300; laptop app 400", "300", lists},
-		"a jump after a reconnect":            {"assign app 100 200 300 reconnect 1900 2000", "300", exact},
-		"a script with the consumer's id":     {"assign app 100 200 300; script app 1900", "300", exact},
-		"it skips one record":                 {"assign app 280 290 300; script app 301", "300", lists},
-		"it skips a usual step later":         {"assign app 100 200 300; wait 1; script app 400", "300", lists},
-		"it fetches, and skips a usual step":  {"assign app 100 200 300; assign app 400", "300", lists},
-		"a job starts behind deleted records": {"assign app 100 200 300; start 350; assign app 480 580", "300", lists},
-		"a member's jump after a restart":     {"member app 100 200 300 restart 5000 5100", "300", lists},
-		"a jump after two restarts":           {"assign app 100 200 restart 300 400 restart 5000 5100", "400", exact},
-		"a later partition jumps":             {"assign app 100/100 200/200 restart 300/_ 400/5000 500/5100", "300/200", exact},
-		"a slow partition jumps":              {"assign app 90000/10 180000/20 restart 270000/_ 360000/5000 450000/5010", "270000/20", exact},
-		"ordinary work after a restart":       {"assign app 100 200; reset 900; assign app 1000 1100 restart 9000 17000 25000", "200", exact},
+		"a jump as the second commit":               {"assign app 100 1900 2000 2100", "100", exact},
+		"the third commit, far into the log":        {"assign app 900000 900010 905000 905010", "900010", exact},
+		"a jump far into the log after a restart":   {"assign app 900000 sample 900010 900020 restart 905000 905010", "900020", exact},
+		"a script far into the log after a restart": {"assign app 900000 sample 900010 sample restart; script app 905000", "900010", exact},
+		"a small skip long after a restart":         {"assign app 280 290 300 restart; wait 1; laptop app 301", "300", lists},
+		"a script before a left-out partition":      {"assign app 100/100 200/200 300/300; laptop other _/310; assign app 400/_ 500/400 600/500", "_/300", lists},
+		"a script for a stopped group":              {"assign app 900000 sample sample restart; script app 3000000", "900000", exact},
+		"a jump at another partition's pace":        {"assign app 100/10 sample 200/20 restart 300/_ 400/320 500/330", "300/20", exact},
+		"a script with a default id":                {"assign rdkafka 100 200 300; script rdkafka 400", "300", lists},
+		"a script for one partition":                {"assign app 100/100 200/200 300/300; script app 400/_", "300", lists},
+		"a script on another host":                  {"assign app 100 200 300; laptop app 400", "300", lists},
+		"a jump after a reconnect":                  {"assign app 100 200 300 reconnect 1900 2000", "300", exact},
+		"a script with the consumer's id":           {"assign app 100 200 300; script app 1900", "300", exact},
+		"it skips one record":                       {"assign app 280 290 300; script app 301", "300", lists},
+		"it skips a usual step later":               {"assign app 100 200 300; wait 1; script app 400", "300", lists},
+		"it fetches, and skips a usual step":        {"assign app 100 200 300; assign app 400", "300", lists},
+		"a job starts behind deleted records":       {"assign app 100 200 300; start 350; assign app 480 580", "300", lists},
+		"a member's jump after a restart":           {"member app 100 200 300 restart 5000 5100", "300", lists},
+		"a jump after two restarts":                 {"assign app 100 200 restart 300 400 restart 5000 5100", "400", exact},
+		"a later partition jumps":                   {"assign app 100/100 200/200 restart 300/_ 400/5000 500/5100", "300/200", exact},
+		"a slow partition jumps":                    {"assign app 90000/10 180000/20 restart 270000/_ 360000/5000 450000/5010", "270000/20", exact},
+		"ordinary work after a restart":             {"assign app 100 200; reset 900; assign app 1000 1100 restart 9000 17000 25000", "200", exact},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t.Fatalf, 0)
@@ -117,6 +121,8 @@ func (s *story) play(words []string) {
 			switch word {
 			case "restart":
 				s.restart()
+			case "sample":
+				s.advance(time.Minute)
 			case "reconnect":
 				s.reconnect()
 			default:
@@ -137,7 +143,7 @@ func (s *story) play(words []string) {
 			s.starts[p] = start
 		}
 	case "wait":
-		s.h.Advance(time.Duration(s.offsets(words[1])[0]) * time.Hour)
+		s.advance(time.Duration(s.offsets(words[1])[0]) * time.Hour)
 	default:
 		s.fail("unknown step %q", words[0])
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -42,8 +43,15 @@ func TestUndoSeldomRefuses(t *testing.T) {
 
 // TestUndoListsSubtleAccidents has many fixed seeds, because only a few combinations of tool and application are hard.
 func TestUndoListsSubtleAccidents(t *testing.T) {
-	for seed := range slow.Pick[uint64](100, 1000) {
-		playStory(t.Errorf, seed, true)
+	runs, missed := slow.Pick[uint64](300, 1000), uint64(0)
+	for seed := range runs {
+		if playStory(t.Errorf, seed, true).wasMissed {
+			missed++
+		}
+	}
+	t.Logf("the undo has missed %d of %d accidents, all next to a restart", missed, runs)
+	if missed > runs/100 {
+		t.Error("that is more than one in a hundred")
 	}
 }
 
@@ -86,6 +94,13 @@ type story struct {
 	before      map[int32]int64 // the offsets that the accident has changed
 	others      map[int32]int64 // those of the other partitions at that time
 	wasRefused  bool
+
+	// An undo may miss a small forward reset without a tool's client id, if kcoord restarts between the application's
+	// commits before and after it. blindStart is then the time of the first such restart.
+	restartedAt time.Time // the first one since the application has committed, or zero
+	mayBeMissed bool
+	blindStart  time.Time
+	wasMissed   bool
 }
 
 // task is a consumer of the application. Task i reads the partitions p with p%len(tasks) == i.
@@ -153,7 +168,7 @@ func (s *story) tell(format string, args ...any) {
 
 // wait lets time pass, in which records arrive. Sometimes kcoord restarts, or evicts the group, or the tasks reconnect.
 func (s *story) wait(d time.Duration) {
-	s.h.Advance(d)
+	s.advance(d)
 	for p := range s.ends {
 		s.ends[p] += max(int64(float64(s.pace)*float64(d)/float64(s.interval)*(0.5+s.Float64())), 1)
 	}
@@ -173,10 +188,33 @@ func (s *story) wait(d time.Duration) {
 	s.h.Take()
 }
 
+// advance lets time pass, and takes a sample when a new minute begins.
+func (s *story) advance(d time.Duration) {
+	toNextMinute := s.h.Now.Truncate(time.Minute).Add(time.Minute).Sub(s.h.Now)
+	if d >= toNextMinute {
+		s.h.Advance(toNextMinute)
+		s.h.Need("g")
+		if changes, _ := s.h.Machine.Sample("g", nil); len(changes) > 0 {
+			s.h.samples = append(s.h.samples, history.Event{At: s.h.Now, Kind: history.Progress, Changes: changes})
+		}
+		d -= toNextMinute
+	}
+	s.h.Advance(d)
+}
+
 func (s *story) restart() {
 	s.tell("kcoord restarts")
+	s.restartedAt = cmp.Or(s.restartedAt, s.h.Now)
 	s.h.open()
 	s.reconnect()
+}
+
+// noteBlindStart is called when the application has committed, and at the end.
+func (s *story) noteBlindStart() {
+	if s.mayBeMissed {
+		s.blindStart = s.restartedAt
+	}
+	s.mayBeMissed, s.restartedAt = false, time.Time{}
 }
 
 func (s *story) reconnect() {
@@ -303,6 +341,7 @@ func (s *story) run(rounds int, before ...func(round int)) {
 			s.h.Advance(time.Millisecond)
 			s.commit(t, offsets, s.style == "transactions")
 		}
+		s.noteBlindStart()
 	}
 }
 
@@ -327,6 +366,7 @@ func (s *story) haveAccident() {
 		}
 	}
 	s.noteOthers()
+	s.mayBeMissed = s.isSubtle && !isBack && (s.accident == "unknown tool" || s.accident == "joining tool")
 	s.tell("the accident: %s", s.accident)
 	switch s.accident {
 	case "command":
@@ -397,9 +437,7 @@ func (s *story) seekBack() {
 	})
 }
 
-// events returns the group's history as an undo sees it.
-func (s *story) events() []history.Event {
-	var events []history.Event
+func (s *story) storedEvents() (events []history.Event) {
 	index := map[string]int{}
 	for _, r := range s.h.Log {
 		e, ok := history.DecodeEvent(r.Value)
@@ -409,6 +447,12 @@ func (s *story) events() []history.Event {
 			index[string(r.Key)], events = len(events), append(events, e)
 		}
 	}
+	return events
+}
+
+// events returns the group's history as an undo sees it.
+func (s *story) events() []history.Event {
+	events := s.storedEvents()
 	for _, e := range events { // as the admin API does just after each commit
 		for _, c := range e.Changes {
 			if !e.IsCommit || int(c.Partition) >= len(s.starts) || s.startsMoved.Sub(e.At) >= history.RecentCommit {
@@ -441,6 +485,7 @@ func (s *story) current() map[restore.Partition]int64 {
 }
 
 func (s *story) check() {
+	s.noteBlindStart()
 	events, current := s.events(), s.current()
 	for _, e := range events {
 		if len(e.Changes) > 0 {
@@ -461,7 +506,25 @@ func (s *story) check() {
 	}
 	r := restore.Undo(events, current)
 	s.wasRefused = r.Candidates != nil
-	if !isExact(r) && !slices.ContainsFunc(r.Candidates, func(e history.Event) bool { return isExact(restore.UndoAt(events, e.At, current)) }) {
+	switch {
+	case isExact(r), slices.ContainsFunc(r.Candidates, func(e history.Event) bool { return isExact(restore.UndoAt(events, e.At, current)) }):
+	case !s.blindStart.IsZero():
+		s.wasMissed = true
+		s.checkRestoreToStart()
+	default:
 		s.fail("undo returns to %v and lists %d changes, but the offsets were %v", offsetsOf(r), len(r.Candidates), s.before)
+	}
+}
+
+// checkRestoreToStart follows the advice that an undo gives after a start.
+func (s *story) checkRestoreToStart() {
+	all := slices.Concat(s.storedEvents(), s.h.samples)
+	slices.SortStableFunc(all, func(a, b history.Event) int { return a.At.Compare(b.At) })
+	at, _ := restore.BeforeStart(all, s.blindStart)
+	r := restore.At(all, at, s.current())
+	for p, offset := range s.before {
+		if t, has := r.Targets[restore.Partition{Topic: "t", Number: p}]; !has || t.Offset > offset {
+			s.fail("a restore returns to %+v, but the offsets were %v", r.Targets, s.before)
+		}
 	}
 }

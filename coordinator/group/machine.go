@@ -40,13 +40,15 @@ type Machine struct {
 
 	until func(end time.Time, retention time.Duration) time.Duration // see ShareCalendar
 
-	journal    history.Journal
-	sender     *Sender             // of the current request
-	txnSenders map[int64]txnSender // by producer id, until the marker
-	topicID    func(topic string) [16]byte
-	isShort    func() bool // see ShareShortage
-	isBlocked  func() bool
-	unsampled  map[*entry]struct{} // see Unsampled
+	journal     history.Journal
+	openedAt    storage.Offset // the end of the log when the shard opened
+	readSamples func(value []byte) []history.Event
+	sender      *Sender             // of the current request
+	txnSenders  map[int64]txnSender // by producer id, until the marker
+	topicID     func(topic string) [16]byte
+	isShort     func() bool // see ShareShortage
+	isBlocked   func() bool
+	unsampled   map[*entry]struct{} // see Unsampled
 
 	checked membercheck.Table
 	passed  map[offsetKey]bool // the offsets for which rememberPassed has written an event in this step

@@ -122,6 +122,7 @@ func private(key, value []byte) state.Record {
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {
+		m.applySamples(rec)
 		return
 	}
 	e := m.residentEntry(id)

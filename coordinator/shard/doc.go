@@ -26,7 +26,8 @@
 // The machine uses the entity only after all of its records were applied.
 //
 // When a shard opens, it loads the entities that must be in memory: groups with members or pending offsets, and open
-// transactions. Only requests about the whole shard wait for all of them.
+// transactions. Only requests about the whole shard wait for all of them. Soon after that, the load of a group also loads its busy neighbours:
+// see read_ahead.go.
 //
 // The log reports durable records through a callback. The callback never waits for the lock. It only stores its report.
 // Whoever holds the lock handles the report before releasing the lock. The callbacks of all shards share a goroutine,

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -61,14 +60,19 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 		return s.unreadable(fmt.Errorf("opening: %w", err))
 	}
 	m := s.o.New()
-	var first []string
+	var first, settled []string
+	_, readsAhead := m.(groupMachine)
 	err = log.Entities(func(entity []byte, headers []storage.Located, pending bool) error {
 		recs := make([]Rec, len(headers))
 		for i, h := range headers {
 			recs[i] = s.o.Codec.Decode(h.Record)
 		}
-		if name := string(entity); m.Known(name, recs, pending) {
+		name := string(entity)
+		if m.Known(name, recs, pending) {
 			first = append(first, name)
+		}
+		if readsAhead && !pending {
+			settled = append(settled, name)
 		}
 		return nil
 	})
@@ -76,7 +80,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 		return s.unreadable(fmt.Errorf("listing the stored entities: %w", err))
 	}
 	s.m, s.log, s.progress, s.required, s.loads = m, log, p, first, map[string]*load{}
-	s.private = new(privateNames)
+	s.private, s.pages = new(privateNames), newPages(settled, began)
 	s.admitter, _ = m.(machine.Admitter[Req])
 	s.cache, _ = m.(machine.Cache)
 	s.replacer, _ = m.(machine.Replacer[Rec])
@@ -136,6 +140,10 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 			s.mu.Lock()
 			continue
 		default:
+			if page := s.pages.take(entity, s.o.Now()); page != nil {
+				s.readAhead(page)
+				continue
+			}
 			l = &load{done: make(chan struct{})}
 			s.loads[entity] = l
 			l.err = s.load(entity)
@@ -151,17 +159,17 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log, private := s.epoch, s.log, s.private
 	isStored := s.admitter == nil || s.admitter.Owns(entity) // Owns knows of no move before the load
-	recs := s.loadBuffer
+	recs, samples := s.loadBuffer, s.samplesPrefix(entity)
 	s.loadBuffer = nil
 	s.pause()
 	if s.o.Memory != nil {
 		s.o.Memory.misses.Add(1)
 	}
-	var pending bool
-	var err error
-	if orphans, ok := log.(storage.OrphanLoader); isStored || (ok && private.mayHave(orphans, entity)) {
-		recs, pending, err = s.read(epoch, log, entity, isStored, recs)
+	var prefixes [][]byte
+	if orphans, ok := log.(storage.OrphanLoader); ok {
+		prefixes = private.prefixes(orphans, entity, samples)
 	}
+	recs, pending, err := s.read(epoch, log, entity, isStored, prefixes, recs)
 	s.mu.Lock()
 	if s.epoch != epoch {
 		return nil
@@ -178,14 +186,27 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 		s.drop()
 		return nil
 	}
-	s.applyAll(recs)
+	s.endLoad(entity, recs)
 	clear(recs[:cap(recs)])
 	s.loadBuffer = recs[:0]
+	if s.m == nil {
+		return ErrFailed
+	}
+	return nil
+}
+
+// endLoad applies the last records of an entity, and lets the machine use it.
+func (s *Shard[Req, Rec, Resp, Eff]) endLoad(entity string, recs []located[Rec]) {
+	s.applyAll(recs)
 	s.tick()
 	s.m.Loaded(s.now, entity, &s.out)
 	s.finish(nil, nil)
-	if s.m == nil {
-		return ErrFailed
+}
+
+// samplesPrefix returns nil unless the load of an entity must read its samples.
+func (s *Shard[Req, Rec, Resp, Eff]) samplesPrefix(entity string) []byte {
+	if m, is := s.m.(groupMachine); is {
+		return m.SamplesPrefix(entity)
 	}
 	return nil
 }
@@ -200,7 +221,7 @@ type located[Rec any] struct {
 // that it has read, so that steps of other entities can run in between. It returns the records that are still to be
 // applied. Reading a large entity uses half of a core. More would delay the requests of all shards on machines with few
 // cores. An entity that is not stored can only have private records.
-func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool, buffer []located[Rec]) (recs []located[Rec], pending bool, err error) {
+func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool, prefixes [][]byte, buffer []located[Rec]) (recs []located[Rec], pending bool, err error) {
 	const batch, pauseAfter = 64, 1024
 	recs, read := buffer, 0
 	visit := func(at storage.Offset, r storage.Record) error {
@@ -231,8 +252,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity 
 	if isStored {
 		err = log.Load([]byte(entity), visit)
 	}
-	if orphans, ok := log.(storage.OrphanLoader); ok && err == nil {
-		err = orphans.LoadOrphans(ownership.Prefixes(entity), visit)
+	if orphans, ok := log.(storage.OrphanLoader); ok && err == nil && len(prefixes) > 0 {
+		err = orphans.LoadOrphans(prefixes, visit)
 	}
 	return recs, pending, err
 }

@@ -38,6 +38,9 @@ func NewMemory(limit int64) *Memory {
 // Used returns how many bytes the idle entities of all shards take.
 func (m *Memory) Used() int64 { return m.unused.Load() + m.used.Load() }
 
+// hasRoom reports whether more entities can be loaded without an eviction.
+func (m *Memory) hasRoom() bool { return m.Used() < m.limit.Load()-m.limit.Load()/8 }
+
 func (m *Memory) isExceeded() bool {
 	return m.Used() > m.limit.Load() || m.unused.Load()+m.unstored.Load() > maxTransient
 }

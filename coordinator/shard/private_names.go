@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// filterBits lets six of seven new names skip their read while a shard has 20,000 names with private records.
+	// filterBits lets six of seven other names skip their read while a shard has 20,000 names with private records.
 	filterBits = 1 << 17
-	// scanAfter is the number of new names after which a shard lists its private records. With fewer, that would not pay.
+	// scanAfter is the number of loads after which a shard lists its private records. With fewer, that would not pay.
 	scanAfter = 128
 )
 
-// privateNames is a Bloom filter of the names that have private records, so that a new name needs no read. A missing name
+// privateNames is a Bloom filter of the names that have private records, so that other names need no read. A missing name
 // could get the wrong owner. So the filter gets each key that the shard appends after it has opened, a scan adds the earlier
 // ones, and nothing is ever removed. It is safe for concurrent use.
 type privateNames struct {
@@ -30,6 +30,17 @@ func (p *privateNames) add(key []byte) {
 		word, bit := p.bitOf(id)
 		word.Or(bit)
 	}
+}
+
+// prefixes returns the prefixes of the orphans that the load of a name must read. The argument samples may be nil.
+func (p *privateNames) prefixes(log storage.OrphanLoader, id string, samples []byte) (all [][]byte) {
+	if p.mayHave(log, id) {
+		all = ownership.Prefixes(id)
+	}
+	if samples != nil {
+		all = append(all, samples)
+	}
+	return all
 }
 
 // mayHave returns false only if a name has no private record. It may read the log.

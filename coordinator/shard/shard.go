@@ -78,7 +78,8 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 
 	loads    map[string]*load // by entity
 	required []string         // entities that must be in memory, and were not loaded yet since the shard opened
-	private  *privateNames    // replaced when the shard opens
+	pages    pages
+	private  *privateNames // replaced when the shard opens
 	// loadBuffer is reused between loads. It is nil while a load uses it.
 	loadBuffer []located[Rec]
 
@@ -385,7 +386,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) drop() {
 	}
 	clear(s.parked)
 	s.m, s.admitter, s.cache, s.replacer = nil, nil, nil, nil
-	s.log, s.progress, s.required, s.loads = nil, nil, nil, nil
+	s.log, s.progress, s.required, s.loads, s.pages = nil, nil, nil, nil, pages{}
 	s.epoch++
 	s.setTimer(s.o.Now().Add(reopenAfter), !s.closed)
 	s.stepped()

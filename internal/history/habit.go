@@ -59,12 +59,17 @@ type Commit struct {
 	Edit Edit
 }
 
+// MayBeOrdinary reports whether a commit with these causes can be a consumer's work that needs no event.
+func (c *Commit) MayBeOrdinary(causes Cause) bool {
+	return causes&(GoesBack|LooksLikeTool) == 0 && (c.IsPending || !c.By.isTool)
+}
+
 // Habit says who commits a partition, and how far. It selects the commits that get an event: those that move the offset
 // back, come from another committer than before, or move much further than before. It also selects a tool's Edit.
 // It judges nothing: see restore.Judge.
 //
-// In kcoord's own groups, a Habit is soft state. The zero value means unknown, so the first commit after a restart
-// has an event.
+// In kcoord's own groups, a Habit is soft state, and the zero value means unknown. Package group then judges the commit
+// as a whole, and leaves out the event if it is ordinary.
 //
 // Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
 // cause cannot hide a rare one.
@@ -86,7 +91,10 @@ func HabitOf(b uint64) Habit {
 }
 
 // IsJump reports whether a step is much larger than the usual one.
-func (h Habit) IsJump(step int64) bool { return step > MinJump && step/JumpFactor > h.step.Records() }
+func (h Habit) IsJump(step int64) bool { return IsJump(step, h.Usual()) }
+
+// IsJump reports whether a step is much larger than a usual one.
+func IsJump(step, usual int64) bool { return step > MinJump && step/JumpFactor > usual }
 
 type habitFlags uint8
 
@@ -156,11 +164,16 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 	if 0 <= from && from < to && cause&LooksLikeTool == 0 {
 		h.step = h.step.follow(StepOf(to - from))
 	}
-	h.client, h.session, h.flags = c.By.client, c.By.session, h.flags&^(byMember|awaitsHandover|awaitsAny)|hasMoved
-	if c.By.isMember {
+	h.setCommitter(c.By)
+	h.flags = h.flags&^(awaitsHandover|awaitsAny) | hasMoved
+	return h, cause
+}
+
+func (h *Habit) setCommitter(c Committer) {
+	h.client, h.session, h.flags = c.client, c.session, h.flags&^byMember
+	if c.isMember {
 		h.flags |= byMember
 	}
-	return h, cause
 }
 
 // isEditOfTool judges a commit that keeps the offset. Some applications replace their metadata with each commit, also

@@ -23,6 +23,9 @@ const (
 	Deletions Stream = 'd'
 )
 
+// RecentSamples has one record for each group, with its latest samples. Package historystore writes it.
+const RecentSamples Stream = 'r'
+
 // Watched has the state of the broker's groups, from which their next events follow. Its keys are no Key, and the limits
 // of the history do not apply to it.
 const Watched Stream = 'w'

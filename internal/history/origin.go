@@ -35,6 +35,8 @@ const (
 	Expiry
 	HandedOver // a give-back that has brought kcoord's offsets to the broker
 	Discarded  // kcoord has dropped its copy of a group, and the broker keeps its own offsets
+
+	FirstCommit // the group had no offsets before; only kcoord's own groups have this origin
 )
 
 // reversal says which undo can reverse a change.
@@ -73,6 +75,7 @@ var origins = [...]struct {
 	Expiry:         {reversedBy: anyUndo},
 	HandedOver:     {reversedBy: noUndo, isByClient: true},
 	Discarded:      {reversedBy: noUndo},
+	FirstCommit:    {phrase: "first commit", reversedBy: anyUndo, isByClient: true},
 }
 
 // OriginOf derives the origin of an event. Each plan has an author, so its reason cannot pose as a change by kcoord or the brokers.
@@ -87,8 +90,8 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 		return Expiry
 	case kind == Gap && named != WasOff && named != ClockWentBack:
 		return Compaction
-	case named == PastRefused && (kind == Committed || kind == Jump): // no plan has these kinds
-		return PastRefused
+	case (named == PastRefused || named == FirstCommit) && (kind == Committed || kind == Jump): // no plan has these kinds
+		return named
 	case hasAuthor && !named.IsRepair():
 		return Request
 	}

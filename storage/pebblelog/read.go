@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
@@ -69,8 +71,22 @@ func (s *shard) readBatch(batch *recordbatch.Batch, from storage.Offset, visit f
 
 var _ storage.BodyScanner = (*Log)(nil)
 
-// ScanBodies implements storage.BodyScanner. It folds their part of the tail, and reads all entities with one iterator.
+// ScanBodies implements storage.BodyScanner.
 func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error {
+	return l.scan(entities, []byte{regionBodies}, func(entity int, at storage.Offset, r storage.Record) bool {
+		visit(entity, at, r)
+		return true
+	})
+}
+
+// ScanEntities is like ScanBodies, but visits the headers of all entities first. If visit returns false, the scan goes on with
+// the next entity.
+func (l *Log) ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) bool) error {
+	return l.scan(entities, []byte{regionHeaders, regionBodies}, visit)
+}
+
+// scan folds the entities' part of the tail, and reads each region in key order, with one iterator.
+func (l *Log) scan(entities []string, regions []byte, visit func(int, storage.Offset, storage.Record) bool) error {
 	done, err := l.beginUse("scan")
 	if err != nil {
 		return err
@@ -88,21 +104,36 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 		return fmt.Errorf("scan: %w", err)
 	}
 	defer iter.Close()
-	setPrefix(iter, regionKey(nil, s.id, regionBodies))
+	for _, region := range regions {
+		if err := s.scanRegion(iter, region, entities, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *shard) scanRegion(iter *pebble.Iterator, region byte, entities []string, visit func(int, storage.Offset, storage.Record) bool) error {
+	setPrefix(iter, regionKey(nil, s.id, region))
 	var prefix []byte
-	ok := iter.First()
-	for i := 0; ok && i < len(entities); i++ {
-		prefix = entityKey(prefix[:0], s.id, regionBodies, []byte(entities[i]))
-		if bytes.Compare(iter.Key(), prefix) < 0 {
+	for i, ok := 0, true; ok && i < len(entities); i++ {
+		prefix = entityKey(prefix[:0], s.id, region, []byte(entities[i]))
+		if i == 0 || bytes.Compare(iter.Key(), prefix) < 0 {
 			ok = iter.SeekGE(prefix)
 		}
 		for ; ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {
+			key := iter.Key()[len(prefix):]
+			if region == regionHeaders {
+				var isHeader bool
+				if key, isHeader = bytes.CutPrefix(key, []byte{tagHeader}); !isHeader {
+					continue
+				}
+			}
 			r, err := s.rowAt(iter)
 			if err != nil {
 				return err
 			}
-			if r.value != nil {
-				visit(i, storage.Offset(r.offset), r.record(iter.Key()[len(prefix):]))
+			if r.value != nil && !visit(i, storage.Offset(r.offset), r.record(key)) {
+				break
 			}
 		}
 	}

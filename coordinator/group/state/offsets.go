@@ -211,6 +211,15 @@ func (g *Group) Habits(visit func(*history.Habit) bool) {
 	}
 }
 
+// HabitOf returns the committed offset of a partition, and its habit for the caller to change. The habit is nil if there is no offset.
+func (g *Group) HabitOf(topic string, partition int32) (offset int64, habit *history.Habit) {
+	t, i := g.current(topic, partition)
+	if t == nil {
+		return 0, nil
+	}
+	return t.parts[i].offset, &t.parts[i].habit
+}
+
 // Resets returns how often a committed offset has gone back since the group was loaded.
 func (g *Group) Resets() int { return g.resets }
 

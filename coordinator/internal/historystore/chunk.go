@@ -11,7 +11,7 @@ import (
 
 // The streams that the keeper writes. Each record is a chunk. The values are stored, so they never change.
 const (
-	recentSamples history.Stream = 'r' // one record for each group, with its latest samples
+	recentSamples                = history.RecentSamples
 	olderSamples  history.Stream = 's'
 	minorEvents   history.Stream = 'm' // see isMinor
 	majorEvents   history.Stream = 'x'

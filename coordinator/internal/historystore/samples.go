@@ -111,6 +111,22 @@ func (c *chunk) appendSamples(all []sample) []sample {
 	return all
 }
 
+// ReadSamples returns the last samples in a record of the stream history.RecentSamples, oldest first. It leaves out damaged ones.
+func ReadSamples(value []byte) (all []history.Event) {
+	c, ok := parseChunk(value)
+	if !ok {
+		return nil
+	}
+	const most = 3 // enough to show a pace
+	samples := c.appendSamples(nil)
+	for _, s := range samples[max(len(samples)-most, 0):] {
+		if e, ok := s.event(); ok {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
 // hourlyAge is the age from which samples are thinned the most.
 const hourlyAge = 72 * time.Hour
 

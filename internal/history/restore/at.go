@@ -47,11 +47,30 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
+// BeforeStart returns a time before all resets that a start of kcoord can hide from Undo. A commit shortly before the start has its
+// event, but Judge takes the consumer's next commits for those of its sender. The second result is false if the group came later.
+func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
+	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
+		return start, false
+	}
+	for _, e := range events {
+		if before := start.Sub(e.At); e.IsCommit && 0 < before && before <= history.MaxStartPause && slices.ContainsFunc(e.Changes, isSkip) {
+			return e.At, true
+		}
+	}
+	return start, true
+}
+
+// isBeginning reports whether an event has all offsets with which a group has begun at kcoord.
+func isBeginning(e *history.Event) bool {
+	return e.Kind == history.Taken || e.Origin() == history.FirstCommit
+}
+
 // lastKnown returns the positions after some events, and the latest time at which all partitions of the group were known.
 func lastKnown(events []history.Event) (known map[Partition]Target, listedAt time.Time) {
 	known = map[Partition]Target{}
 	for _, e := range events {
-		if e.Kind == history.Progress || e.Kind == history.Taken {
+		if e.Kind == history.Progress || isBeginning(&e) {
 			listedAt = e.At
 		}
 		for _, c := range e.Changes {
@@ -131,14 +150,15 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 // IsNewer reports whether a consumer has committed the group's first offsets after a time, and the history has no reset or
 // deletion since. A history that merely begins later starts with a sample, or with a change of an existing offset.
 func IsNewer(events []history.Event, at time.Time) bool {
-	known := map[Partition]bool{}
+	known, hasBegun := map[Partition]bool{}, false
 	for _, e := range events {
+		hasBegun = hasBegun || len(known) == 0 && e.Origin() == history.FirstCommit // further partitions may lack an event
 		if len(e.Changes) > 0 && e.At.Before(at) || slices.Contains(Changes, e.Kind) || e.Kind == history.Gap && e.At.After(at) {
 			return false
 		}
 		for _, c := range e.Changes {
 			isFirstCommit := e.Kind == history.Committed && c.Before.Offset < 0
-			if !isFirstCommit && !known[partitionOf(c)] {
+			if !hasBegun && !isFirstCommit && !known[partitionOf(c)] {
 				return false
 			}
 			known[partitionOf(c)] = true

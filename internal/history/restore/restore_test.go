@@ -223,6 +223,11 @@ func TestAtSkipsNothing(t *testing.T) {
 }
 
 func TestIsNewer(t *testing.T) {
+	young := parse("60 commit a:->5; 90 sample a:>9 b:>1")
+	young[0].Detail = history.FirstCommit.Phrase()
+	if !IsNewer(young, time.Unix(50, 0)) {
+		t.Error("a further partition has hidden the first commit")
+	}
 	for events, want := range map[string]bool{
 		"60 commit a:->5; 70 commit b:->1; 90 sample a:>9 b:>1": true,
 		"40 commit a:->5":                      false,

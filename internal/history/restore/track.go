@@ -145,7 +145,7 @@ const (
 	runsOfAnyClient = 5
 )
 
-// findConsumers adds the clients that have gone on, or have come again and again. The client that has created the offset
+// findConsumers adds the clients that have committed several times on one connection, or have come again and again. The client that has created the offset
 // counts too, unless another one has turned out to be the consumer. So does the first one in the broker's log, which may lack
 // the earlier commits.
 func (t track) findConsumers(consumers map[client]bool) {
@@ -158,12 +158,14 @@ func (t track) findConsumers(consumers map[client]bool) {
 			wentOn[clientOf(m.event)] = true
 		}
 	}
-	for _, m := range t {
+	for i, m := range t {
 		if !m.event.IsCommit || hasToolID(m.event) {
 			continue
 		}
 		c := clientOf(m.event)
-		if m.wentOn || m.event.IsTransactional() {
+		// Its sender's previous commit has needed no event.
+		wasOrdinary := m.event.Source == history.Coordinated && m.Committer == history.SameCommitter && (i == 0 || !t[i-1].leadsTo(m))
+		if m.wentOn || wasOrdinary || m.event.IsTransactional() {
 			consumers[c], hasOne = true, true
 		}
 		if m.wentOn || m.isBack() || m.isOutsider {
@@ -288,7 +290,9 @@ func (t track) measure(isConsumer func(*move) bool) {
 		switch progress := m.next.Offset - m.After.Offset; {
 		case m.isForward() && !m.isJump && !m.isRereading && !m.followsReset:
 			usual = cmp.Or(usual, m.step())
-		case m.isFirst() && progress > 0: // a larger first step would have had an event
+		case m.event.Origin() == history.FirstCommit: // no step was larger
+			usual = max(progress, 0)
+		case m.isFirst() && progress > 0: // for a watched group, a larger first step would have had an event
 			usual = min(progress, history.MinJump)
 		}
 	}

@@ -233,6 +233,8 @@ func (c *change) includes(e *change) bool {
 		return true
 	case bothAre(history.Rewind, history.Reset) && c.Sender().IsMember() && *c.Sender() == *e.Sender(): // a tool goes far back in only some partitions
 		return true
+	case bothAre(history.Rewind, history.Reset) && c.isUnknownMembersRewind() && e.isUnknownMembersRewind():
+		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
 		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
 	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // a plan takes several requests there
@@ -241,6 +243,12 @@ func (c *change) includes(e *change) bool {
 		return false
 	}
 	return c.Kind == e.Kind && c.HasSameCause(&e.Event)
+}
+
+// isUnknownMembersRewind reports whether a member has gone back with its first commit after a start. It then looks like a tool.
+func (c *change) isUnknownMembersRewind() bool {
+	isKnown := func(m history.Change) bool { return m.Committer != history.UnknownCommitter }
+	return c.Source == history.Coordinated && c.Sender().IsMember() && !c.Sender().HasToolID() && c.GoesBack() && !slices.ContainsFunc(c.Changes, isKnown)
 }
 
 // reverse returns the positions before the change.

@@ -65,13 +65,14 @@ type UnclearError struct {
 	Candidates []history.Event
 
 	group, advice string
+	addition      string // ends the message
 }
 
 func (e *UnclearError) Error() string {
 	if len(e.Candidates) == 1 {
-		return fmt.Sprintf("the latest change of group %q may be a consumer's ordinary commit: to reverse it, add --event %s", e.group, inspect.FormatEventTime(e.Candidates[0].At))
+		return fmt.Sprintf("the latest change of group %q may be a consumer's ordinary commit: to reverse it, add --event %s", e.group, inspect.FormatEventTime(e.Candidates[0].At)) + e.addition
 	}
-	return fmt.Sprintf("several changes of group %q may be meant: %s", e.group, e.advice)
+	return fmt.Sprintf("several changes of group %q may be meant: %s", e.group, e.advice) + e.addition
 }
 
 // NoMatchError refuses a pattern that selects no group, because that is probably a typo.

@@ -34,6 +34,8 @@ type restoreFacts struct {
 	TopicsSince   int64 // see coordinator.HistoryStats
 	// Topics returns those of the topics that exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
+	// startAdvice is Planner.startAdvice. It may be nil.
+	startAdvice func(after time.Time) string
 }
 
 type restorePlanner struct {
@@ -181,14 +183,19 @@ func (p *restorePlanner) notFound(format string, args ...any) error {
 
 // undo checks the result of an undo. The texts say what the history may lack, and how to choose among several changes.
 func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
+	var addition string
+	if ofStart := p.adviceAfter(r); ofStart != "" {
+		p.warn("%s", ofStart)
+		addition = "; " + ofStart
+	}
 	switch {
 	case r.Candidates != nil:
-		return &UnclearError{Candidates: r.Candidates, group: p.group, advice: advice}
+		return &UnclearError{Candidates: r.Candidates, group: p.group, advice: advice, addition: addition}
 	case r.Reverses.Kind == 0:
-		return p.notFound("%s", missing)
+		return status.Error(codes.NotFound, status.Convert(p.notFound("%s", missing)).Message()+addition)
 	case len(r.Targets) == 0:
-		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`",
-			p.group, inspect.FormatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group))
+		return status.Errorf(codes.FailedPrecondition, "the consumers of group %q have gone on since the change at %s, so nothing is left to undo: to go back, use `%s`%s",
+			p.group, inspect.FormatEventTime(r.Reverses.At), shell.Command("kcoord offsets restore %s --at TIME", p.group), addition)
 	case r.Reverses.Origin() == history.Undone:
 		p.warn("the latest change is itself an undo, so this plan brings the original change back: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
@@ -221,6 +228,17 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	p.warnOf(r.Created, "the plan leaves out %s, which had no offset before the change: if its consumers have skipped records, use `kcoord offsets reset --to-earliest`")
 	p.result.Plan.Reason = history.Undone.Phrase()
 	return nil
+}
+
+// adviceAfter returns the advice about a start that follows all changes which an undo has found.
+func (p *restorePlanner) adviceAfter(r restore.Result) string {
+	switch {
+	case p.startAdvice == nil:
+		return ""
+	case len(r.Candidates) > 0:
+		return p.startAdvice(r.Candidates[len(r.Candidates)-1].At)
+	}
+	return p.startAdvice(r.Reverses.At)
 }
 
 // withNewMetadata returns the partitions that still have the offset after their change, but other metadata.

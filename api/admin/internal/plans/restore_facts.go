@@ -106,6 +106,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	if err := pl.addSharedHistory(id, &f); err != nil {
 		return nil, inspect.HistoryStatus(ctx, err)
 	}
+	f.startAdvice = func(after time.Time) string { return pl.startAdvice(ctx, req, g, after) }
 	resp, err := planRestore(req, f)
 	if err != nil {
 		return nil, err

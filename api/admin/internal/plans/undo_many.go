@@ -43,7 +43,7 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 		choice = restore.ChooseLatest(restore.Batches(h.changes))
 	}
 	denied, warnings := h.omittedAsDenied(choice.Batches)
-	warnings = append(warnings, choiceWarnings(req, choice)...)
+	warnings = slices.Concat(warnings, choiceWarnings(req, choice), warnOfStart(choice.Batches, pl.Inspector.Node().OpenedAt()))
 	if h.restsOnWrongTimes(req, choice) {
 		const cause = clockWentBack + "the order of the changes"
 		if !req.Each.Force {

@@ -1,0 +1,63 @@
+package plans
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// A start of kcoord forgets who commits, so a small forward reset next to it can pass as a consumer's work. An undo says so.
+// It knows only the time of the latest start.
+
+func describeStart(start time.Time) string {
+	return fmt.Sprintf("kcoord can miss a small forward reset within %.0f minutes of each start or election, and the latest one was at %s",
+		history.MaxStartPause.Minutes(), inspect.FormatEventTime(start))
+}
+
+// startAdvice returns "" unless the latest start can hide a reset of a group that came after a time.
+func (pl *Planner) startAdvice(ctx context.Context, req *Restore, g *inspect.Group, after time.Time) string {
+	n := pl.Inspector.Node()
+	if n == nil || !n.HasHistory() || g.IsAtBroker || req.isOneOfMany || req.Moment != BeforeLatestChange {
+		return ""
+	}
+	start := n.OpenedAt()
+	if !after.Before(start) || g.LastCommit.Before(start) {
+		return ""
+	}
+	events, err := inspect.ReadHistory(ctx, n, req.Group, history.Query{Kinds: restore.Evidence})
+	if err != nil {
+		return describeStart(start)
+	}
+	at, hasExisted := restore.BeforeStart(events, start)
+	if !hasExisted {
+		return ""
+	}
+	format, values := "kcoord offsets restore %s --at "+inspect.FormatEventTime(at), []any{req.Group}
+	for _, t := range req.Partitions {
+		var numbers []string
+		for _, number := range t.Partitions {
+			numbers = append(numbers, strconv.Itoa(int(number)))
+		}
+		format, values = format+" --topic %s", append(values, strings.TrimSuffix(t.Topic+":"+strings.Join(numbers, ","), ":"))
+	}
+	return fmt.Sprintf("%s: if you mean such a reset, repeat the records since then with `%s`", describeStart(start), shell.Command(format, values...))
+}
+
+// warnOfStart warns if a client that does not look like a tool has changed groups next to the latest start.
+func warnOfStart(batches []*restore.Batch, start time.Time) []string {
+	mayHideOthers := func(c restore.GroupChange) bool {
+		return c.IsCommit && c.Source == history.Coordinated && c.Kind != history.Reset && c.At.Sub(start).Abs() <= history.MaxStartPause
+	}
+	if !slices.ContainsFunc(batches, func(b *restore.Batch) bool { return slices.ContainsFunc(b.Changes, mayHideOthers) }) {
+		return nil
+	}
+	return []string{describeStart(start) + ": check that the plan has all groups, or go back to a time with kcoord offsets restore"}
+}

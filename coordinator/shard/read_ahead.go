@@ -1,0 +1,161 @@
+package shard
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/storage"
+)
+
+// After a start, all busy groups are needed at once, and the seeks of their loads would take much of the CPU. So a load
+// reads a whole page of neighbours in key order, and keeps the groups that were written recently. Each page is read at most once.
+
+const (
+	pageSize = 32
+	// recentTime is the longest time since the last write of a busy group.
+	recentTime = 10 * time.Minute
+	// readAheadAfter is the number of a shard's first loads, which read no neighbours. A quiet shard would gain nothing.
+	readAheadAfter = 16
+	// maxPageRecords leaves a larger entity to its own load, which pauses for other requests.
+	maxPageRecords = 128
+)
+
+// entityScanner is an optional method of a storage.Log. It is like storage.BodyScanner, but visits the headers too.
+type entityScanner interface {
+	storage.OrphanLoader
+	ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) (wantsMore bool)) error
+}
+
+// groupMachine has the optional methods of the machine of groups. Transactional ids have only one record, and no samples.
+type groupMachine interface {
+	SamplesPrefix(id string) []byte
+	KeepLoaded(id string)
+}
+
+// pages has the entities that were stored when the shard opened, and had no pending records. Later pending records keep their
+// entity in memory. The zero value has no pages.
+type pages struct {
+	entities []string // sorted
+	isRead   []bool
+	loads    int
+	until    time.Time // afterwards, none of the entities was written recently
+}
+
+func newPages(entities []string, now time.Time) pages {
+	slices.Sort(entities)
+	return pages{entities: entities, isRead: make([]bool, len(entities)/pageSize+1), until: now.Add(recentTime)}
+}
+
+// take returns the page of an entity, unless it was taken before.
+func (p *pages) take(entity string, now time.Time) []string {
+	if now.After(p.until) {
+		*p = pages{}
+	}
+	i, isStored := slices.BinarySearch(p.entities, entity)
+	n := i / pageSize
+	if !isStored || p.isRead[n] {
+		return nil
+	}
+	if p.loads++; p.loads <= readAheadAfter {
+		return nil
+	}
+	p.isRead[n] = true
+	return slices.Clone(p.entities[n*pageSize : min((n+1)*pageSize, len(p.entities))])
+}
+
+// readAhead loads the recently written entities of a page. After an error it loads none, and their own loads report it.
+//
+// REQUIRES: mu held. It is released during the read.
+func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
+	log, canScan := s.log.(entityScanner)
+	if !canScan || s.o.Memory == nil || !s.o.Memory.hasRoom() {
+		return
+	}
+	page = slices.DeleteFunc(page, func(entity string) bool { return s.m.Has(entity) || s.loads[entity] != nil })
+	epoch, l := s.epoch, &load{done: make(chan struct{})}
+	defer close(l.done)
+	r := pageReader[Rec]{log: log, private: s.private, decode: s.o.Codec.Decode, page: page, since: s.o.Now().Add(-recentTime)}
+	for _, entity := range page {
+		s.loads[entity] = l
+		r.samples = append(r.samples, s.samplesPrefix(entity))
+	}
+	s.pause()
+	found, err := r.read()
+	s.mu.Lock()
+	for i, entity := range page {
+		if s.epoch != epoch {
+			return
+		}
+		delete(s.loads, entity)
+		if err != nil || found[i] == nil {
+			continue
+		}
+		s.o.Memory.misses.Add(1)
+		s.endLoad(entity, found[i])
+		if m, isOpen := s.m.(groupMachine); isOpen {
+			m.KeepLoaded(entity)
+		}
+	}
+}
+
+// pageReader reads a page without the shard's lock.
+type pageReader[Rec any] struct {
+	log     entityScanner
+	private *privateNames
+	decode  func(storage.Record) Rec
+	page    []string
+	samples [][]byte // see Shard.samplesPrefix
+	since   time.Time
+}
+
+// read returns the records of each entity, or nil if it is idle or large. It decodes only those that it returns.
+func (r *pageReader[Rec]) read() ([][]located[Rec], error) {
+	stored, isRecent := make([][]storage.Located, len(r.page)), make([]bool, len(r.page))
+	var copies []byte // if it grows, earlier records keep the old memory
+	err := r.log.ScanEntities(r.page, func(i int, at storage.Offset, rec storage.Record) bool {
+		key, value := len(copies), len(copies)+len(rec.Key)
+		copies = append(append(copies, rec.Key...), rec.Value...)
+		rec.Key, rec.Value = copies[key:value:value], slices.Clip(copies[value:])
+		stored[i], isRecent[i] = append(stored[i], storage.Located{Offset: at, Record: rec}), isRecent[i] || rec.Time.After(r.since)
+		return len(stored[i]) <= maxPageRecords
+	})
+	if err != nil {
+		return nil, err
+	}
+	found := make([][]located[Rec], len(r.page))
+	for i := range r.page {
+		if !isRecent[i] || len(stored[i]) > maxPageRecords {
+			continue
+		}
+		found[i] = make([]located[Rec], 0, len(stored[i])+1)
+		for _, rec := range stored[i] {
+			found[i] = append(found[i], located[Rec]{rec.Offset, r.decode(rec.Record)})
+		}
+	}
+	return found, r.addOrphans(found)
+}
+
+// addOrphans appends the private records of the entities that were found.
+func (r *pageReader[Rec]) addOrphans(found [][]located[Rec]) error {
+	var prefixes [][]byte
+	owners := map[string]int{} // by prefix
+	for i, entity := range r.page {
+		if found[i] == nil {
+			continue
+		}
+		for _, prefix := range r.private.prefixes(r.log, entity, r.samples[i]) {
+			prefixes, owners[string(prefix)] = append(prefixes, prefix), i
+		}
+	}
+	slices.SortFunc(prefixes, bytes.Compare)
+	next := 0
+	return r.log.LoadOrphans(prefixes, func(at storage.Offset, rec storage.Record) error {
+		for !bytes.HasPrefix(rec.Key, prefixes[next]) { // the log visits the prefixes in their order
+			next++
+		}
+		i := owners[string(prefixes[next])]
+		found[i] = append(found[i], located[Rec]{at, r.decode(rec)})
+		return nil
+	})
+}
