@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/quantile"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -28,6 +29,7 @@ type trio struct {
 	processes []process
 	leader    func() process // coordinates all groups
 	term      func() float64 // nil for Kafka
+	broker    process        // behind the quorum; nil for Kafka
 }
 
 func (t *trio) isKafka() bool { return t.term == nil }
@@ -65,9 +67,20 @@ func (b *bench) clusterSettings() rig.Settings {
 	}.WithHeartbeats(heartbeatTurns * b.turn)
 }
 
+// startSecuredBrokers starts brokers with SASL and ACLs, like those of most clusters. Each client of kcoord then has a
+// connection to a broker too.
+func (b *bench) startSecuredBrokers(count int) rig.Brokers {
+	kafka := rig.NewSecured(b.t, count, nil)
+	b.startAsProduction(kafka.Brokers)
+	b.grantRights(kafka)
+	return kafka.Brokers
+}
+
+func saslAddress(broker *rig.Broker) string { return broker.Listeners()["CLIENT"].Address }
+
 // startBrokerTrio lets broker 2 coordinate, because broker 1 is the controller. Each of the others takes over half of the groups.
 func (b *bench) startBrokerTrio() *trio {
-	brokers := b.startBrokers(b.t, 3)
+	brokers := b.startSecuredBrokers(3)
 	offsets := coordinatorTopic("__consumer_offsets", len(brokers))
 	for i := range offsets.ReplicaAssignment {
 		offsets.ReplicaAssignment[i].Replicas = [][]int32{{2, 3, 1}, {2, 1, 3}}[i%2]
@@ -79,7 +92,7 @@ func (b *bench) startBrokerTrio() *trio {
 		return brokers[1]
 	}}
 	for _, broker := range brokers {
-		t.addresses, t.processes = append(t.addresses, broker.Client.Address), append(t.processes, broker)
+		t.addresses, t.processes = append(t.addresses, saslAddress(broker)), append(t.processes, broker)
 	}
 	return t
 }
@@ -89,21 +102,44 @@ func (b *bench) startQuorumTrio(name, executable string) *trio {
 	with := *b
 	with.common = maps.Clone(b.common)
 	with.common["transaction.partition.verification.enable"] = "false"
-	broker := with.startBrokers(b.t, 1)[0]
+	broker := with.startSecuredBrokers(1)[0]
 	b.create(broker, coordinatorTopic("__consumer_offsets", 1))
 	b.create(broker, fleetTopic(1))
-	c := b.startKcoord(broker, 3, executable)
+	with.common = maps.Clone(b.common)
+	with.common["authorization.enable"] = "false" // the rig forms the quorum without a login
+	c := with.startKcoord(broker, 3, executable)
 	b.useDefaultTimeout(c)
+	var addresses []string
+	for _, n := range c.Nodes {
+		delete(n.Settings, "authorization.enable")
+		addresses = append(addresses, addSASLListener(n, broker))
+	}
 	c.Start()
 	t := &trio{
-		name:   name,
-		leader: func() process { return c.Leader() },
-		term:   func() float64 { return b.metric(kcoordServer(name, c), "kcoord_quorum_term") },
+		name:      name,
+		broker:    broker,
+		addresses: addresses,
+		leader:    func() process { return c.Leader() },
+		term:      func() float64 { return b.metric(kcoordServer(name, c), "kcoord_quorum_term") },
 	}
 	for _, n := range c.Nodes {
-		t.addresses, t.processes = append(t.addresses, string(n.Address)), append(t.processes, n)
+		t.processes = append(t.processes, n)
 	}
 	return t
+}
+
+// addSASLListener keeps the plain listener too, because the rig looks for the leader there.
+func addSASLListener(n *rig.Node, broker *rig.Broker) (address string) {
+	address = freeport.Address()
+	n.Settings["listeners"] = "PLAINTEXT://" + n.Settings["listen"] + ",SASL_PLAINTEXT://" + address
+	for key, value := range map[string]string{
+		"upstream": saslAddress(broker), "upstream.security.protocol": "SASL_PLAINTEXT", "gateway.listen": "1=" + freeport.Address(),
+		"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
+	} {
+		n.Settings["listener.name.sasl_plaintext."+key] = value
+	}
+	delete(n.Settings, "listen")
+	return address
 }
 
 func (b *bench) serveFleet(results *table, column int, t *trio) {
@@ -122,7 +158,7 @@ func (b *bench) serveFleet(results *table, column int, t *trio) {
 	time.Sleep(b.warmup) // also for kcoord, whose memory grows at first
 
 	leader := t.leader()
-	b.measureSteadyFleet(add, f, &server{name: t.name, processes: []process{leader}, isKafka: t.isKafka()})
+	b.measureSteadyFleet(add, f, leader)
 
 	b.t.Logf("%s: killing the coordinator", t.name)
 	b.check(syscall.Kill(leader.PID(), syscall.SIGKILL))
@@ -142,7 +178,14 @@ func (b *bench) serveFleet(results *table, column int, t *trio) {
 	}
 }
 
-func (b *bench) measureSteadyFleet(add func(label string, value float64), f *fleet, leader *server) {
+func (b *bench) measureSteadyFleet(add func(label string, value float64), f *fleet, coordinator process) {
+	t := f.servers
+	leader := &server{name: t.name, processes: []process{coordinator}, isKafka: t.isKafka()}
+	follower := slices.DeleteFunc(slices.Clone(t.processes), func(p process) bool { return p == coordinator })[1]
+	defer b.measureCores(add, "A follower's CPU (% of a core)", follower)()
+	if !t.isKafka() {
+		defer b.measureCores(add, "CPU of the broker behind kcoord (% of a core)", t.broker)()
+	}
 	if leader.isKafka {
 		share := b.compilersShare(leader)
 		defer func() { add("JIT compilers (% of the coordinator's CPU)", share()) }()
@@ -157,4 +200,11 @@ func (b *bench) measureSteadyFleet(add func(label string, value float64), f *fle
 	add("Heartbeats and commits per second", float64(len(heartbeats)+len(commits))/seconds)
 	add("Heartbeat, p99 (ms)", milliseconds(quantile.Of(heartbeats, 0.99)))
 	add("Commit, p99 (ms)", milliseconds(quantile.Of(commits, 0.99)))
+}
+
+// measureCores returns a function that adds the CPU usage of a process since this call.
+func (b *bench) measureCores(add func(label string, value float64), label string, p process) func() {
+	s := &server{name: label, processes: []process{p}}
+	began, cpu := time.Now(), b.cpuTime(s)
+	return func() { add(label, 100*(b.cpuTime(s)-cpu).Seconds()/time.Since(began).Seconds()) }
 }

@@ -64,8 +64,15 @@ func (c *fleetConn) close() {
 	}
 }
 
+// greet also logs in. After a failed login, the server closes the connection.
 func (c *fleetConn) greet() error {
-	return c.do(&kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.1.0"}, nil)
+	handshake, password := loginRequests()
+	for _, req := range []kmsg.Request{&kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.1.0"}, handshake, password} {
+		if err := c.do(req, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // do sends a request, and closes the connection if there is no response. If resp is nil, the response is not decoded.

@@ -39,7 +39,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"serial", "the parts of a commit that use only one core, at the leader of a quorum", (*bench).serial, false},
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},
-	{"cluster", "ten members in each group, whose coordinator is killed, beside three brokers", (*bench).cluster, false},
+	{"cluster", "ten members with SASL in each group, whose coordinator is killed, beside three brokers", (*bench).cluster, false},
 	{"relay", "OffsetCommit beside coordinator brokers, at kcoord's leader and at a follower", (*bench).relay, false},
 	{"commits", "OffsetCommit by number of partitions, beside Kafka", (*bench).commits, true},
 	{"fetches", "OffsetFetch, beside Kafka", (*bench).fetches, true},

@@ -16,14 +16,23 @@ import (
 
 const user = "alice" // also the password
 
+func (b *bench) grantRights(kafka *rig.Secured) {
+	kafka.Grant(b.t, "kcoord", rig.AccountRights...)
+	kafka.Grant(b.t, user, rig.OnTopic(topic, kmsg.ACLOperationRead), rig.OnGroup("*", kmsg.ACLOperationRead))
+}
+
+// loginRequests authenticate the user with PLAIN.
+func loginRequests() (*kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest) {
+	return &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00" + user + "\x00" + user)}
+}
+
 // security compares three kcoords in front of one broker, which only checks logins and rights.
 func (b *bench) security() {
 	kafka := rig.NewSecured(b.t, 1, nil)
 	kafka.Start()
 	broker := kafka.Brokers[0]
 	b.createTopic(broker)
-	kafka.Grant(b.t, "kcoord", rig.AccountRights...)
-	kafka.Grant(b.t, user, rig.OnTopic(topic, kmsg.ACLOperationRead), rig.OnGroup("*", kmsg.ACLOperationRead))
+	b.grantRights(kafka)
 
 	sasl := rig.Settings{
 		"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
@@ -57,11 +66,10 @@ func (b *bench) startInFrontOf(l *rig.Listener, layers ...rig.Settings) *server 
 // logIn authenticates with PLAIN. It also checks that the server enforces ACLs, because the results must include that
 // cost.
 func logIn(conn *rawclient.Conn) error {
-	handshake := &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}
+	handshake, password := loginRequests()
 	if err := send(conn, handshake, func(r *kmsg.SASLHandshakeResponse) int16 { return r.ErrorCode }); err != nil {
 		return err
 	}
-	password := &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00" + user + "\x00" + user)}
 	if err := send(conn, password, func(r *kmsg.SASLAuthenticateResponse) int16 { return r.ErrorCode }); err != nil {
 		return err
 	}

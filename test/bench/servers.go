@@ -109,7 +109,10 @@ func (b *bench) startKafka(t rig.T, count int) rig.Brokers {
 
 // startBrokers starts brokers with the JVM options and the settings of a production system.
 func (b *bench) startBrokers(t rig.T, count int) rig.Brokers {
-	brokers := rig.NewBrokers(t, count, rig.Settings{"group.initial.rebalance.delay.ms": "0"})
+	return b.startAsProduction(rig.NewBrokers(t, count, rig.Settings{"group.initial.rebalance.delay.ms": "0"}))
+}
+
+func (b *bench) startAsProduction(brokers rig.Brokers) rig.Brokers {
 	for _, broker := range brokers {
 		broker.JVM = rig.ProductionJVM
 		delete(broker.Settings, "transaction.partition.verification.enable")

@@ -5,8 +5,11 @@ package main
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -37,24 +40,39 @@ func (b *bench) sustained() {
 		after := b.takeWindows(s, operations, b.rounds)
 		b.checkServer(s, clients.verify())
 		addWindows(results, column, before, after)
-		if !s.isKafka { // a restarted Kafka is not warm
-			b.measureAfterRestart(results, column, s, clients)
-		}
+		b.measureAfterRestart(results, column, s, clients)
 		s.kill() // its background work would slow the next server down
 	}
 	results.print(b.out)
 }
 
-// measureAfterRestart kills a busy server. Afterwards each group must be read from disk.
+// measureAfterRestart kills a busy server. Afterwards kcoord must read each group from disk, and Kafka replays its log.
 func (b *bench) measureAfterRestart(results *table, column int, s *server, clients offsetClients) {
-	operations := clients.operations(changedPartitions.commit)
-	b.killUnderLoad(s, operations)
-	b.relaunch(s)
+	b.killUnderLoad(s, clients.operations(changedPartitions.commit))
+	results.add("After a restart, first response (s)", column, time.Since(b.relaunch(s)).Seconds())
 	b.checkServer(s, clients.reconnect(s))
-	for i, w := range b.takeWindows(s, operations, restartWindows) {
-		results.add(fmt.Sprintf("After a restart, seconds %d–%d", i*windowTurns, (i+1)*windowTurns), column, w.rate)
+	var accepted atomic.Int64
+	var refusal atomic.Pointer[error]
+	operations := clients.operations(func(c *offsetClient, g *group) error {
+		err := changedPartitions.commit(c, g)
+		if s.isKafka && kerr.IsRetriable(err) { // it is still loading
+			refusal.Store(&err)
+			time.Sleep(backoff)
+			return nil
+		}
+		accepted.Add(1)
+		return err
+	})
+	for i := range restartWindows {
+		w := b.takeWindows(s, operations, 1)[0]
+		if err := refusal.Swap(nil); err != nil {
+			b.t.Logf("%s has accepted only %d of these commits: %v", s.name, accepted.Load(), *err)
+		}
+		results.add(fmt.Sprintf("After a restart, seconds %d–%d", i*windowTurns, (i+1)*windowTurns), column, w.rate*float64(accepted.Swap(0))/w.count)
 	}
-	b.checkServer(s, clients.verify())
+	if !s.isKafka {
+		b.checkServer(s, clients.verify())
+	}
 }
 
 func (b *bench) takeWindows(s *server, operations []operation, count int) (windows []sample) {
