@@ -54,7 +54,7 @@ func (b *bench) startFleet(servers *trio) *fleet {
 	f := &fleet{servers: servers, size: b.groups * fleetGroupSize, turn: b.turn}
 	var files syscall.Rlimit
 	b.check(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
-	if needed := uint64(2*f.size + f.size/5); files.Cur < needed { // two for each member at the leader, and some for lookups
+	if needed := uint64(2*f.size + f.size/2); files.Cur < needed { // the leader has two for each member, and a reserve
 		b.t.Fatalf("%d members need %d open files, but the limit is %d: raise ulimit -n, or lower -groups", f.size, needed, files.Cur)
 	}
 	f.ctx, f.fail = context.WithCancelCause(b.t.Context())
