@@ -23,7 +23,7 @@ func (h Habit) IsOf(c Committer) bool {
 	return h.relationTo(c.client, c.session, c.isMember) == SameCommitter
 }
 
-// HasCommitter reports whether the habit knows who has moved the offset.
+// HasCommitter reports whether the last committer is known.
 func (h Habit) HasCommitter() bool { return h.client != 0 }
 
 // Presume gives a habit without a committer this one.
