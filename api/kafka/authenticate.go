@@ -38,9 +38,22 @@ func (c *conn) secure() error {
 		}
 	}
 	if l.SASL {
-		c.session = access.NewSession(ownRequests{c, "kcoord"}, timeout, c.close)
+		c.session = access.NewSession(loginRequests{c}, timeout, c.close)
 	}
 	return nil
+}
+
+// loginRequests is the broker of a SASL session.
+type loginRequests struct{ c *conn }
+
+// Ask implements access.Broker. The session confirms a login with Metadata. Ask keeps the cluster id of that response
+// for checkBrokerAfterLogin, because the broker's work for each login decides how long a failover takes.
+func (l loginRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
+	resp, err := ownRequests{l.c, "kcoord"}.Ask(req)
+	if m, is := resp.(*kmsg.MetadataResponse); is {
+		l.c.loginCluster.Store(m.ClusterID)
+	}
+	return resp, err
 }
 
 func (c *conn) acceptTLS(timeout time.Duration) error {

@@ -93,12 +93,27 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	ask := upstream.AskOn(c.Context(), nc, c.clientID)
 	if g, err = upstream.Greet(ask, c.software); err == nil {
 		c.port.dials.noteAnswer(time.Since(began))
+		g.Versions = c.port.shareVersions(g.Versions)
 	}
 	if c.needsCheck = c.session != nil; err == nil && !c.needsCheck {
 		err = up.CheckIdentity(ask, g, c.port.node)
 	}
 	isUsable = err == nil
 	return nc, g, err
+}
+
+// shareVersions returns a response with only the versions of the broker's APIs. Connections share it while the versions
+// are the same, because it is as large as the rest of a connection.
+func (p *port) shareVersions(resp *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
+	isSame := func(a, b kmsg.ApiVersionsResponseApiKey) bool {
+		return a.ApiKey == b.ApiKey && a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion
+	}
+	shared := p.versions.Load()
+	if shared == nil || !slices.EqualFunc(shared.ApiKeys, resp.ApiKeys, isSame) {
+		shared = &kmsg.ApiVersionsResponse{ApiKeys: resp.ApiKeys}
+		p.versions.Store(shared)
+	}
+	return shared
 }
 
 // dialBroker connects to the broker of the port that the client has connected to.
@@ -120,7 +135,13 @@ func (s *Server) dialFor(ctx context.Context, p *port, client *x509.Certificate)
 // checkBrokerAfterLogin runs before the first request of an authenticated client. It also precedes requests for the
 // coordinator, because a login at another cluster proves nothing.
 func (c *conn) checkBrokerAfterLogin() error {
-	if err := c.srv.o.Upstream.CheckIdentity(c.AskBroker().Ask, c.greeting, c.port.node); err != nil {
+	ask := func(req kmsg.Request) (kmsg.Response, error) {
+		if id := c.loginCluster.Load(); id != nil && req.Key() == kmsg.Metadata.Int16() {
+			return &kmsg.MetadataResponse{ClusterID: id}, nil
+		}
+		return c.AskBroker().Ask(req)
+	}
+	if err := c.srv.o.Upstream.CheckIdentity(ask, c.greeting, c.port.node); err != nil {
 		c.suspectBroker()
 		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
 	}

@@ -29,12 +29,14 @@ type strictBroker struct {
 	maxIdle  atomic.Int64 // 0: brokerMaxIdle
 	lifetime time.Duration
 
-	newestMetadata atomic.Int32 // the highest version that was requested
+	clientsMetadata atomic.Int64 // Metadata requests on the connections of clients
+	newestMetadata  atomic.Int32 // the highest version that was requested
 }
 
 func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 	defer nc.Close()
 	var expires time.Time
+	var isClient bool
 	for keepsOpen := true; keepsOpen; {
 		nc.SetReadDeadline(time.Now().Add(cmp.Or(time.Duration(b.maxIdle.Load()), brokerMaxIdle)))
 		f, err := readFrame(nc)
@@ -59,6 +61,7 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 				return
 			}
 			if req.ClientSoftwareName != upstream.SoftwareName {
+				isClient = true
 				b.pings.Add(1)
 				b.software.Store(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 			}
@@ -66,6 +69,9 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 		case *kmsg.FetchRequest:
 			time.Sleep(time.Duration(req.MaxWaitMillis) * time.Millisecond) // fake time
 		case *kmsg.MetadataRequest:
+			if isClient {
+				b.clientsMetadata.Add(1)
+			}
 			b.newestMetadata.Store(max(b.newestMetadata.Load(), int32(h.Version)))
 			resp = &kmsg.MetadataResponse{ClusterID: ptr(b.cluster.Load().(string)), Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}}}
 			keepsOpen = login.isComplete
@@ -128,6 +134,31 @@ func TestHeartbeatsNeedFewPings(t *testing.T) {
 			t.Errorf("%d pings", pings)
 		}
 	})
+}
+
+// TestBrokerIsCheckedOnce checks that one request confirms both the login and the broker's cluster.
+func TestBrokerIsCheckedOnce(t *testing.T) {
+	runWithStrictBroker(t, 0, func(t *testing.T, _ *testServer, b *strictBroker, connect func() *client) {
+		do[*kmsg.ListOffsetsResponse](connect(), 4, kmsg.NewPtrListOffsetsRequest())
+		if n := b.clientsMetadata.Load(); n != 1 {
+			t.Errorf("%d Metadata requests", n)
+		}
+	})
+}
+
+// A gateway's own port reaches brokers of different releases during an upgrade.
+func TestConnectionsShareOnlyEqualVersions(t *testing.T) {
+	var p port
+	share := func(newestFetch int16) *kmsg.ApiVersionsResponse {
+		return p.shareVersions(&kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{apiRange(kmsg.Fetch, 4, newestFetch)}})
+	}
+	first, second, upgraded := share(12), share(12), share(17)
+	if first != second {
+		t.Error("equal versions are not shared")
+	}
+	if old, current := first.ApiKeys[0].MaxVersion, upgraded.ApiKeys[0].MaxVersion; old != 12 || current != 17 {
+		t.Errorf("the brokers seem to have Fetch %d and %d", old, current)
+	}
 }
 
 func TestBusyConnectionIsNotIdle(t *testing.T) {

@@ -52,6 +52,8 @@ type conn struct {
 	oldBatches   legacy.Cache // used by the reader
 	controlledID string       // the transactional id of the latest control request (see txn.Machine); used by the reader
 
+	loginCluster atomic.Pointer[string] // the broker's cluster id, if a SASL login has shown it
+
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
 	witness        *liveness.Witness // of the connection to the broker; used by the reader

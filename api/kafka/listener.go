@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/ssl"
 )
@@ -40,7 +42,8 @@ type port struct {
 	l         net.Listener
 	dials     dialQueue
 	announced atomic.Pointer[announcement]
-	reachedAt time.Time // when followBroker last connected to the broker
+	versions  atomic.Pointer[kmsg.ApiVersionsResponse] // see shareVersions
+	reachedAt time.Time                                // when followBroker last connected to the broker
 
 	lacksCoordinator atomic.Bool // the broker's own group coordinator did not start in time, so nobody waits for it again
 }

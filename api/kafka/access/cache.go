@@ -14,8 +14,13 @@ const (
 
 // Cache remembers the broker's decisions for one connection. The zero value is empty. Only one goroutine may use it.
 type Cache struct {
-	decisions [rightCount]map[string]decision
+	decisions map[question]decision // one map, because even the smallest takes 500 bytes
 	bytes     int
+}
+
+type question struct {
+	right Right
+	name  string
 }
 
 type decision struct {
@@ -31,12 +36,12 @@ type Freshness struct {
 
 // Allows reports whether the cache contains a valid permission. It neither allocates nor asks the broker.
 func (c *Cache) Allows(f Freshness, r Right, name string) bool {
-	d := c.decisions[r][name]
+	d := c.decisions[question{r, name}]
 	return d.isAllowed && f.Now.Sub(d.asked) < f.AllowFor
 }
 
 func (c *Cache) denies(f Freshness, r Right, name string) bool {
-	d, ok := c.decisions[r][name]
+	d, ok := c.decisions[question{r, name}]
 	return ok && !d.isAllowed && f.Now.Sub(d.asked) < f.DenyFor
 }
 
@@ -72,7 +77,7 @@ func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[stri
 
 // store adds a decision. It resets a full cache, because deleting entries would not shrink its maps.
 func (c *Cache) store(r Right, name string, d decision) {
-	if _, ok := c.decisions[r][name]; !ok {
+	if _, ok := c.decisions[question{r, name}]; !ok {
 		size := entryBytes + len(name)
 		if size > maxCacheBytes {
 			return
@@ -82,8 +87,8 @@ func (c *Cache) store(r Right, name string, d decision) {
 		}
 		c.bytes += size
 	}
-	if c.decisions[r] == nil {
-		c.decisions[r] = map[string]decision{}
+	if c.decisions == nil {
+		c.decisions = map[question]decision{}
 	}
-	c.decisions[r][strings.Clone(name)] = d // the name may point into a request
+	c.decisions[question{r, strings.Clone(name)}] = d // the name may point into a request
 }

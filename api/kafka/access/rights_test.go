@@ -90,7 +90,7 @@ func TestManyNames(t *testing.T) {
 	if err != nil || len(denied) != 1 || b.requests != 20 {
 		t.Errorf("%d denied, %v after %d requests", len(denied), err, b.requests)
 	}
-	if n := len(c.decisions[TopicRead]); n*entryBytes > maxCacheBytes {
+	if n := len(c.decisions); n*entryBytes > maxCacheBytes {
 		t.Errorf("the cache has %d entries", n)
 	}
 }
