@@ -3,7 +3,6 @@
 // Command bench takes the measurements of docs/reference/performance.md, and prints them as Markdown tables.
 //
 //	go run ./test/bench all
-//	go run ./test/bench -plot docs/images/performance.svg node
 //	go run ./test/bench -sizes 1000 -rounds 21 node
 //	go run ./test/bench -against ./other-kcoord commits
 //

@@ -17,9 +17,6 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// page has the published figures.
-const page = "docs/reference/performance.md"
-
 type mode struct {
 	name, help  string
 	run         func(*bench)
@@ -36,7 +33,7 @@ var scaleModes = []mode{
 // modes is in the order of the mode all. Modes that share a Kafka must follow each other.
 var modes = slices.Concat(scaleModes, []mode{
 	{"sustained", "commits of many groups for minutes, after a reconnect and after a restart, beside Kafka", (*bench).sustained, false},
-	{"serial", "the parts of a commit that use only one core, at the leader of a quorum", (*bench).serial, false},
+	{"serial", "CPU of a commit at a quorum with 1, 8 and 64 times the connections, and the parts that use only one core", (*bench).serial, false},
 	{"start", "start after SIGKILL, beside Kafka", (*bench).start, false},
 	{"failover", "time without a leader in a quorum", (*bench).failover, false},
 	{"cluster", "ten members with SASL in each group, whose coordinator is killed, beside three brokers", (*bench).cluster, false},
@@ -68,7 +65,7 @@ type options struct {
 	rounds, repeats, failovers   int
 	turn, simulate               time.Duration
 	warmup, minorWarmup          time.Duration // the second is for loads that are no headline figures
-	against, plot                string
+	against                      string
 	settings                     rig.Settings
 }
 
@@ -128,7 +125,6 @@ func parseOptions(args []string) (options, error) {
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")
 	flags.IntVar(&o.capMiB, "cap", 768, "memory of each kcoord in the mode capped, in `MiB`")
-	flags.StringVar(&o.plot, "plot", "", "draws the CPU time of a commit into an SVG `file`; without a mode, from the tables in "+page)
 	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
 	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")
 	flags.IntVar(&o.members, "members", 100_000, "stored members in the mode consumers; a thousandth converge, and a hundredth are assigned")
@@ -191,7 +187,7 @@ func (o *options) selectModes(names []string) error {
 		}
 		o.modes = append(o.modes, modes[i])
 	}
-	if len(names) == 0 && o.plot == "" {
+	if len(names) == 0 {
 		return errors.New("name a mode: -h lists them")
 	}
 	return nil
@@ -199,15 +195,7 @@ func (o *options) selectModes(names []string) error {
 
 // run runs all selected modes, even if some of them fail.
 func run(t rig.T, o options, out io.Writer) error {
-	if len(o.modes) == 0 {
-		tables, err := os.ReadFile(page)
-		if err != nil {
-			return err
-		}
-		return writePlot(o.plot, string(tables))
-	}
-	var printed strings.Builder
-	b := &bench{options: o, out: io.MultiWriter(out, &printed), kafkaOwner: newScope(t)}
+	b := &bench{options: o, out: out, kafkaOwner: newScope(t)}
 	defer b.stopKafka()
 	var failed []string
 	for _, m := range o.modes {
@@ -226,14 +214,10 @@ func run(t rig.T, o options, out io.Writer) error {
 		}
 		t.Logf("%s took %s", m.name, time.Since(began).Round(time.Second))
 	}
-	var err error
 	if failed != nil {
-		err = fmt.Errorf("these modes failed: %s", strings.Join(failed, ", "))
+		return fmt.Errorf("these modes failed: %s", strings.Join(failed, ", "))
 	}
-	if o.plot != "" {
-		err = errors.Join(err, writePlot(o.plot, printed.String()))
-	}
-	return err
+	return nil
 }
 
 func (b *bench) check(err error) { rig.Check(b.t, err) }

@@ -67,8 +67,8 @@ func (b *bench) shapeLoad(clients map[*server]offsetClients, groups int, shape s
 	}}
 }
 
-// firstCommits is the number of each group's commits before kcoord is measured. A new group's first commits get events in the
-// history, which is more work than usual. After a pause they only fill the tail of the log, which is less.
+// firstCommits is the number of each group's commits before kcoord is measured. After a pause, the first commits only fill the
+// tail of the log, which is less work than usual.
 const firstCommits = 3
 
 // prepareGroups adds groups until there are this many, and brings the server into a steady state.

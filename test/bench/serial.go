@@ -9,19 +9,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
+	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // serialParts are the parts of a leader that use only one core at a time. Different parts mostly run in parallel. Each pattern
 // selects functions of a CPU profile, with their callees. A function that takes a lock counts whole, even for a read lock.
 var serialParts = []struct{ name, pattern string }{
-	{"Proposing entries", `pebblelog.\(\*Leader\).proposeLoop`},
-	{"Writing the quorum's log", `quorum.\(\*Replica\).appendLoop`},
-	{"Applying entries", `quorum.\(\*Replica\).applyLoop`},
-	{"Messages to and from followers", `link.\(\*Sender\).Run|quorum.\(\*Replica\).serveMessages`},
+	// Proposing, writing, sending and applying wait for each other, because only one entry is in flight.
+	{"Replication", `pebblelog.\(\*Leader\).proposeLoop|quorum.\(\*Replica\).(appendLoop|applyLoop|serveMessages)|link.\(\*Sender\).Run`},
 	{"Releasing replies", `pebblelog.\(\*Backend\).reportLoop`},
 	{"Pebble's write-ahead log", `record.\(\*LogWriter\).flushLoop`},
 	{"Folds and cleaning", `pebblelog.\(\*Backend\).(foldLoop|foldOld|cleanLoop)`},
@@ -29,36 +29,51 @@ var serialParts = []struct{ name, pattern string }{
 	{"Locks of the whole node", `stacks.\(\*Pool\).(take|keep)|upstream.\(\*Topics\).Find|topicids.\(\*topicLog\)|historystore.\(\*(hints|changeLog)\).add|pebblelog.\(\*queue.*\).add`},
 }
 
-// serial finds the share of a commit that more cores cannot speed up.
+// serial finds the share of a commit that more cores cannot speed up. With more connections, each entry has more commits.
 func (b *bench) serial() {
-	s := kcoordServer("kcoord", b.startKcoord(b.startUpstream(), 3, ""))
+	upstream := b.startUpstream()
+	quorum := b.startKcoord(upstream, 3, "")
+	results := &table{title: "A commit at a quorum"}
+	defer results.print(b.out)
+	counts := []int{b.connections, 8 * b.connections, 64 * b.connections}
+	for _, connections := range counts {
+		results.columns = append(results.columns, formatCount(connections)+" connections")
+	}
+	for column, connections := range counts {
+		b.measureSerial(func(label string, value float64) { results.add(label, column, value) }, quorum, upstream.Dev, connections)
+	}
+}
+
+func (b *bench) measureSerial(add func(label string, value float64), quorum *rig.Cluster, broker process, connections int) {
+	s := kcoordServer("kcoord", quorum)
+	follower := slices.DeleteFunc(s.processes, func(p process) bool { return p == s.kcoord })[0]
 	s.processes = []process{s.kcoord}
-	clients := b.newOffsetClients(s, b.connections, 10*b.groups, b.partitions[0])
+	clients := b.newOffsetClients(s, connections, 10*b.groups, b.partitions[0])
 	b.prepareGroups(s, clients, clients.size(), changedPartitions)
 	operations := clients.operations(changedPartitions.commit)
 	b.takeWindows(s, operations, 1)
+
+	cpuOf := func(p process) float64 { return b.cpuTime(&server{processes: []process{p}}).Seconds() * 1e6 }
+	followerBefore, brokerBefore := cpuOf(follower), cpuOf(broker)
 	file := filepath.Join(b.t.TempDir(), "cpu.pprof")
 	measured := b.measure(s, operations, func() { b.saveProfile(s, file) })
+	add("Commits per second", measured.rate)
+	add("Leader's CPU (µs)", measured.cpu)
+	add("A follower's CPU (µs)", (cpuOf(follower)-followerBefore)/measured.count)
+	add("CPU of the broker behind kcoord (µs)", (cpuOf(broker)-brokerBefore)/measured.count)
 	b.checkServer(s, clients.verify())
 
-	results := &table{title: "A commit at the leader, " + formatCount(clients.size()) + " groups", columns: []string{"CPU (µs)", "share (%)"}}
-	add := func(label string, percent float64) {
-		results.add(label, 0, measured.cpu*percent/100)
-		results.add(label, 1, percent)
-	}
-	add("All work", 100)
 	var patterns []string
 	for _, part := range serialParts {
-		add(part.name, b.shareOf(file, part.pattern))
+		add(part.name+" (µs)", measured.cpu*b.shareOf(file, part.pattern)/100)
 		patterns = append(patterns, part.pattern)
 	}
-	add("All serial parts", b.shareOf(file, strings.Join(patterns, "|")))
-	results.print(b.out)
+	add("All serial parts (µs)", measured.cpu*b.shareOf(file, strings.Join(patterns, "|"))/100)
 }
 
-// saveProfile takes a CPU profile of two windows.
+// saveProfile takes a CPU profile of one window.
 func (b *bench) saveProfile(s *server, file string) {
-	length := 2 * windowTurns * b.turn
+	length := windowTurns * b.turn
 	page, err := s.kcoord.OpenPage(fmt.Sprint("/debug/pprof/profile?seconds=", max(int(length.Seconds()), 1)), length+rawclient.ResponseTimeout)
 	b.checkServer(s, err)
 	defer page.Close()

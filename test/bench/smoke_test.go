@@ -29,14 +29,13 @@ func runTiny(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// TestAllModes also checks that docs/reference/performance.md has only rows that the command prints.
+// page has the published figures.
+const page = "docs/reference/performance.md"
+
+// TestAllModes also checks that the page has only rows that the command prints.
 func TestAllModes(t *testing.T) {
-	plot := t.TempDir() + "/plot.svg"
-	out, err := runTiny(t, "-plot", plot, "all")
+	out, err := runTiny(t, "all")
 	rig.Check(t, err)
-	if svg, err := os.ReadFile(plot); err != nil || strings.Count(string(svg), "<polyline") != 4 {
-		t.Errorf("want a plot with two lines for one node and two for three; got %s, %v", svg, err)
-	}
 	if tables := regexp.MustCompile(`(?m)^## \w+\n\n\|`).FindAllString(out, -1); len(tables) != len(modes) {
 		t.Errorf("%d of %d modes printed a table", len(tables), len(modes))
 	}
