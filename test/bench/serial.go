@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
-	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // serialParts are the parts of a leader that use only one core at a time. Different parts mostly run in parallel. Each pattern
@@ -31,22 +30,26 @@ var serialParts = []struct{ name, pattern string }{
 
 // serial finds the share of a commit that more cores cannot speed up. With more connections, each entry has more commits.
 func (b *bench) serial() {
-	upstream := b.startUpstream()
-	quorum := b.startKcoord(upstream, 3, "")
-	results := &table{title: "A commit at a quorum"}
+	results := &table{title: "A commit at a quorum, " + formatCount(10*b.groups) + " groups"}
 	defer results.print(b.out)
 	counts := []int{b.connections, 8 * b.connections, 64 * b.connections}
 	for _, connections := range counts {
 		results.columns = append(results.columns, formatCount(connections)+" connections")
 	}
 	for column, connections := range counts {
-		b.measureSerial(func(label string, value float64) { results.add(label, column, value) }, quorum, upstream.Dev, connections)
+		own, owner := *b, newScope(b.t) // each column gets a new quorum
+		own.t = owner
+		if !owner.run(func() { own.measureSerial(results, column, connections) }) {
+			b.t.Fatalf("the load with %s has failed", results.columns[column])
+		}
 	}
 }
 
-func (b *bench) measureSerial(add func(label string, value float64), quorum *rig.Cluster, broker process, connections int) {
-	s := kcoordServer("kcoord", quorum)
-	follower := slices.DeleteFunc(s.processes, func(p process) bool { return p == s.kcoord })[0]
+func (b *bench) measureSerial(results *table, column, connections int) {
+	add := func(label string, value float64) { results.add(label, column, value) }
+	upstream := b.startUpstream()
+	s := kcoordServer("kcoord", b.startKcoord(upstream, 3, ""))
+	broker, follower := upstream.Dev, s.processes[slices.IndexFunc(s.processes, func(p process) bool { return p != s.kcoord })]
 	s.processes = []process{s.kcoord}
 	clients := b.newOffsetClients(s, connections, 10*b.groups, b.partitions[0])
 	b.prepareGroups(s, clients, clients.size(), changedPartitions)
