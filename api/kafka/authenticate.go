@@ -46,8 +46,8 @@ func (c *conn) secure() error {
 // loginRequests is the broker of a SASL session.
 type loginRequests struct{ c *conn }
 
-// Ask implements access.Broker. The session confirms a login with Metadata. Ask keeps the cluster id of that response
-// for checkBrokerAfterLogin, because the broker's work for each login decides how long a failover takes.
+// Ask implements access.Broker. The session confirms a login with Metadata. Ask keeps the cluster id of that response,
+// so that checkBrokerAfterLogin needs no second Metadata request. The check of a node id still needs its own request.
 func (l loginRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	resp, err := ownRequests{l.c, "kcoord"}.Ask(req)
 	if m, is := resp.(*kmsg.MetadataResponse); is {

@@ -103,7 +103,7 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 }
 
 // shareVersions returns a response with only the versions of the broker's APIs. Connections share it while the versions
-// are the same, because it is as large as the rest of a connection.
+// are the same. A copy for each connection would be as large as the connection itself.
 func (p *port) shareVersions(resp *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
 	isSame := func(a, b kmsg.ApiVersionsResponseApiKey) bool {
 		return a.ApiKey == b.ApiKey && a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion
@@ -238,7 +238,7 @@ func (c *conn) scheduleKeepAlive() {
 	}
 }
 
-// keepAliveLater leaves a third of the broker's idle time between two pings.
+// keepAliveLater leaves a third of the broker's limit for idle connections between two pings.
 func (c *conn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
 		delay := max(c.srv.limits.Load().BrokerMaxIdle/3-time.Since(c.keptAliveAt), keepAliveDelay)

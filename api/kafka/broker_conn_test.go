@@ -136,7 +136,7 @@ func TestHeartbeatsNeedFewPings(t *testing.T) {
 	})
 }
 
-// TestBrokerIsCheckedOnce checks that one request confirms both the login and the broker's cluster.
+// TestBrokerIsCheckedOnce checks that one Metadata request confirms both the login and the broker's cluster.
 func TestBrokerIsCheckedOnce(t *testing.T) {
 	runWithStrictBroker(t, 0, func(t *testing.T, _ *testServer, b *strictBroker, connect func() *client) {
 		do[*kmsg.ListOffsetsResponse](connect(), 4, kmsg.NewPtrListOffsetsRequest())

@@ -98,7 +98,7 @@ type conn struct {
 	closeErr  error             // why the connection was closed
 	done      chan struct{}     // closed together with the connection
 	broker    *proxy.BrokerConn // nil until a request is forwarded
-	greeting  upstream.Greeting // of that connection; zero if the broker runs inside kcoord
+	greeting  upstream.Greeting // of that connection, see shareVersions; zero if the broker runs inside kcoord
 	client    clients.Connected // only the reader changes it
 }
 

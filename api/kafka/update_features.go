@@ -64,7 +64,7 @@ func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesReque
 	}
 	req.Version = min(req.Version, last)
 	h := featureupdate.Handler{Guard: c.srv.o.Features, By: by, Forward: k.ForwardAsIs, AwaitShown: c.srv.awaitShown}
-	if c.greeting.Versions != nil { // the greeting has no levels
+	if c.greeting.Versions != nil { // ask again, because the greeting keeps no feature levels
 		resp, err := c.AskBroker().Ask(c.greeting.Request())
 		if err != nil {
 			return nil, err

@@ -43,7 +43,7 @@ func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) b
 	return isKnown || followsStart || !c.HadMembers && m.followReconnect(g, e.committer, by, recs)
 }
 
-// presumeSender follows an ordinary commit. Its sender also gets the offsets from before the start that it has only repeated.
+// presumeSender makes the sender of an ordinary commit the committer of the partitions that have not moved since the start.
 func (m *Machine) presumeSender(g *state.Group, by history.Committer, recs []state.Record) {
 	for i := range recs {
 		if committedOffset(g, &recs[i]).At < m.openedAt {
@@ -63,7 +63,7 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 		return false
 	case step == 0:
 		return true
-	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // the sender's later commit has had that event
+	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // otherwise the commit that left the partition out was the awaited one
 		return false
 	case isOwn && usual == 0: // a consumer has begun at an empty partition, and its first step has no measure
 		return true

@@ -14,7 +14,7 @@ const (
 
 // Cache remembers the broker's decisions for one connection. The zero value is empty. Only one goroutine may use it.
 type Cache struct {
-	decisions map[question]decision // one map, because even the smallest takes 500 bytes
+	decisions map[question]decision // a map for each right would cost 500 bytes each
 	bytes     int
 }
 
@@ -75,7 +75,7 @@ func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[stri
 	return denied, nil
 }
 
-// store adds a decision. It resets a full cache, because deleting entries would not shrink its maps.
+// store adds a decision. It resets a full cache, because deleting entries would not shrink its map.
 func (c *Cache) store(r Right, name string, d decision) {
 	if _, ok := c.decisions[question{r, name}]; !ok {
 		size := entryBytes + len(name)
