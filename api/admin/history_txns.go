@@ -45,12 +45,16 @@ func (r txnHistory) Of(ctx context.Context, id string, inMemory []txn.Event) ([]
 }
 
 // Fences returns the latest fences and refusals of all ids, the latest first.
-func (r txnHistory) Fences(ctx context.Context, limit int, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
+func (r txnHistory) Fences(ctx context.Context, limit int, withoutRestarts bool, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
+	q := history.Query{Last: limit + 100} // some records are left out below, and a repeated event has several
+	if withoutRestarts {
+		q.Kinds = []history.Kind{history.ProducerEvent}
+		inMemory = slices.DeleteFunc(inMemory, func(ev txn.Event) bool { return ev.Rule == txn.RuleInit || ev.Rule == txn.RuleRotated })
+	}
 	var stored []history.Event
 	if !r.IsOff() {
 		var err error
-		// Some records are left out below, and a repeated event has several.
-		if stored, err = r.Node.TxnShardHistories(ctx, history.Query{Last: limit + 100}); err != nil {
+		if stored, err = r.Node.TxnShardHistories(ctx, q); err != nil {
 			return nil, err
 		}
 	}

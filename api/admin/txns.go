@@ -325,7 +325,7 @@ func (t *transactions) ListFences(ctx context.Context, req *adminpb.ListFencesRe
 		inMemory = append(inMemory, s.([]txn.Event)...)
 	}
 	reader := txnHistory{Node: t.inspector.Node()}
-	events, err := reader.Fences(ctx, limit, inMemory)
+	events, err := reader.Fences(ctx, limit, req.GetWithoutRestarts(), inMemory)
 	if err != nil {
 		return nil, inspect.Status(err)
 	}

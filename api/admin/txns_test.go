@@ -428,6 +428,12 @@ func TestProducersOverview(t *testing.T) {
 	if !strings.Contains(latest, `"principal":"User:z","transactional_id":"idle","other_client_id":"payer"`) || strings.Count(fences, `"rule"`) != 10 {
 		t.Errorf("want the refusal first, and ten events of the id: %s", fences)
 	}
+	for range 12 {
+		w.initTxn("idle")
+	}
+	if fences = w.call("Producers/ListFences", `{"limit":2,"without_restarts":true}`); strings.Count(fences, `"rule"`) != 1 || !strings.Contains(fences, "User:z") {
+		t.Errorf("want only the refusal: %s", fences)
+	}
 	for _, method := range []string{"Producers/ListFences", "Producers/ListOpenTransactions"} {
 		if st, _ := w.mustFail(method, `{"limit":-1}`); st.Code() != codes.InvalidArgument {
 			t.Errorf("%s: %v", method, st)

@@ -53,6 +53,9 @@ func (v *versions) DescribeVersions(context.Context, *adminpb.DescribeVersionsRe
 	if s := v.versions.RewriteStatus(); s.To != "" {
 		resp.Rewrite = rewriteStatus(s)
 	}
+	if v.clusterVersion != nil {
+		resp.ClusterMetadataVersion = new(v.clusterVersion())
+	}
 	if v.featureNeeds != nil {
 		resp.ClusterFeatures = clusterFeatures(v.featureNeeds())
 	}

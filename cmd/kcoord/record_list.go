@@ -87,7 +87,7 @@ func printRecords(ctx context.Context, api cli.API, req *adminpb.ListRecordsRequ
 			return printed, err
 		}
 		for _, r := range resp.GetRecords() {
-			if err := lines.Encode(newRecordLine(r, req.TransactionalId != nil)); err != nil {
+			if err := lines.Encode(cli.NewRecordLine(r, req.TransactionalId != nil)); err != nil {
 				return printed, err
 			}
 		}

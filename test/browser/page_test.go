@@ -229,6 +229,9 @@ func TestHostileNames(t *testing.T) {
 	b.follow("#groups tbody a")
 	b.see("#lanes", regexp.QuoteMeta(names[1]))
 	check("group-hostile")
+	b.follow(`#summary a[href^="records"]`)
+	b.see("#records", "GroupMetadataValue version 3 .*"+regexp.QuoteMeta(`></a></title></svg>{{.}}&amp;`))
+	check("records-hostile")
 	member.Close()
 
 	for _, name := range names {
@@ -287,6 +290,44 @@ func TestTransactions(t *testing.T) {
 	b.follow("#fences tbody a")
 	b.see("#summary", "^StateCompleteAbort ")
 	b.inspect("transactions-one")
+	b.follow(`#summary a[href^="records"]`)
+	b.see("#records tbody", `^TransactionLogValue version 1 .*"transactionalId":"payments-0"`)
+	b.inspect("records-transaction")
+}
+
+// TestRefusalsAtFollower also reads records, which the follower gets from its leader as a stream.
+func TestRefusalsAtFollower(t *testing.T) {
+	t.Parallel()
+	broker := rig.Dev(t)
+	topic := broker.NewTopic()
+	quorum := rig.StartQuorum(broker, rig.Settings{"transaction.offset.commit.legacy.groups": "reports=allow"})
+	for _, group := range []string{"billing", "reports"} {
+		quorum.Commit(group, topic, 0)
+		producer := quorum.NewProducer(group+"-1", rig.V1)
+		err := producer.SendOffsetOnce(quorum.Leader().Address, rig.Member{Group: group, Generation: -1}, topic, 5)
+		if (err == nil) != (group == "reports") {
+			t.Fatalf("the commit of %s: %v", group, err)
+		}
+	}
+	quorum.NewProducer("restarted", rig.V1).BumpEpoch()
+	b := newTab(t, quorum.Others(quorum.Leader())[0])
+	b.open("/")
+	b.see("#totals", " Refused groups1 ")
+	b.inspect("now-refused")
+	b.follow(`#totals a[href$="#refusals"]`)
+	b.see("#refusals tbody", `^billing refused 1 refusal .* as billing-1 .* reports exempt `)
+	b.expect(`$$("#fences tbody .badge").map(e => e.textContent)`, "offsets-refused")
+	b.eval(`$("#refusals summary").click()`)
+	b.inspect("transactions-refused")
+	b.follow(`#fences a[href*="restarts"]`)
+	b.see("#fences tbody", "restarted init ")
+
+	b.open("/records?group=reports")
+	b.see("#records tbody", `^OffsetCommitValue version 4 pending .*"offset":5,.* OffsetCommitValue version 4 .*"offset":0,`)
+	b.inspect("records")
+	b.open("/versions")
+	b.see("#summary", "metadata.version of the cluster")
+	b.inspect("versions-cluster")
 }
 
 func TestVersions(t *testing.T) {

@@ -41,6 +41,7 @@ func TestWatch(t *testing.T) {
 	b.see("#members", "reader at 127")
 	b.see("#partitions", topic+" 1 partition, .* orders 3 partitions, ")
 	check("watch-group")
+	b.expect(`$$('a[href^="records"]').length`, "0")
 	b.open("/transactions")
 	b.see("#open tbody", "^payments-0 Ongoing .* in orders 0-2 Blocks these groups if they use read_committed: ledger ")
 	check("watch-transactions")
@@ -49,6 +50,8 @@ func TestWatch(t *testing.T) {
 	b.open("/versions")
 	b.see("#watches-only", "only watches")
 	check("watch-versions")
+	b.open("/records?group=ledger")
+	b.see("#absent", "stores none of Kafka's records")
 
 	b.open("/group?id=billing")
 	b.see("#partitions", "orders .* 0 7 ")

@@ -1403,9 +1403,11 @@ func (x *ExplainTransactionResponse) GetHistoryOff() bool {
 type ListFencesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return at most this many events. 0: 100. The maximum is 1,000.
-	Limit         int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Leave out the events with the rules init and rotated, which have aborted no transaction. Releases before 0.7.0 ignore this.
+	WithoutRestarts bool `protobuf:"varint,2,opt,name=without_restarts,json=withoutRestarts,proto3" json:"without_restarts,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListFencesRequest) Reset() {
@@ -1443,6 +1445,13 @@ func (x *ListFencesRequest) GetLimit() int32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListFencesRequest) GetWithoutRestarts() bool {
+	if x != nil {
+		return x.WithoutRestarts
+	}
+	return false
 }
 
 type ListFencesResponse struct {
@@ -2204,9 +2213,10 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\vtransaction\x18\x01 \x01(\v2%.kcoord.admin.v1.DescribedTransactionR\vtransaction\x129\n" +
 	"\x06events\x18\x02 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
-	"historyOff\")\n" +
+	"historyOff\"T\n" +
 	"\x11ListFencesRequest\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\x05R\x05limit\"p\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12)\n" +
+	"\x10without_restarts\x18\x02 \x01(\bR\x0fwithoutRestarts\"p\n" +
 	"\x12ListFencesResponse\x129\n" +
 	"\x06events\x18\x01 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\x12\x1f\n" +
 	"\vhistory_off\x18\x02 \x01(\bR\n" +

@@ -70,8 +70,10 @@ type DescribeVersionsResponse struct {
 	Rewrite *Rewrite `protobuf:"bytes,5,opt,name=rewrite,proto3" json:"rewrite,omitempty"`
 	// Absent while kcoord has not compared its needs with the cluster's features, and if the cluster has no features.
 	ClusterFeatures *ClusterFeatures `protobuf:"bytes,6,opt,name=cluster_features,json=clusterFeatures,proto3" json:"cluster_features,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The metadata.version of the cluster behind kcoord. Empty if no broker has shown it. Absent for kcoord dev.
+	ClusterMetadataVersion *string `protobuf:"bytes,7,opt,name=cluster_metadata_version,json=clusterMetadataVersion,proto3,oneof" json:"cluster_metadata_version,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *DescribeVersionsResponse) Reset() {
@@ -144,6 +146,13 @@ func (x *DescribeVersionsResponse) GetClusterFeatures() *ClusterFeatures {
 		return x.ClusterFeatures
 	}
 	return nil
+}
+
+func (x *DescribeVersionsResponse) GetClusterMetadataVersion() string {
+	if x != nil && x.ClusterMetadataVersion != nil {
+		return *x.ClusterMetadataVersion
+	}
+	return ""
 }
 
 // ClusterFeatures compares the cluster's features with the needs of kcoord's groups and transactional ids.
@@ -1737,17 +1746,19 @@ var File_admin_versions_proto protoreflect.FileDescriptor
 const file_admin_versions_proto_rawDesc = "" +
 	"\n" +
 	"\x14admin_versions.proto\x12\x0fkcoord.admin.v1\"\x19\n" +
-	"\x17DescribeVersionsRequest\"\x84\x03\n" +
+	"\x17DescribeVersionsRequest\"\xe0\x03\n" +
 	"\x18DescribeVersionsResponse\x12)\n" +
 	"\x10metadata_version\x18\x01 \x01(\tR\x0fmetadataVersion\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12S\n" +
 	"\bfeatures\x18\x03 \x03(\v27.kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntryR\bfeatures\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x03R\x05epoch\x122\n" +
 	"\arewrite\x18\x05 \x01(\v2\x18.kcoord.admin.v1.RewriteR\arewrite\x12K\n" +
-	"\x10cluster_features\x18\x06 \x01(\v2 .kcoord.admin.v1.ClusterFeaturesR\x0fclusterFeatures\x1a;\n" +
+	"\x10cluster_features\x18\x06 \x01(\v2 .kcoord.admin.v1.ClusterFeaturesR\x0fclusterFeatures\x12=\n" +
+	"\x18cluster_metadata_version\x18\a \x01(\tH\x00R\x16clusterMetadataVersion\x88\x01\x01\x1a;\n" +
 	"\rFeaturesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"G\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01B\x1b\n" +
+	"\x19_cluster_metadata_version\"G\n" +
 	"\x0fClusterFeatures\x124\n" +
 	"\atoo_low\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.LowFeatureR\x06tooLow\"\x86\x01\n" +
 	"\n" +
@@ -1964,6 +1975,7 @@ func file_admin_versions_proto_init() {
 	if File_admin_versions_proto != nil {
 		return
 	}
+	file_admin_versions_proto_msgTypes[1].OneofWrappers = []any{}
 	file_admin_versions_proto_msgTypes[7].OneofWrappers = []any{
 		(*PlanDowngradeResponse_Progress)(nil),
 		(*PlanDowngradeResponse_Plan)(nil),

@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 )
 
-var allPaths = []string{"/", "/group?id=a", "/events", "/transactions", "/versions", "/page.js", "/page.css", "/icon.svg"}
+var allPaths = []string{"/", "/group?id=a", "/events", "/transactions", "/versions", "/records?group=a", "/page.js", "/page.css", "/icon.svg"}
 
 func newTokens(t *testing.T) (tokens *admin.Tokens, secret string, revoke func()) {
 	secret, line, err := admin.NewToken("read", "alice")

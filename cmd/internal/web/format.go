@@ -19,7 +19,7 @@ var functions = template.FuncMap{
 	"text": text, "short": short, "sentence": sentence, "number": number, "count": count, "seconds": seconds, "millis": millis,
 	"atLeast": atLeast, "exactTime": cli.FormatTime, "partitions": partitions, "owner": cli.FormatOwner, "client": client, "actor": actor, "fenceHeadline": fenceHeadline,
 	"tone": tone, "findingTone": findingTone, "findingLabel": findingLabel, "isLagProblem": isLagProblem, "groupLink": groupLink, "txnLink": txnLink,
-	"split": strings.Split, "containsAny": strings.ContainsAny,
+	"split": strings.Split, "containsAny": strings.ContainsAny, "checkLabel": cli.FormatCheck,
 }
 
 // unknown stands for a number that is absent.

@@ -26,6 +26,7 @@ type nowView struct {
 	Topics              paged[*adminpb.TopicTotals]
 	Deleted             *adminpb.ListDeletedGroupsResponse
 	Open                *adminpb.ListOpenTransactionsResponse
+	Refused             *adminpb.ListMemberChecksResponse
 	Quarantined         *adminpb.ListQuarantinedResponse
 	QuarantinedTxns     *adminpb.ListQuarantinedTransactionsResponse
 	Versions            *adminpb.DescribeVersionsResponse
@@ -52,6 +53,7 @@ func loadNow(ctx context.Context, v *view) any {
 		deleted.Pattern = "(?is).*" + regexp.QuoteMeta(n.Search) + ".*"
 	}
 	fetch(ctx, v, "the groups", &n.Survey, v.api.SurveyGroups, survey)
+	fetchMemberChecks(ctx, v, &n.Refused, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
 	fetch(ctx, v, "deleted groups", &n.Deleted, v.api.ListDeletedGroups, deleted)
 	fetch(ctx, v, "open transactions", &n.Open, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxExamples, Broker: true})
 	fetch(ctx, v, "unreadable records", &n.Quarantined, v.api.ListQuarantined, &adminpb.ListQuarantinedRequest{})

@@ -22,7 +22,7 @@ const (
 	maxReaders = 25
 )
 
-// transactionsView shows the open transactions and the latest fences, of all transactional ids or of one.
+// transactionsView shows the open transactions, the refused groups and the latest fences, of all transactional ids or of one.
 type transactionsView struct {
 	*view
 	One           *adminpb.DescribedTransaction // the chosen id, or nil
@@ -32,6 +32,9 @@ type transactionsView struct {
 	Open          paged[*transaction]
 	Events        paged[*adminpb.TransactionEvent] // the latest first
 	HistoryOff    bool
+
+	MemberChecks *adminpb.ListMemberChecksResponse // nil for one id, and in a watch
+	Checks       paged[*adminpb.MemberCheck]       // the groups with refusals first
 }
 
 // transaction is an open transaction.
@@ -60,8 +63,12 @@ func loadTransactions(ctx context.Context, v *view) any {
 		fetch(ctx, v, "open transactions", &listed, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{
 			Limit: int32(min(v.pageNumber("open")*rowsPerPage+1, maxTransactions)), Broker: true,
 		})
-		fetch(ctx, v, "fences", &fences, v.api.ListFences, &adminpb.ListFencesRequest{})
+		fetch(ctx, v, "fences", &fences, v.api.ListFences, &adminpb.ListFencesRequest{WithoutRestarts: v.Param("restarts") == ""})
+		fetchMemberChecks(ctx, v, &t.MemberChecks, &adminpb.ListMemberChecksRequest{})
 		v.calls.Wait()
+		checks := t.MemberChecks.GetChecks()
+		slices.SortStableFunc(checks, func(a, b *adminpb.MemberCheck) int { return cmp.Compare(checkRank(a), checkRank(b)) })
+		t.Checks = pageOf(v, "checks", checks, rowsPerPage)
 		open, t.Total, t.BrokerUnknown = oldestFirst(listed), listed.GetTotal()+listed.GetBrokerTotal(), listed.GetBrokerUnknown()
 		events, t.HistoryOff = fences.GetEvents(), fences.GetHistoryOff()
 	}
@@ -74,6 +81,24 @@ func loadTransactions(ctx context.Context, v *view) any {
 	t.Open.Total = int(t.Total)
 	t.addWaiting(ctx)
 	return t
+}
+
+// fetchMemberChecks is like fetch. A watch sees no commits, so it has no response.
+func fetchMemberChecks(ctx context.Context, v *view, resp **adminpb.ListMemberChecksResponse, req *adminpb.ListMemberChecksRequest) {
+	if !v.Node.GetWatchesOnly() {
+		fetch(ctx, v, "refused groups", resp, v.api.ListMemberChecks, req)
+	}
+}
+
+// checkRank is lower for a group that needs attention sooner.
+func checkRank(c *adminpb.MemberCheck) int {
+	switch {
+	case c.GetRefusals() > 0:
+		return 0
+	case !c.GetExempt():
+		return 1
+	}
+	return 2
 }
 
 // loadOne returns the open transaction of an id, if it has one, and its events.

@@ -79,3 +79,46 @@ func TestTransactionsNameWaitingGroups(t *testing.T) {
 		h.get("/transactions").expect(200, "bb 0 kcoord has not checked all groups", "!these groups")
 	})
 }
+
+func TestRefusedAndExemptGroups(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.answers["ListMemberChecks"] = func(_ context.Context, req any) (proto.Message, error) {
+			checks := []*pb.MemberCheck{
+				{Group: "audit", Outcome: "exempt", Exempt: true},
+				{Group: "batch", Outcome: "broker"},
+				{Group: "billing", Outcome: "refused", Refusals: 3, NextStep: "Stop it.\nCure it."},
+			}
+			if req.(*pb.ListMemberChecksRequest).OnlyWithRefusals {
+				checks = checks[2:]
+			}
+			return &pb.ListMemberChecksResponse{Checks: checks}, nil
+		}
+		h.get("/").expect(200, "Refused groups 1 ")
+		r := h.get("/transactions")
+		if !regexp.MustCompile(`billing refused 3 refusals .* Stop it. Cure it. batch broker, refused if taken .* audit exempt `).MatchString(r.text()) {
+			h.t.Errorf("want the most urgent group first: %s", r.text())
+		}
+
+		h.answers["ListMemberChecks"] = with(&pb.ListMemberChecksResponse{Incomplete: "too many"})
+		h.get("/").expect(200, "Refused groups – ")
+		h.get("/transactions").expect(200, "The list is incomplete: too many.")
+
+		h.answers["ListMemberChecks"] = failure(codes.FailedPrecondition, "a watch sees no requests")
+		h.get("/transactions").expect(200, "Cannot show refused groups", "!knows no group")
+		h.watchesOnly = true
+		h.get("/").expect(200, "!Refused", "!Cannot show")
+		h.get("/transactions").expect(200, "!Refused", "!Cannot show")
+	})
+}
+
+func TestFencesLeaveOutRestarts(t *testing.T) {
+	h := newHarness(t, onLoopback)
+	h.answers["ListFences"] = func(_ context.Context, req any) (proto.Message, error) {
+		if req.(*pb.ListFencesRequest).WithoutRestarts {
+			return &pb.ListFencesResponse{}, nil
+		}
+		return &pb.ListFencesResponse{Events: []*pb.TransactionEvent{{Rule: "init", TransactionalId: "pay"}}}, nil
+	}
+	h.get("/transactions?wait").expect(200, "No producer was fenced or refused, apart from restarts.")
+	h.get("/transactions?wait&restarts=true").expect(200, "pay init")
+}

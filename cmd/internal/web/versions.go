@@ -19,10 +19,16 @@ import (
 type versionsView struct {
 	*view
 	Versions *adminpb.DescribeVersionsResponse
-	Releases []string // older ones, the newest first
-	To       string   // as the visitor wrote it
-	Invalid  string   // why To is no version
+	Releases []release // older ones, the newest first
+	To       string    // as the visitor wrote it
+	Invalid  string    // why To is no version
 	Plan     *planState
+}
+
+// release is a release of Kafka to which kcoord can downgrade.
+type release struct {
+	Name       string
+	NeedsForce bool // whatever the records are
 }
 
 // RollbackCommand returns the command for a report about the brokers. It does not use the admin API.
@@ -33,18 +39,16 @@ func (s *versionsView) RollbackCommand() string {
 func (p *Page) loadVersions(ctx context.Context, v *view) any {
 	v.Title = "Versions"
 	s := &versionsView{view: v, To: strings.TrimSpace(v.Param("to"))}
-	if v.Node.GetWatchesOnly() { // it has no records of groups to downgrade
-		return s
-	}
 	fetch(ctx, v, "the version", &s.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
 	v.calls.Wait()
 	current, err := metadataversion.Parse(s.Versions.GetMetadataVersion())
-	if err != nil {
+	if err != nil || v.Node.GetWatchesOnly() { // a watch has no records of groups to downgrade
 		return s
 	}
 	for version := range metadataversion.All() {
 		if version < current && version.Release() != current.Release() {
-			s.Releases = append(s.Releases, version.Release())
+			target, _ := metadataversion.ParseTarget(version.Release()) // as kcoord downgrade reads it
+			s.Releases = append(s.Releases, release{version.Release(), len(metadataversion.IncompatibleBetween(current, target.Version)) > 0})
 		}
 	}
 	s.Releases = slices.Compact(s.Releases)

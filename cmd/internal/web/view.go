@@ -195,7 +195,7 @@ type pager struct {
 }
 
 // anchors has the places of the lists that may begin far down in their view, by their parameter.
-var anchors = map[string]string{"page": "#groups", "topics": "#topics", "partitions": "#partitions", "members": "#members"}
+var anchors = map[string]string{"page": "#groups", "topics": "#topics", "partitions": "#partitions", "members": "#members", "checks": "#refusals"}
 
 // pageNumber returns the requested page of a list. The first one is 1.
 func (v *view) pageNumber(param string) int {

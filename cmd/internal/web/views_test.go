@@ -99,7 +99,8 @@ func TestViewsOpenWithoutAnswers(t *testing.T) {
 	for path, methods := range map[string][]string{
 		"/":                  {"SurveyGroups", "ListDeletedGroups", "ListOpenTransactions", "ListQuarantined", "DescribeVersions", "DescribeQuorum"},
 		"/group?id=a":        {"DescribeGroups", "ListGroupLag", "ListGroupEvents", "PlanRestore"},
-		"/transactions":      {"ListOpenTransactions", "ListFences"},
+		"/transactions":      {"ListOpenTransactions", "ListFences", "ListMemberChecks"},
+		"/records?group=a":   {"ListRecords"},
 		"/transactions?id=a": {"ExplainTransaction"},
 		"/events":            {"ListEvents"},
 		"/versions":          {"DescribeVersions"},
@@ -251,12 +252,13 @@ func TestNamesStayText(t *testing.T) {
 		&pb.ListQuarantinedTransactionsResponse{}, &pb.DescribeVersionsResponse{}, &pb.DescribeQuorumResponse{}, &pb.DescribeGroupsResponse{},
 		&pb.ListEventsResponse{},
 		&pb.ListGroupLagResponse{}, &pb.ListGroupEventsResponse{}, &pb.ListFencesResponse{}, &pb.ExplainTransactionResponse{}, &pb.PlanDowngradeResponse{},
-		&pb.PlanRestoreResponse{},
+		&pb.PlanRestoreResponse{}, &pb.ListMemberChecksResponse{},
 	} {
 		h.answers[strings.TrimSuffix(string(proto.MessageName(resp).Name()), "Response")] = with(fill(resp.ProtoReflect(), hostile))
 	}
+	h.answers["ListRecords"] = listed(storedOffset(t, 0, hostile+"\xff"), &pb.StoredRecord{Key: []byte(hostile), Value: []byte(hostile)})
 	name := url.QueryEscape(hostile + "\xff")
-	for _, path := range []string{"/", "/?q=" + name, "/events?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name} {
+	for _, path := range []string{"/", "/?q=" + name, "/events?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name, "/records?group=" + name, "/records?transactional-id=" + name} {
 		request := request(path)
 		request.Header.Set("Kcoord-Update", "true")
 		r := h.serve(request)
@@ -310,4 +312,20 @@ func TestPlansRunInTheBackground(t *testing.T) {
 		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", Epoch: 1})
 		h.get("/versions?to=3.0").expect(200, "reading") // Close ends this plan
 	})
+}
+
+func TestVersionsMarkForceAndShowTheCluster(t *testing.T) {
+	h := newHarness(t, onLoopback)
+	h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", ClusterMetadataVersion: new("4.1-IV1")})
+	r := h.get("/versions?wait")
+	r.expect(200, "metadata.version of kcoord 3.9-IV0 metadata.version of the cluster 4.1-IV1")
+	if !strings.Contains(r.html, `?to=3.8">`) || !strings.Contains(r.html, `?to=2.0" class="force"`) {
+		t.Errorf("want a mark on 2.0, and none on 3.8: %s", r.html)
+	}
+	h.watchesOnly = true
+	h.get("/versions?wait").expect(200, "metadata.version of the cluster 4.1-IV1", "!3.9-IV0", "!Choose a release")
+	h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{ClusterMetadataVersion: new("")})
+	h.get("/versions?wait").expect(200, "of the cluster unknown")
+	h.answers["DescribeVersions"] = nil
+	h.get("/versions?wait").expect(200, "!of the cluster")
 }

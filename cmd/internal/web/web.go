@@ -52,6 +52,8 @@ type api struct {
 	adminpb.ProducersClient
 	adminpb.QuorumClient
 	adminpb.VersionsClient
+	adminpb.RecordsClient
+	adminpb.MemberChecksClient
 }
 
 const (
@@ -68,6 +70,7 @@ func New(o Options) *Page {
 	return &Page{Options: o, renders: make(chan struct{}, maxRenders), plans: newPlans(), api: api{
 		adminpb.NewNodeClient(c), adminpb.NewGroupsClient(c), adminpb.NewLagsClient(c), adminpb.NewHistoryClient(c),
 		adminpb.NewTransactionsClient(c), adminpb.NewProducersClient(c), adminpb.NewQuorumClient(c), adminpb.NewVersionsClient(c),
+		adminpb.NewRecordsClient(c), adminpb.NewMemberChecksClient(c),
 	}}
 }
 
@@ -78,6 +81,7 @@ func (p *Page) Close() { p.plans.cancel() }
 func (p *Page) Register(mux *http.ServeMux) {
 	mux.Handle("GET /{$}", p.view("now", loadNow))
 	mux.Handle("GET /group", p.view("group", loadGroup))
+	mux.Handle("GET /records", p.view("records", loadRecords))
 	mux.Handle("GET /events", p.view("events", loadFeed))
 	mux.Handle("GET /transactions", p.view("transactions", loadTransactions))
 	mux.Handle("GET /versions", p.view("versions", p.loadVersions))

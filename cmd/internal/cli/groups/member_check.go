@@ -30,7 +30,7 @@ func (memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		t := table.New("GROUP", "CHECK", "CLIENT-ID", "HOST", "TRANSACTIONAL-ID", "LAST-SEEN")
 		for _, c := range resp.GetChecks() {
-			t.Row(c.GetGroup(), formatCheck(c), c.GetClientId(), c.GetClientHost(), c.GetTransactionalId(), cli.FormatTime(c.GetLastSeenMs()))
+			t.Row(c.GetGroup(), cli.FormatCheck(c), c.GetClientId(), c.GetClientHost(), c.GetTransactionalId(), cli.FormatTime(c.GetLastSeenMs()))
 		}
 		if err := a.Print(resp, t, "kcoord knows no group that commits in transactions without a member."); err != nil {
 			return err
@@ -43,21 +43,6 @@ func (memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		return nil
 	})
-}
-
-func formatCheck(c *adminpb.MemberCheck) string {
-	isAtBroker, isRefused := c.GetOutcome() == admin.OwnerBroker, c.GetOutcome() == "refused"
-	switch {
-	case isAtBroker && c.GetExempt():
-		return "broker, exempt"
-	case isAtBroker:
-		return "broker, refused if taken"
-	case isRefused && c.GetExempt():
-		return "exempt, needs a restart"
-	case isRefused && c.GetRefusals() == 0:
-		return "would be refused"
-	}
-	return c.GetOutcome()
 }
 
 // maxStepsPerKind keeps the notes short if many groups have the same result.
@@ -73,7 +58,7 @@ func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string 
 		if c.GetNextStep() == "" {
 			continue
 		}
-		kind := formatCheck(c)
+		kind := cli.FormatCheck(c)
 		if shown[kind] == maxStepsPerKind {
 			omitted++
 			continue

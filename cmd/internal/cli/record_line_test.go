@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/hex"
@@ -20,15 +20,15 @@ func TestRecordLineHasStoredBytesAndUnknownTags(t *testing.T) {
 		t.Fatal(err)
 	}
 	stored = append(stored, 0xff) // encoding the value again would lose this byte
-	l := newRecordLine(&adminpb.StoredRecord{Key: []byte{0, 2, 0, 1, 'g'}, Value: stored}, false)
-	want := []unknownTag{{"json.members[1]", 7, "ab"}, {"json", 99, "6869"}}
+	l := NewRecordLine(&adminpb.StoredRecord{Key: []byte{0, 2, 0, 1, 'g'}, Value: stored}, false)
+	want := []UnknownTag{{"json.members[1]", 7, "ab"}, {"json", 99, "6869"}}
 	if l.Error != "" || *l.Version != 4 || l.Hex != hex.EncodeToString(stored) || !slices.Equal(l.UnknownTags, want) {
 		t.Errorf("the line is %+v", l)
 	}
 }
 
 func TestRecordLineWithoutValue(t *testing.T) {
-	l := newRecordLine(&adminpb.StoredRecord{Key: []byte{0, 2, 0, 1, 'g'}}, false)
+	l := NewRecordLine(&adminpb.StoredRecord{Key: []byte{0, 2, 0, 1, 'g'}}, false)
 	if l.Error == "" || l.Type != "GroupMetadataValue" {
 		t.Errorf("an empty value is damaged, but its line is %+v", l)
 	}

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/hex"
@@ -12,9 +12,9 @@ import (
 	"github.com/kcoord/kcoord/txnlog"
 )
 
-// recordLine is a line of kcoord record list. It begins with the output of kcoord record decode, and is also valid input
+// RecordLine is a line of kcoord record list. It begins with the output of kcoord record decode, and is also valid input
 // for that command.
-type recordLine struct {
+type RecordLine struct {
 	Error   string          `json:"error,omitempty"`
 	Type    string          `json:"type"`
 	Version *int16          `json:"version,omitempty"`
@@ -23,28 +23,30 @@ type recordLine struct {
 
 	Key         string           `json:"key"`
 	KeyJSON     json.RawMessage  `json:"key_json,omitempty"`
-	UnknownTags []unknownTag     `json:"unknown_tags,omitempty"`
+	UnknownTags []UnknownTag     `json:"unknown_tags,omitempty"`
 	LogOffset   int64            `json:"log_offset"`
 	TimestampMs int64            `json:"timestamp_ms"`
-	Pending     *pendingProducer `json:"pending,omitempty"`
+	Pending     *PendingProducer `json:"pending,omitempty"`
 }
 
-// unknownTag is a tagged field that the schema lacks. Kafka's JSON of a record leaves these out.
-type unknownTag struct {
+// UnknownTag is a tagged field that the schema lacks. Kafka's JSON of a record leaves these out.
+type UnknownTag struct {
 	In  string `json:"in"` // a path such as json.members[0]
 	Tag uint32 `json:"tag"`
 	Hex string `json:"hex"`
 }
 
-type pendingProducer struct {
+// PendingProducer is the producer whose open transaction has written a record.
+type PendingProducer struct {
 	ID    int64 `json:"producer_id"`
 	Epoch int32 `json:"producer_epoch"`
 }
 
-func newRecordLine(r *adminpb.StoredRecord, isTxn bool) *recordLine {
-	l := &recordLine{Hex: hex.EncodeToString(r.Value), Key: hex.EncodeToString(r.Key), LogOffset: r.LogOffset, TimestampMs: r.TimestampMs}
+// NewRecordLine decodes a record. If it is unreadable, the line has an Error.
+func NewRecordLine(r *adminpb.StoredRecord, isTxn bool) *RecordLine {
+	l := &RecordLine{Hex: hex.EncodeToString(r.Value), Key: hex.EncodeToString(r.Key), LogOffset: r.LogOffset, TimestampMs: r.TimestampMs}
 	if r.Pending {
-		l.Pending = &pendingProducer{r.ProducerId, r.ProducerEpoch}
+		l.Pending = &PendingProducer{r.ProducerId, r.ProducerEpoch}
 	}
 	decodeKey := l.decodeGroupKey
 	if isTxn {
@@ -71,7 +73,7 @@ type recordValue interface {
 }
 
 // decodeGroupKey sets Type and KeyJSON, and returns an empty value of that type.
-func (l *recordLine) decodeGroupKey(b []byte) (recordValue, error) {
+func (l *RecordLine) decodeGroupKey(b []byte) (recordValue, error) {
 	t, err := groupmeta.TypeOfKey(b)
 	if err != nil {
 		return nil, err
@@ -86,7 +88,7 @@ func (l *recordLine) decodeGroupKey(b []byte) (recordValue, error) {
 }
 
 // decodeTxnKey is decodeGroupKey for a transactional id.
-func (l *recordLine) decodeTxnKey(b []byte) (recordValue, error) {
+func (l *RecordLine) decodeTxnKey(b []byte) (recordValue, error) {
 	key, err := txnlog.DecodeKey(b)
 	if err != nil {
 		return nil, err
@@ -96,7 +98,7 @@ func (l *recordLine) decodeTxnKey(b []byte) (recordValue, error) {
 }
 
 // addUnknownTags collects the unknown tags of a generated struct, and of all structs in it.
-func (l *recordLine) addUnknownTags(path string, v reflect.Value) {
+func (l *RecordLine) addUnknownTags(path string, v reflect.Value) {
 	v = reflect.Indirect(v)
 	if v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct {
 		for i := range v.Len() {
@@ -114,7 +116,7 @@ func (l *recordLine) addUnknownTags(path string, v reflect.Value) {
 			continue
 		}
 		for tag, content := range tags.All() {
-			l.UnknownTags = append(l.UnknownTags, unknownTag{In: path, Tag: tag, Hex: hex.EncodeToString([]byte(content))})
+			l.UnknownTags = append(l.UnknownTags, UnknownTag{In: path, Tag: tag, Hex: hex.EncodeToString([]byte(content))})
 		}
 	}
 }

@@ -1,0 +1,22 @@
+package cli
+
+import (
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+)
+
+// FormatCheck says in a few words what happens to a group's next commit without a member.
+func FormatCheck(c *adminpb.MemberCheck) string {
+	isAtBroker, isRefused := c.GetOutcome() == admin.OwnerBroker, c.GetOutcome() == "refused"
+	switch {
+	case isAtBroker && c.GetExempt():
+		return "broker, exempt"
+	case isAtBroker:
+		return "broker, refused if taken"
+	case isRefused && c.GetExempt():
+		return "exempt, needs a restart"
+	case isRefused && c.GetRefusals() == 0:
+		return "would be refused"
+	}
+	return c.GetOutcome()
+}
