@@ -23,12 +23,14 @@ const keepAliveDelay = time.Second
 // unknownSoftware is what brokers record for a client that does not name its software.
 var unknownSoftware = upstream.Software{Name: "unknown", Version: "unknown"}
 
-// ConnectToBroker opens this client's connection to the broker, unless it has one.
+// ConnectToBroker opens this client's connection to the broker, unless it has one. It also replaces a connection that the
+// client has outlived.
 func (c *conn) ConnectToBroker() error {
-	if c.broker != nil {
+	lost := c.broker
+	if lost != nil && !c.mayReplaceBroker() {
 		return nil
 	}
-	if !c.srv.sockets.take() {
+	if lost == nil && !c.srv.sockets.take() {
 		return errSockets
 	}
 	defer func() {
@@ -48,9 +50,14 @@ func (c *conn) ConnectToBroker() error {
 		b.Close()
 		return c.closeErr
 	}
+	if lost == nil {
+		c.keptAliveAt = time.Now()
+	} else {
+		lost.Wait()
+	}
 	c.broker, c.greeting, c.witness = b, greeting, liveness.Of(nc)
-	c.responsesEnded, c.keptAliveAt = make(chan error, 1), time.Now()
-	go c.readResponses(b)
+	c.responsesEnded = make(chan error, 1)
+	go c.readResponses(b, c.responsesEnded)
 	if c.socket != nil {
 		c.witness.SetClient(c.socket, c.isBrokerIdle)
 	}
@@ -60,13 +67,18 @@ func (c *conn) ConnectToBroker() error {
 	return nil
 }
 
+// mayReplaceBroker reports whether the connection to the broker has ended, and a new one would have the client's identity.
+func (c *conn) mayReplaceBroker() bool {
+	return len(c.responsesEnded) > 0 && c.session == nil && c.endError() == nil
+}
+
 // readResponses is the goroutine that reads the broker's responses.
-func (c *conn) readResponses(b *proxy.BrokerConn) {
+func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 	err := panics.Catch(func() { b.ReadResponses(c) })
 	if err != nil {
 		c.close(err)
 	}
-	c.responsesEnded <- err
+	ended <- err
 }
 
 // openBroker connects to the broker, tells it the client's software, and checks its identity. With SASL, the broker
@@ -261,9 +273,9 @@ func (c *conn) keepAlive(clientID string) {
 // It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
 func (c *conn) pingBroker(clientID string) {
 	c.mu.Lock()
-	greeting, isQuiet := c.greeting, c.forwarded == 0 && !c.isTranslating() && !c.passing
+	broker, greeting, isQuiet := c.broker, c.greeting, c.forwarded == 0 && !c.isTranslating() && !c.passing
 	c.mu.Unlock()
-	send := func() { c.broker.KeepAlive(greeting.Request(), clientID) }
+	send := func() { broker.KeepAlive(greeting.Request(), clientID) }
 	if isQuiet && c.session != nil {
 		c.session.IfValid(send)
 	} else if isQuiet {

@@ -50,6 +50,7 @@ var closeReasons = []closeReason{
 	{err: errNotRelayed, label: "relay", level: zerolog.DebugLevel, isRetriable: true},
 	{err: errMisdirected, label: "misdirected", level: zerolog.DebugLevel, isRetriable: true},
 	{err: errLeaderless, label: "leaderless", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errMoved, label: "moved", level: zerolog.DebugLevel, isRetriable: true},
 	{err: errWake, label: "wake", level: zerolog.DebugLevel, isRetriable: true},
 
 	{err: access.ErrAuthentication, label: "authentication", level: zerolog.WarnLevel},

@@ -177,7 +177,8 @@ func (c *conn) readError(err error, size int) error {
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause
 		return cause
 	}
-	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, wire.ErrMismatch) || errors.Is(err, errSockets) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) {
+	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, wire.ErrMismatch) || errors.Is(err, errSockets) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) ||
+		errors.Is(err, errMoved) {
 		return err
 	}
 	return errors.Join(errClientGone, err)

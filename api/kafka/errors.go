@@ -24,5 +24,8 @@ var (
 	errMisdirected = errors.New("the client keeps sending requests for the leader to this follower")
 	errLeaderless  = errors.New("this node reaches no leader, so the client must try another one")
 	errWake        = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
+	errMoved       = errors.New("another gateway has taken over the broker")
 	errDrained     = errors.New("kcoord is shutting down")
+
+	errBrokerUnlisted = fmt.Errorf("%w: it is not among the cluster's brokers", proxy.ErrBroker)
 )

@@ -98,6 +98,8 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 		}
 		if p != nil {
 			k.forwards(p)
+		} else if a.Key == kmsg.Produce && c.port.gate != nil {
+			k.staysInGate(c.port.gate)
 		}
 		if alteredGroups != nil {
 			c.mu.Lock()
@@ -268,7 +270,7 @@ func (c *conn) markAnswered(size, correlationID int32) *slot {
 }
 
 // BrokerLost implements proxy.Responses. It ends the client's connection, as if the client had connected to the broker
-// directly. Earlier requests for kcoord still get their responses, unless they are parked.
+// directly. Earlier requests for kcoord still get their responses, unless they are parked. See outlivesBroker for the exception.
 func (c *conn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
 		// A failed login is no sign of a restarted broker. Neither is a connection that kcoord has closed itself.
@@ -277,13 +279,25 @@ func (c *conn) BrokerLost(err error) {
 		}
 		err = c.brokerLostError(err)
 	}
+	mayOutlive := c.outlivesBroker() && !errors.Is(err, wire.ErrMismatch)
 	c.mu.Lock()
-	c.brokerErr = err
 	c.broker.Close()
+	if mayOutlive && !c.awaitsBroker() {
+		c.mu.Unlock()
+		return
+	}
+	c.brokerErr = err
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
 	c.changed.Broadcast()
 	c.mu.Unlock()
 	c.loseWrites() // do not leave this to conn.finish, which waits for the client to read its responses
+}
+
+// outlivesBroker reports whether the connection stays open when it loses an idle broker. A gateway's own port stands for no
+// broker, so its next request can go to another one. A SASL login cannot follow, because only the client can repeat it. So a client
+// with a login must connect again if kcoord needs the broker to check its rights.
+func (c *conn) outlivesBroker() bool {
+	return c.isAtOwnPort() && (c.session == nil || c.session.IsAuthenticated() && !c.Authorizes())
 }
 
 // brokerLostError returns errBrokerIdle if the broker has closed an idle connection. Brokers do this after
@@ -299,7 +313,12 @@ func (c *conn) brokerLostError(err error) error {
 func (c *conn) isBrokerIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.forwarded == 0 && !c.isTranslating() && !c.broker.IsAsking()
+	return !c.awaitsBroker()
+}
+
+// awaitsBroker is the opposite of isBrokerIdle. REQUIRES mu.
+func (c *conn) awaitsBroker() bool {
+	return c.forwarded > 0 || c.isTranslating() || c.broker.IsAsking()
 }
 
 // relay sends the client the broker's response for call k. The buffer out contains earlier responses that are not sent
@@ -307,7 +326,7 @@ func (c *conn) isBrokerIdle() bool {
 func (c *conn) relay(k *slot, out *[]byte) bool {
 	before := len(*out)
 	r := proxy.Response{Key: k.API.Key.Int16(), Version: k.Version, CorrelationID: k.Correlation, Size: int(k.size), Produce: k.produce}
-	if k.API.Key == kmsg.Metadata {
+	if k.API.Key == kmsg.Metadata || k.API.Key == kmsg.DescribeCluster {
 		r.ExtraBrokers = c.extraBrokers()
 	}
 	if err := c.broker.Relay(r, c.nc, out); err != nil {

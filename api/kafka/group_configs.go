@@ -9,14 +9,14 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// maxAlterBytes limits the requests that kcoord searches for groups. The periodic refresh finds the changes of larger
-// ones.
-const maxAlterBytes = 256 << 10
+// maxSearchedBytes limits the requests that kcoord searches for groups or voters. The periodic refresh finds the
+// changes of larger ones.
+const maxSearchedBytes = 256 << 10
 
 // alteredGroups returns the groups whose settings a request of n bytes changes. It does not consume the request, and
 // leaves a malformed one to the broker.
 func (c *conn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string, err error) {
-	if a.Key != kmsg.IncrementalAlterConfigs && a.Key != kmsg.AlterConfigs || n > maxAlterBytes {
+	if a.Key != kmsg.IncrementalAlterConfigs && a.Key != kmsg.AlterConfigs || n > maxSearchedBytes {
 		return nil, nil
 	}
 	b, err := c.gather(a, &h, n)

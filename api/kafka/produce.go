@@ -153,7 +153,7 @@ func (k *slot) takeWriteEnded() func(lost bool) {
 	return ended
 }
 
-// hasWrites reports whether a transaction's shard waits for a Produce that the broker has not answered.
+// hasWrites reports whether a transaction's shard or the port's gate waits for a Produce that the broker has not answered.
 func (c *conn) hasWrites() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,7 +21,7 @@ func (c *conn) leaderAddress() (nodeAddress, bool) {
 	return nodeAddress{id, leader.Address.Host, int32(leader.Address.Port)}, ok && id >= 0
 }
 
-// extraBrokers returns the gateways that a Metadata response lists in addition to the brokers. Many clients look up the
+// extraBrokers returns the gateways that Metadata and DescribeCluster list in addition to the brokers. Many clients look up the
 // coordinator's address there. All running voters are listed, so that no id leaves when the leader changes.
 func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 	q := c.srv.o.Quorum

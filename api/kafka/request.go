@@ -43,10 +43,19 @@ func (c *conn) request(n int) error {
 	if a.IsLocal() {
 		return c.own(a, &h, n)
 	}
+	if own := c.asVoter(a, h, n); own != nil {
+		return c.own(own, &h, n)
+	}
 	if is, err := c.isBrokersOnly(a, &h, n); err != nil {
 		return err
 	} else if is {
 		return c.own(brokersOnly, &h, n)
+	}
+	if c.needsGate(a, &h, n) {
+		if !c.port.gate.Enter(c.number, c.srv.stop) {
+			return errMoved
+		}
+		defer c.port.gate.Leave()
 	}
 	err := c.dispatch(a, &h, n)
 	if key == kmsg.Produce && errors.Is(err, proxy.ErrBroker) {

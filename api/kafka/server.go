@@ -147,6 +147,9 @@ func (s *Server) hasConsumerGroups() bool {
 // serveBroker serves a broker's port until the server is shut down.
 func (s *Server) serveBroker(listener *Listener, socket *proxy.Port) {
 	p := &port{listener: listener, node: socket.Node, l: socket.Listener}
+	if q, ok := s.o.Quorum.(gateKeeper); ok {
+		p.gate = q.Gate(listener.Name, p.node)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining {

@@ -25,7 +25,7 @@ type slot struct {
 	forwarded     bool            // the broker answers the request
 	answered      bool            // the broker has begun to answer
 	weight        int             // how many bytes of the window the request takes; see windowBytes
-	writeEnded    func(lost bool) // reports the end of a Produce to its transaction's shard; nil: the shard does not wait for it
+	writeEnded    func(lost bool) // reports the end of a Produce to its transaction's shard or its port's gate; nil: neither waits for it
 	alteredGroups []string        // the groups whose settings the request changes at the broker
 
 	// The coordinator's reply.

@@ -30,6 +30,7 @@ func TestWorkarounds(t *testing.T) {
 		workarounds.ListStandbys:     disagreeingGateways,
 		workarounds.CloseMisdirected: misdirectedClient,
 		workarounds.CloseLeaderless:  clientWithoutLeader,
+		workarounds.NameLogDir:       logDirsForJava,
 	}
 	defer func() { workarounds.Off = "" }()
 	for _, row := range workarounds.Table {

@@ -137,7 +137,7 @@ func (c *conn) nextReady() *slot {
 }
 
 // flush writes the responses in buf. If the client is gone, flush closes the connection. It does not do so while
-// records of a transaction are in flight, because only the broker's response tells whether they were written.
+// hasWrites is true, because only the broker's response tells whether they were written.
 func (c *conn) flush(buf *[]byte) {
 	if len(*buf) > 0 {
 		if _, err := c.out.Write(c.nc, *buf); err != nil {

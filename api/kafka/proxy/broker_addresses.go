@@ -48,7 +48,7 @@ type addresses struct {
 	extra   []ExtraBroker
 }
 
-// ExtraBroker is an entry in Metadata that is not a broker of the cluster. It has no partitions and no rack.
+// ExtraBroker is an entry in Metadata or DescribeCluster that is not a broker of the cluster. It has no partitions and no rack.
 type ExtraBroker struct {
 	ID      int32
 	Address Address
@@ -65,6 +65,7 @@ func (b *BrokerConn) addresses(client net.Conn) addresses {
 type brokerList struct {
 	flexible, hasRack bool
 	hasFenced         bool
+	isEmptyOnError    bool // a response with an error gets no extra brokers
 }
 
 // rewrite reads a list of brokers and appends it to out with the gateway's addresses. Brokers without such an address
@@ -102,6 +103,9 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) (_ []byte, 
 		return out, nil
 	}
 	original := w.Walked()
+	if len(all) == 0 && l.isEmptyOnError {
+		a.extra = nil
+	}
 	if count := len(all) + len(a.extra); l.flexible {
 		out = binary.AppendUvarint(out, uint64(count+1))
 	} else {
@@ -112,9 +116,12 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) (_ []byte, 
 	}
 	for _, b := range a.extra {
 		out = l.appendAddress(out, b.ID, b.Address)
-		if l.flexible {
-			out = append(out, 0, 0) // a null rack, no tags
-		} else if l.hasRack {
+		switch {
+		case l.hasFenced:
+			out = append(out, 0, 0, 0) // a null rack, not fenced, no tags
+		case l.flexible:
+			out = append(out, 0, 0)
+		case l.hasRack:
 			out = append(out, 0xff, 0xff)
 		}
 	}
@@ -177,7 +184,7 @@ func (a addresses) appendCluster(version int16, w *wire.Walker, out []byte) []by
 	}
 	out = append(out, w.Walked()...)
 	controller := len(out) - 4
-	out, usable := a.rewrite(brokerList{flexible: true, hasRack: true, hasFenced: version >= 2}, w, out)
+	out, usable := a.rewrite(brokerList{flexible: true, hasRack: true, hasFenced: version >= 2, isEmptyOnError: true}, w, out)
 	replaceController(out[controller:], usable)
 	return out
 }

@@ -47,5 +47,6 @@
 //
 // All ports name the same coordinator for a key, and each group is listed at one port. In a quorum, Metadata lists the
 // leader as a broker, because many clients look up the coordinator's address there. Some clients never return to their
-// bootstrap servers, so Metadata lists all running voters for them.
+// bootstrap servers, so Metadata lists all running voters for them. DescribeCluster has the same list, because
+// tools ask each of its brokers for the groups.
 package proxy

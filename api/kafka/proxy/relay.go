@@ -21,7 +21,7 @@ type Response struct {
 	CorrelationID int32
 	Size          int           // size of its frame without the first four bytes
 	Produce       *Produce      // nil unless Produce.NeedsResponse
-	ExtraBrokers  []ExtraBroker // a gateway adds them to a Metadata response
+	ExtraBrokers  []ExtraBroker // a gateway adds them to a Metadata or DescribeCluster response
 }
 
 // PeekResponse returns the next n bytes of a response, and leaves them for Relay. Only Responses.Arrived may call it,

@@ -78,6 +78,12 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.RemoveRaftVoter: layout("s i u"),
 	kmsg.UpdateRaftVoter: layout("s i i u [s s h] h h t"),
 
+	// A voter of a quorum of gateways answers these requests.
+	kmsg.DescribeConfigs:     layout("[z s [s]?] z@1 z@3"),
+	kmsg.AlterReplicaLogDirs: layout("[s [s [i]]]"),
+	kmsg.DescribeLogDirs:     layout("[s [i]]?"),
+	kmsg.DescribeProducers:   layout("[s [i]]"),
+
 	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later ones.
 	kmsg.Fetch:                   layout("i i i i@3 [s [i l i]]"),
 	kmsg.ListOffsets:             layout("i [s [i l i]]"),
@@ -87,9 +93,6 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.DescribeACLs:            layout("z s s s z z"),
 	kmsg.CreateACLs:              layout("[z s s s z z]"),
 	kmsg.DeleteACLs:              layout("[z s s s z z]"),
-	kmsg.DescribeConfigs:         layout("[z s [s]?]"),
-	kmsg.AlterReplicaLogDirs:     layout("[s [s [i]]]"),
-	kmsg.DescribeLogDirs:         layout("[s [i]]?"),
 	kmsg.CreateDelegationToken:   layout("[s s] l"),
 	kmsg.RenewDelegationToken:    layout("b l"),
 	kmsg.ExpireDelegationToken:   layout("b l"),

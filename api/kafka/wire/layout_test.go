@@ -12,7 +12,7 @@ import (
 
 // newest returns the last version of a request that its layout describes.
 func newest(req kmsg.Request) int16 {
-	removed := map[int16]int16{1: 3, 2: 0, 19: 1, 20: 0, 23: 1, 29: 0, 30: 0, 31: 0, 32: 0, 34: 0, 35: 0, 38: 0, 39: 0, 40: 0, 41: 0}
+	removed := map[int16]int16{1: 3, 2: 0, 19: 1, 20: 0, 23: 1, 29: 0, 30: 0, 31: 0, 38: 0, 39: 0, 40: 0, 41: 0}
 	if v, ok := removed[req.Key()]; ok {
 		return v
 	}

@@ -45,7 +45,8 @@ type quorumNode struct {
 
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
 	workingPorts                 *workingPorts // only for gateways
-	wakeWatch                    chan struct{} // has room for the single signal of a shutdown
+	gates                        sync.Map      // only for gateways: brokerPort → *handover.Gate
+	wakeWatch                    chan struct{} // signals a shutdown, or a change of a gate
 }
 
 // openQuorumStorage opens the quorum port and the replicated log.

@@ -42,6 +42,8 @@ type info struct {
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
 	// ClosedPorts has the entries that have left Ports. They may open again while the reader is cut off.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
+	// Claims has the entries of Ports that clients must keep getting until their producers are drained: see package handover.
+	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
 	// Missed has the running brokers to which this node cannot connect. It is nil in older releases.
 	Missed []int32 `json:"missed"`
 	// IsLeaving means that a gateway shuts down.
@@ -103,6 +105,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i.Missed = append([]int32{}, q.s.markers.Missed()...)
 	i.HasDataBrokers = q.s.layout.SeesDataBrokers()
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
+	i.Claims = q.claims(i.Ports)
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
@@ -196,7 +199,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 			published = own
 			q.replica.SetInfo(own.encode())
 		}
-		q.updateRoutes(&roster)
+		q.updateRoutes(&roster, own)
 		if err := q.readFinalized(); err != nil {
 			q.s.log.Debug().Err(err).Msg("cannot read the finalized version; trying again")
 		}

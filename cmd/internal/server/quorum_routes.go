@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/internal/handover"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -60,7 +62,7 @@ func (q *quorumNode) electionWait() time.Duration {
 
 // updateRoutes keeps the routes for the time of an election. Later its roster may be out of date, so it names only the
 // workingPorts of other gateways. Brokers without such a port get this gateway's own.
-func (q *quorumNode) updateRoutes(roster *rosterAge) {
+func (q *quorumNode) updateRoutes(roster *rosterAge, own info) {
 	if !q.s.isGateway() {
 		return
 	}
@@ -76,13 +78,75 @@ func (q *quorumNode) updateRoutes(roster *rosterAge) {
 	}
 	q.agreesOnAddresses.Store(agrees)
 	for _, l := range q.s.clientListeners {
-		if l.Gateway != nil {
-			l.Gateway.Route(routes(voters, l.Name))
+		if l.Gateway == nil {
+			continue
+		}
+		assigned := routes(voters, l.Name)
+		named := withClaims(assigned, voters, l.Name)
+		l.Gateway.Route(named)
+		for broker, at := range own.allPorts()[l.Name] {
+			q.Gate(l.Name, broker).Set(gateState(at, assigned[broker], named[broker]))
 		}
 	}
 }
 
-// votersToRoute returns the voters in the order of their ids. It clears the ports of those that cannot serve.
+// brokerPort names a gateway's port for a broker.
+type brokerPort struct {
+	listener string
+	broker   int32
+}
+
+// Gate gives package kafka the gate of a broker's port.
+func (q *quorumNode) Gate(listener string, broker int32) *handover.Gate {
+	gate, ok := q.gates.Load(brokerPort{listener, broker})
+	if !ok {
+		gate, _ = q.gates.LoadOrStore(brokerPort{listener, broker}, handover.NewGate(q.wakeWatch))
+	}
+	return gate.(*handover.Gate)
+}
+
+// gateState compares the address of this gateway's port with the address that its broker is assigned to, and with the one that
+// clients get.
+func gateState(own, assigned, named proxy.Address) handover.State {
+	switch {
+	case assigned == proxy.Address{}:
+		return handover.Unrouted
+	case assigned == own:
+		return handover.Assigned
+	case named == own:
+		return handover.Draining
+	}
+	return handover.Moved
+}
+
+// claims returns those of this gateway's ports whose gates claim their brokers.
+func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string]map[int32]proxy.Address {
+	claims := map[string]map[int32]proxy.Address{}
+	for listener, open := range ports {
+		claimed := maps.Clone(open)
+		maps.DeleteFunc(claimed, func(broker int32, _ proxy.Address) bool { return !q.Gate(listener, broker).IsClaimed() })
+		if len(claimed) > 0 {
+			claims[listener] = claimed
+		}
+	}
+	return claims
+}
+
+// withClaims returns the addresses that clients get. A broker keeps its old address while that gateway claims it.
+func withClaims(assigned map[int32]proxy.Address, voters []info, listener string) map[int32]proxy.Address {
+	named := maps.Clone(assigned)
+	for _, v := range voters {
+		for broker, at := range v.Claims[listener] {
+			if next, ok := assigned[broker]; ok && next != at {
+				named[broker] = at
+			}
+		}
+	}
+	return named
+}
+
+// votersToRoute returns the voters in the order of their ids. It clears the ports of those that cannot serve. A voter that
+// shuts down keeps its claims.
 func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	silent := infoOf(s.Leader).Silent
 	for _, v := range s.Voters {
@@ -90,7 +154,9 @@ func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 		if i.Port != 0 && i.Ports == nil {
 			return nil, false
 		}
-		if !i.HasBroker || i.IsLeaving || slices.Contains(silent, v.Node) {
+		if !i.HasBroker || slices.Contains(silent, v.Node) {
+			i.Ports, i.Claims = nil, nil
+		} else if i.IsLeaving {
 			i.Ports = nil
 		}
 		voters = append(voters, i)
@@ -118,21 +184,36 @@ func routes(voters []info, listener string) map[int32]proxy.Address {
 	return chosen
 }
 
-// announceLeaving waits briefly until the quorum knows that this gateway stops. Clients that lose their connection then get
-// another gateway's address at once.
+// announceLeaving waits briefly until the quorum knows that this gateway stops, and until it has handed over its brokers.
+// Clients that lose their connection then get another gateway's address at once.
 func (q *quorumNode) announceLeaving(ctx context.Context) {
 	q.isLeaving.Store(true)
-	q.wakeWatch <- struct{}{}
-	ctx, cancel := context.WithTimeout(ctx, min(time.Second, q.s.currentConfig().ShutdownTimeout/4))
+	wait.Signal(q.wakeWatch)
+	ctx, cancel := context.WithTimeout(ctx, min(handover.MaxHold, q.s.currentConfig().ShutdownTimeout/4))
 	defer cancel()
-	isOutdated := func(v quorum.Member) bool { return v.Node == q.membership.NodeID && !infoOf(v).IsLeaving }
 	for {
 		s := q.replica.Status()
-		if !s.HasLeader || len(s.Voters) == 1 || !slices.ContainsFunc(s.Voters, isOutdated) {
+		if !s.HasLeader || len(s.Voters) == 1 || hasLeft(s) {
 			return
 		}
 		if wait.Sleep(ctx, 2*time.Millisecond) != nil {
 			return
 		}
 	}
+}
+
+// hasLeft reports whether the roster shows that this node stops, and that its claims delay no broker's move.
+func hasLeft(s quorum.Status) bool {
+	i := slices.IndexFunc(s.Voters, func(v quorum.Member) bool { return v.Node == s.Self.Node })
+	if i < 0 {
+		return true
+	}
+	own := infoOf(s.Voters[i])
+	voters, _ := votersToRoute(s)
+	for listener := range own.Claims {
+		if assigned := routes(voters, listener); !maps.Equal(assigned, withClaims(assigned, []info{own}, listener)) {
+			return false
+		}
+	}
+	return own.IsLeaving
 }

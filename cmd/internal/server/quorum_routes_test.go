@@ -2,12 +2,20 @@ package server
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/internal/handover"
 	"github.com/kcoord/kcoord/storage/quorum"
+	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
 func TestRoutes(t *testing.T) {
@@ -89,5 +97,77 @@ func TestRosterAge(t *testing.T) {
 		if got := r.update(step.status, now); got != step.want {
 			t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 		}
+	}
+}
+
+// TestClaimsDelayAMove follows broker 1 from gateway b, which stops, to gateway a.
+func TestClaimsDelayAMove(t *testing.T) {
+	portOf := func(host string) map[string]map[int32]proxy.Address {
+		return map[string]map[int32]proxy.Address{"L": {1: {Host: host}}}
+	}
+	for name, tc := range map[string]struct {
+		change  func(a, b *info)
+		named   string
+		state   handover.State // of b's gate
+		hasLeft bool
+	}{
+		"running":        {func(_, b *info) { b.IsLeaving = false }, "b", handover.Assigned, false},
+		"draining":       {func(_, _ *info) {}, "b", handover.Draining, false},
+		"drained":        {func(_, b *info) { b.Claims = nil }, "a", handover.Moved, true},
+		"silent":         {func(a, _ *info) { a.Silent = []int32{1} }, "a", handover.Moved, false},
+		"no successor":   {func(a, _ *info) { a.HasBroker = false }, "", handover.Unrouted, true},
+		"shared address": {func(a, _ *info) { a.Ports = portOf("b") }, "b", handover.Assigned, true},
+	} {
+		a := info{Port: 1, HasBroker: true, Ports: portOf("a")}
+		b := info{Port: 1, HasBroker: true, Ports: portOf("b"), Claims: portOf("b"), IsLeaving: true}
+		tc.change(&a, &b)
+		s := quorum.Status{Voters: []quorum.Member{{Node: 0, Info: a.encode()}, {Node: 1, Info: b.encode()}}}
+		s.Leader, s.Self = s.Voters[0], s.Voters[1]
+		voters, _ := votersToRoute(s)
+		assigned := routes(voters, "L")
+		named := withClaims(assigned, voters, "L")[1]
+		if state := gateState(proxy.Address{Host: "b"}, assigned[1], named); named.Host != tc.named || state != tc.state || hasLeft(s) != tc.hasLeft {
+			t.Errorf("%s: clients get %q, the gate's state is %d, and b has left: %t", name, named.Host, state, hasLeft(s))
+		}
+	}
+}
+
+// TestNewGatewayTakesOverProducers lets a second gateway join, which gets broker 1.
+func TestNewGatewayTakesOverProducers(t *testing.T) {
+	t.Parallel()
+	brokers := must(kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders")))
+	defer brokers.Close()
+	var forwarded atomic.Int32
+	brokers.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		brokers.KeepControl()
+		forwarded.Add(1)
+		return req.ResponseKind(), nil, true
+	})
+	g := "gateway.listen=0=127.0.0.1:0,1=127.0.0.1:0 upstream=" + brokers.ListenAddrs()[0]
+	all := startQuorum(t, g)
+	addressOfBroker1 := func() string {
+		listed := ask[*kmsg.MetadataResponse](t, all[0], 9, kmsg.NewPtrMetadataRequest()).Brokers
+		b := listed[slices.IndexFunc(listed, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == 1 })]
+		return fmt.Sprint(b.Host, ":", b.Port)
+	}
+	old := addressOfBroker1()
+	producer := must(rawclient.Dial(old))
+	defer producer.Close()
+	var answered int32
+	produce := func() (isAnswered bool) {
+		req := &kmsg.ProduceRequest{Version: 7, Acks: -1}
+		if _, err := rawclient.Do(producer, req, req.ResponseKind()); err != nil {
+			return false
+		}
+		answered++
+		return true
+	}
+	if !produce() {
+		t.Fatal("the first request has failed")
+	}
+	addNode(t, all, g)
+	eventually(t, func() error { return expect("the old connection works", produce(), false) })
+	if now := addressOfBroker1(); now == old || forwarded.Load() != answered {
+		t.Errorf("the address was %s and is %s; the broker got %d requests, and the producer %d responses", old, now, forwarded.Load(), answered)
 	}
 }

@@ -78,3 +78,6 @@ func (c *Conn) ShouldReset() bool {
 func (c *Conn) ShouldListStandbys() bool {
 	return c.hasAny(needsStandbys) && c.server.use(ListStandbys)
 }
+
+// ShouldNameLogDir decides NameLogDir for a voter's DescribeLogDirs response.
+func (c *Conn) ShouldNameLogDir() bool { return c.hasAny(isJava) && c.server.use(NameLogDir) }

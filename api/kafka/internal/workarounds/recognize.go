@@ -16,6 +16,7 @@ const (
 	needsReset
 	// needsStandbys is not the default, because clients reconnect whenever another gateway gives a broker another address.
 	needsStandbys
+	isJava
 	isLibrdkafka
 	// resemblesLibrdkafka: the name is unknown, and all requests so far had librdkafka's versions.
 	resemblesLibrdkafka
@@ -26,9 +27,9 @@ func recognize(software, version, clientID string) uint32 {
 	namesLibrdkafka := strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka")
 	switch {
 	case software == "apache-kafka-java" && strings.HasPrefix(version, "2.4."): // earlier releases do not name themselves
-		return guarded | needsStandbys
+		return guarded | needsStandbys | isJava
 	case software == "apache-kafka-java":
-		return guarded | needsStandbys | renewsEpoch
+		return guarded | needsStandbys | isJava | renewsEpoch
 	case software == "kgo":
 		return guarded | needsReset | renewsEpoch
 	case software == "sarama":

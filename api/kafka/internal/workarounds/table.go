@@ -24,6 +24,7 @@ const (
 	ListStandbys     Name = "list_standbys"
 	CloseMisdirected Name = "close_misdirected"
 	CloseLeaderless  Name = "close_leaderless"
+	NameLogDir       Name = "name_log_dir"
 )
 
 // Row describes a workaround.
@@ -84,6 +85,13 @@ var Table = []Row{
 		Library: "any",
 		Fault:   "NOT_ENOUGH_REPLICAS does not make a producer ask for Metadata, so it stays at a node that is cut off.",
 		Action:  "Close a connection that a node without a leader keeps refusing.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    NameLogDir,
+		Library: "Java 4.4",
+		Fault:   "It takes a DescribeLogDirs response without a folder for CLUSTER_AUTHORIZATION_FAILED.",
+		Action:  "Let a voter report one empty folder.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 }

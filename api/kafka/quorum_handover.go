@@ -1,0 +1,31 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/handover"
+)
+
+// gateKeeper is a Quorum that moves brokers between its gateways.
+type gateKeeper interface {
+	Gate(listener string, broker int32) *handover.Gate
+}
+
+// needsGate reports whether a request of n bytes may write records twice if its client repeats it at another gateway.
+func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
+	if a.Key != kmsg.Produce || c.port.gate == nil {
+		return false
+	}
+	to, err := c.route(a, h, n)
+	return err == nil && to == call.ToBroker
+}
+
+// staysInGate keeps a forwarded Produce in flight until the broker has answered it, or its connection has ended.
+func (k *slot) staysInGate(gate *handover.Gate) {
+	gate.Extend()
+	k.c.mu.Lock()
+	defer k.c.mu.Unlock()
+	k.writeEnded = func(bool) { gate.Leave() }
+}

@@ -1,0 +1,174 @@
+package kafka
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// Clients see the own port of each gateway in a quorum as a broker. That port forwards requests to any real broker, so a tool
+// that visits all brokers would count that one twice, or change it by mistake. Therefore the port itself answers the requests
+// about one broker, as a broker without replicas.
+//
+// AlterConfigs and IncrementalAlterConfigs are forwarded, because a broker refuses to change the settings of another node id.
+
+// voterAPIs override their entries in the dispatch table at such a port.
+var voterAPIs = map[kmsg.Key]call.Handler{
+	kmsg.DescribeLogDirs:     call.Decoded(describeNoLogDirs),
+	kmsg.AlterReplicaLogDirs: call.Decoded(refuseReplicaMoves),
+	kmsg.DescribeProducers:   call.Decoded(describeNoProducers),
+	kmsg.DescribeConfigs:     call.Decoded(describeVoterConfigs),
+}
+
+// asVoter returns the line of the dispatch table with which a voter answers a request of n bytes itself, or nil.
+func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
+	if c.srv.o.Quorum == nil || !c.isAtOwnPort() || voterAPIs[a.Key] == nil {
+		return nil
+	}
+	if a.Key == kmsg.DescribeConfigs && !c.namesVoter(a, h, n) { // the settings of topics can be large, so they are streamed
+		return nil
+	}
+	own := *a
+	own.Handle = voterAPIs[a.Key]
+	return &own
+}
+
+// namesVoter reports whether a DescribeConfigs request is about a voter. It does not consume the request.
+func (c *conn) namesVoter(a *call.API, h wire.Header, n int) bool {
+	if n > maxSearchedBytes {
+		return false
+	}
+	b, err := c.gather(a, &h, n)
+	req := &kmsg.DescribeConfigsRequest{Version: h.Version}
+	return err == nil && wire.DecodeRequest(req, b[h.Size:]) == nil && slices.ContainsFunc(req.Resources, isVoter)
+}
+
+func describeNoLogDirs(k *call.Call, _ *kmsg.DescribeLogDirsRequest) error {
+	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	if k.Conn.(*conn).workarounds.ShouldNameLogDir() {
+		empty := kmsg.NewDescribeLogDirsResponseDir()
+		empty.Dir = "/kcoord-has-no-partitions"
+		resp.Dirs = append(resp.Dirs, empty)
+	}
+	k.CompleteWith(resp)
+	return nil
+}
+
+func refuseReplicaMoves(k *call.Call, req *kmsg.AlterReplicaLogDirsRequest) error {
+	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	for _, dir := range req.Dirs {
+		for _, t := range dir.Topics {
+			topic := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: kerr.LogDirNotFound.Code})
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+	}
+	k.CompleteWith(resp)
+	return nil
+}
+
+func describeNoProducers(k *call.Call, req *kmsg.DescribeProducersRequest) error {
+	resp := kmsg.NewPtrDescribeProducersResponse()
+	for _, t := range req.Topics {
+		topic := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.DescribeProducersResponseTopicPartition{Partition: p, ErrorCode: kerr.NotLeaderForPartition.Code})
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	k.CompleteWith(resp)
+	return nil
+}
+
+// describeVoterConfigs describes the resources that are voters, and leaves the others to the broker. Some clients expect
+// the order of their request.
+func describeVoterConfigs(k *call.Call, req *kmsg.DescribeConfigsRequest) error {
+	resp := kmsg.NewPtrDescribeConfigsResponse()
+	others := *req
+	others.Resources = slices.DeleteFunc(slices.Clone(req.Resources), isVoter)
+	if len(others.Resources) > 0 {
+		var err error
+		if resp.Resources, err = describeAtBroker(k, &others); err != nil {
+			return err
+		}
+	}
+	for i, r := range req.Resources {
+		if !isVoter(r) {
+			continue
+		}
+		var voter kmsg.DescribeConfigsResponseResource // it has no loggers
+		if r.ResourceType == kmsg.ConfigResourceTypeBroker {
+			var err error
+			if voter, err = describeOwnBroker(k, *req, r); err != nil {
+				return err
+			}
+		}
+		voter.ResourceType, voter.ResourceName = r.ResourceType, r.ResourceName
+		voter.Configs = configsOfVoter(r.ResourceName, voter.Configs)
+		resp.Resources = slices.Insert(resp.Resources, min(i, len(resp.Resources)), voter)
+	}
+	k.CompleteWith(resp)
+	return nil
+}
+
+func isVoter(r kmsg.DescribeConfigsRequestResource) bool {
+	id, err := strconv.Atoi(r.ResourceName)
+	isNode := r.ResourceType == kmsg.ConfigResourceTypeBroker || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger
+	return isNode && err == nil && id >= firstGatewayID
+}
+
+// describeOwnBroker describes the broker behind the client's connection in the place of a voter. Many programs read the cluster's
+// defaults from the first broker in a list. The connection does not know its broker's id, but a broker refuses all other ids.
+func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.DescribeConfigsRequestResource) (kmsg.DescribeConfigsResponseResource, error) {
+	for _, id := range k.Conn.(*conn).srv.o.Upstream.Live() {
+		r.ResourceName = strconv.Itoa(int(id))
+		req.Resources = []kmsg.DescribeConfigsRequestResource{r}
+		found, err := describeAtBroker(k, &req)
+		if err != nil {
+			return kmsg.DescribeConfigsResponseResource{}, err
+		}
+		if len(found) == 1 && found[0].ErrorCode != kerr.InvalidRequest.Code {
+			return found[0], nil
+		}
+	}
+	return kmsg.DescribeConfigsResponseResource{}, errBrokerUnlisted
+}
+
+func describeAtBroker(k *call.Call, req *kmsg.DescribeConfigsRequest) ([]kmsg.DescribeConfigsResponseResource, error) {
+	req.Version = max(k.Version, k.API.Current)
+	resp, err := k.Conn.AskBroker().Ask(req)
+	if err != nil {
+		return nil, err
+	}
+	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
+	for _, r := range resources {
+		for i := range r.Configs { // version 0 has this flag instead of the source
+			r.Configs[i].IsDefault = r.Configs[i].Source == kmsg.ConfigSourceDefaultConfig
+		}
+	}
+	return resources, nil
+}
+
+// configsOfVoter returns a broker's settings as read-only ones of a voter. It leaves out those that describe only that broker.
+func configsOfVoter(id string, ofBroker []kmsg.DescribeConfigsResponseResourceConfig) (configs []kmsg.DescribeConfigsResponseResourceConfig) {
+	for _, config := range ofBroker {
+		switch config.Name {
+		case "listeners", "advertised.listeners", "broker.rack", "log.dir", "log.dirs", "metadata.log.dir":
+			continue
+		case "broker.id", "node.id":
+			config.Value, config.ConfigSynonyms = &id, nil
+		}
+		if config.Source != kmsg.ConfigSourceDynamicBrokerConfig {
+			config.ReadOnly = true
+			configs = append(configs, config)
+		}
+	}
+	return configs
+}
