@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
@@ -159,6 +160,9 @@ func Load(sources Sources) (Config, error) {
 		if err := k.apply(&Config{}, s); err != nil {
 			return Config{}, err
 		}
+		if k.Literal {
+			s.Value = k.withoutUnit(strings.TrimSpace(s.Value))
+		}
 		settings[name] = s
 	}
 	c, err := newConfig(settings, sources.WatchesOnly)
@@ -175,7 +179,7 @@ func Load(sources Sources) (Config, error) {
 		}
 	}
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
-	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings)
+	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings, warnOfAdminVariable(all))
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		k, _ := findKey(key)
 		c.Warnings = append(c.Warnings, settings[key].warnings(k)...)

@@ -82,7 +82,7 @@ func TestInvalidSettings(t *testing.T) {
 		"not a number": {properties, "group.max.size=many",
 			`config: group.max.size = "many" in a.properties line 1: must be a whole number from 1 to 2147483647`},
 		"out of range, of a later feature": {properties, "transaction.max.timeout.ms=0",
-			`config: transaction.max.timeout.ms = "0" in a.properties line 1: must be a whole number of milliseconds from 1 to 2147483647`},
+			`config: transaction.max.timeout.ms = "0" in a.properties line 1: must be a whole number of milliseconds from 1 to 2147483647; units such as 30m, 12h or 7d also work`},
 		"not an address": {Sources{Flags: []Setting{{Key: "listen", Value: "9092", Source: "as --listen"}}}, "",
 			`config: listen = "9092" as --listen: must be HOST:PORT`},
 		"not one of": {Sources{Flags: []Setting{{Key: "log.level", Value: "loud", Source: "as --log-level"}}}, "",

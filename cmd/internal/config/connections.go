@@ -26,7 +26,7 @@ func connectionKeys() []Key {
 			Name: "max.connections.per.ip.overrides", parse: parseOverrides,
 			Allowed: "a comma-separated list of HOST:COUNT, or empty",
 			Doc: "Exceptions from `max.connections.per.ip`, such as `app1:100,10.0.0.7:0,::1:200`. " +
-				"A name stands for its first address. It is looked up at the start and after SIGHUP.",
+				"A name stands for its first address. It is looked up at the start and at each reload.",
 		},
 	}
 }

@@ -42,7 +42,9 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if err := k.checkListSize(s.Value); err != nil {
 		return fmt.Errorf("config: %s %s: %w", s.Key, s.Source, err)
 	}
-	cause := k.parse(c, strings.TrimSpace(s.Value))
+	trimmed := strings.TrimSpace(s.Value)
+	plain := k.withoutUnit(trimmed)
+	cause := k.parse(c, plain)
 	if cause == nil {
 		return nil
 	}
@@ -53,7 +55,11 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if len(value) > maxShownBytes {
 		value = value[:maxShownBytes] + "…"
 	}
-	err := fmt.Errorf("config: %s = %q %s: must be %s", s.Key, value, s.Source, k.Allowed)
+	value = strconv.Quote(value)
+	if plain != trimmed && s.written == "" {
+		value += " (" + plain + ")"
+	}
+	err := fmt.Errorf("config: %s = %s %s: must be %s", s.Key, value, s.Source, k.Allowed)
 	if s.unresolved != "" {
 		return fmt.Errorf("%w; the placeholder has no value, because %s", err, s.unresolved)
 	}
@@ -128,18 +134,25 @@ func integer[T int | int16](name string, def, lo, hi int64, field func(*Config) 
 	}
 }
 
-// units maps the last part of a key's name to the unit of its duration.
-var units = map[string]struct {
+type timeUnit struct {
 	one  time.Duration
 	name string
-}{
-	"ms":      {time.Millisecond, "milliseconds"},
-	"minutes": {time.Minute, "minutes"},
+}
+
+// unitOf returns the unit with which the name of a duration ends. It is zero for other keys.
+func unitOf(name string) timeUnit {
+	switch {
+	case strings.HasSuffix(name, ".ms"):
+		return timeUnit{time.Millisecond, "milliseconds"}
+	case strings.HasSuffix(name, ".minutes"):
+		return timeUnit{time.Minute, "minutes"}
+	}
+	return timeUnit{}
 }
 
 // duration returns a key for a duration. The key's name must end with the unit.
 func duration(name string, def, lo, hi int64, field func(*Config) *time.Duration, doc string) Key {
-	unit := units[name[strings.LastIndexByte(name, '.')+1:]]
+	unit := unitOf(name)
 	allow := allowed(lo, hi, unit.name)
 	longest := int64(forever / unit.one)
 	var store func(*Config, int64)

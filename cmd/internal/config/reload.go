@@ -13,7 +13,7 @@ type Change struct {
 	Source    string // where the new value was set; "" if it is the default
 	Effective bool   // false if the change needs a restart
 
-	adapted, adapts bool // it follows the brokers, before and after the change
+	Followed, Follows bool // it follows the brokers, before and after the change
 }
 
 // String describes the change for the log.
@@ -24,9 +24,9 @@ func (c Change) String() string {
 	}
 	s := fmt.Sprintf("%s = %q %s, was %q", c.Key, c.New, source, c.Old)
 	switch {
-	case c.adapts:
+	case c.Follows:
 		s = fmt.Sprintf("%s is no longer set, was %q", c.Key, c.Old)
-	case c.adapted:
+	case c.Followed:
 		s = fmt.Sprintf("%s = %q %s, was not set", c.Key, c.New, source)
 	}
 	if !c.Effective {
@@ -49,9 +49,9 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	for _, key := range keys {
 		k, _ := findKey(key)
 		was, is := c.setting(key), next.setting(key)
-		adapted, adapts := k.canFollow() && c.IsDefault(key), k.canFollow() && next.IsDefault(key)
-		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && adapted != adapts {
-			changes = append(changes, Change{cmp.Or(is.clientKey, was.clientKey, key), k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, adapted, adapts})
+		followed, follows := k.canFollow() && c.IsDefault(key), k.canFollow() && next.IsDefault(key)
+		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && followed != follows {
+			changes = append(changes, Change{cmp.Or(is.clientKey, was.clientKey, key), k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, followed, follows})
 		}
 		from := c.settings
 		if k.Reloads {

@@ -13,11 +13,12 @@ var table = func() []Key {
 	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), securityKeys(), sslKeys(), quorumKeys(), kafkaKeys())
 	for i := range all {
 		all[i].Reloads, all[i].limit = slices.Contains(reloadable, all[i].Name), limits[all[i].Name]
+		all[i].Allowed += all[i].unitsHint()
 	}
 	return all
 }()
 
-// reloadable lists the keys that SIGHUP can change.
+// reloadable lists the keys that can change while kcoord runs.
 var reloadable = []string{
 	lagRulesName,
 	"log.level", "shutdown.timeout.ms", "topics.refresh.interval.ms", "topics.max.age.ms",
@@ -27,7 +28,7 @@ var reloadable = []string{
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
 	"broker.groups", "broker.transactional.ids",
-	"quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
+	"quorum.bootstrap.servers", "quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
 	"history.retention.ms", "history.max.bytes", "history.sample.interval.ms",
 	"group.consumer.session.timeout.ms", "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms",
 	"group.consumer.heartbeat.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms",

@@ -99,8 +99,8 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 	}
 	switch n.Kind {
 	case yaml.MappingNode:
-		if prefix == legacyGroupsName || prefix == legacyClientsName {
-			return y.addExceptions(prefix, n)
+		if k, _ := findKey(prefix); k != nil && pairSigns[k.Name] != "" {
+			return y.addList(prefix, n, []*yaml.Node{n})
 		}
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			if y.keys++; y.keys > maxKeys {
@@ -118,20 +118,7 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 			}
 		}
 	case yaml.SequenceNode:
-		var items []string
-		for _, item := range n.Content {
-			if item.Kind != yaml.ScalarNode {
-				return y.errorAt(item, "the items of %s must be plain values", ShownKey(prefix))
-			}
-			items = append(items, item.Value)
-		}
-		separator := ","
-		if k, _ := findKey(prefix); prefix == nodePrincipalsKey { // a principal may contain commas
-			separator = ";"
-		} else if k != nil && len(items) > 1 && !strings.Contains(k.Allowed, "list") {
-			return y.errorAt(n, "%s has a list of values: set only one", prefix)
-		}
-		return y.add(prefix, strings.Join(items, separator), n)
+		return y.addList(prefix, n, n.Content)
 	case yaml.ScalarNode:
 		if prefix == "" {
 			return y.errorAt(n, "the file must be YAML with keys and values, for example \"listen: 127.0.0.1:9092\"")
@@ -149,16 +136,49 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 	return nil
 }
 
-// addExceptions adds a mapping from names to policies as one list.
-func (y *yamlFile) addExceptions(key string, n *yaml.Node) error {
+// pairSigns has the lists that may be written as maps, and the sign between the two parts of their entries.
+var pairSigns = map[string]string{
+	legacyGroupsName: "=", legacyClientsName: "=", lagRulesName: "=", "gateway.listen": "=", "gateway.advertise": "=",
+	"listener.security.protocol.map": ":", "max.connections.per.ip.overrides": ":", "quorum.voters": "@",
+}
+
+// addList adds the items of node n as one value. An item is a plain value, or a map of them in a list of pairs.
+func (y *yamlFile) addList(key string, n *yaml.Node, items []*yaml.Node) error {
+	k, _ := findKey(key)
+	isNested := func(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode }
 	var entries []string
-	for pair := range slices.Chunk(n.Content, 2) {
-		if pair[0].Kind != yaml.ScalarNode || pair[1].Kind != yaml.ScalarNode {
-			return y.errorAt(pair[0], "the items of %s must be plain values", key)
+	for _, item := range items {
+		switch {
+		case !isNested(item):
+			entries = append(entries, item.Value)
+		case k == nil || pairSigns[k.Name] == "" || item.Kind != yaml.MappingNode || slices.ContainsFunc(item.Content, isNested):
+			return y.errorAt(item, "the items of %s must be plain values", ShownKey(key))
+		default:
+			for pair := range slices.Chunk(item.Content, 2) {
+				entries = append(entries, pair[0].Value+pairSigns[k.Name]+pair[1].Value)
+			}
 		}
-		entries = append(entries, pair[0].Value+"="+pair[1].Value)
+	}
+	switch {
+	case k == nil || len(entries) < 2:
+	case k.isPattern:
+		return y.add(key, anyOf(entries), n)
+	case k.Name == nodePrincipalsKey: // a principal may contain commas
+		return y.add(key, strings.Join(entries, ";"), n)
+	case !strings.Contains(k.Allowed, "list"):
+		return y.errorAt(n, "%s has a list of values: set only one", key)
 	}
 	return y.add(key, strings.Join(entries, ","), n)
+}
+
+// anyOf joins regular expressions. Parentheses keep a flag such as (?i) from reaching the later ones.
+func anyOf(patterns []string) string {
+	for i, p := range patterns {
+		if strings.Contains(p, "(?") || strings.Contains(p, `\Q`) {
+			patterns[i] = "(?:" + p + ")"
+		}
+	}
+	return strings.Join(patterns, "|")
 }
 
 // variable matches the placeholders of config providers and of shells.
