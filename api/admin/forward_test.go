@@ -49,6 +49,23 @@ func TestHandoverIsLeaderChange(t *testing.T) {
 	})
 }
 
+func TestFollowerReloadsItsOwnSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reloadOf := func(node string) func(context.Context) (*adminpb.ReloadSettingsResponse, error) {
+			return func(context.Context) (*adminpb.ReloadSettingsResponse, error) {
+				return &adminpb.ReloadSettingsResponse{Warnings: []string{node}}, nil
+			}
+		}
+		leader := New(Options{Router: routeTo(t, nil), Reload: reloadOf("leader")})
+		dial(t, leader) // stops it after the test
+		follower := dial(t, New(Options{Router: routeTo(t, leaderConn(t, leader.ServeFollowers)), Reload: reloadOf("follower")}))
+		resp, err := adminpb.NewSettingsClient(follower).ReloadSettings(t.Context(), &adminpb.ReloadSettingsRequest{})
+		if err != nil || resp.GetWarnings()[0] != "follower" {
+			t.Error(resp, err)
+		}
+	})
+}
+
 func TestLeaderLacksCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := grpc.NewServer()

@@ -77,6 +77,8 @@ type Options struct {
 	Metrics prometheus.Registerer
 	// Condition returns the part of the node's description that changes. It may be nil.
 	Condition func(context.Context) *adminpb.NodeCondition
+	// Reload reads the settings of this node again. It fails only if its context ends. nil: ReloadSettings is not implemented.
+	Reload func(context.Context) (*adminpb.ReloadSettingsResponse, error)
 }
 
 // node returns the Node behind Coordinator, or nil if there is none.
@@ -142,6 +144,7 @@ func New(o Options) *Server {
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
+		adminpb.RegisterSettingsServer(g, &settings{reload: o.Reload, log: o.Log})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
 		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.node, watchesOnly: o.Node.GetWatchesOnly()})

@@ -149,5 +149,5 @@ func (r *Replica) searchAddresses() []string {
 			known = append(known, r.addressOf(m))
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(r.o.Bootstrap), func(a string) bool { return slices.Contains(known, a) })
+	return slices.DeleteFunc(slices.Clone(r.bootstrap), func(a string) bool { return slices.Contains(known, a) })
 }

@@ -142,3 +142,13 @@ func TestEmptyVotersBegin(t *testing.T) {
 		c.write("a majority of the founders")
 	})
 }
+
+func TestNewBootstrapAddressesAreUsed(t *testing.T) {
+	r := &Replica{o: Options{Self: member(0, 0)}, bootstrap: []string{"old:1"}}
+	r.SetBootstrap([]string{"new:1"})
+	for _, got := range [][]string{r.searchAddresses(), r.registrationAddresses()} {
+		if len(got) != 1 || got[0] != "new:1" {
+			t.Error(got)
+		}
+	}
+}

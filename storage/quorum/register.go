@@ -25,6 +25,13 @@ func (r *Replica) registerLoop() {
 	}
 }
 
+// SetBootstrap replaces Options.Bootstrap while the replica runs.
+func (r *Replica) SetBootstrap(addresses []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.bootstrap = slices.Clone(addresses)
+}
+
 // registrationAddresses returns the addresses that may lead to the leader, or none if there is nothing to register.
 func (r *Replica) registrationAddresses() []string {
 	r.mu.Lock()
@@ -38,7 +45,7 @@ func (r *Replica) registrationAddresses() []string {
 		}
 		return r.addressesOf(r.leaderID)
 	}
-	addresses := slices.Clone(r.o.Bootstrap)
+	addresses := slices.Clone(r.bootstrap)
 	for _, m := range r.o.Voters {
 		if r.o.Static || len(r.members.Members) == 0 {
 			addresses = append(addresses, r.addressOf(m))

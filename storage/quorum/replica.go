@@ -35,6 +35,8 @@ type Replica struct {
 	members membership
 	self    Member
 	reach   map[int32]Reach // by node id
+	// bootstrap begins as Options.Bootstrap. It is replaced, never modified.
+	bootstrap []string
 	// state, leaderID and term repeat raft's state as of the last call of advance.
 	state          raft.StateType
 	leaderID, term uint64
@@ -65,7 +67,7 @@ func Open(o Options) (*Replica, error) {
 		return nil, err
 	}
 	r := &Replica{
-		o: o, id: raftID(o.Self, o.Static), self: o.Self, opened: time.Now().Add(-1),
+		o: o, id: raftID(o.Self, o.Static), self: o.Self, bootstrap: o.Bootstrap, opened: time.Now().Add(-1),
 		peers: map[uint64]*peer{}, warned: map[string]instant{}, leadWake: make(signal, 1),
 		appends: appendQueue{wake: make(signal, 1)}, applies: applyQueue{wake: make(signal, 1)},
 		snapshots: snapshots{sending: make(chan struct{}, 1)}, founding: founding{hasLog: map[int32]bool{}},

@@ -112,13 +112,13 @@ func TestSIGHUPSetsAndUnsetsALimit(t *testing.T) {
 		log.Reset()
 	}
 	s.followBrokers(config.Brokers{Values: map[int32]map[string]string{1: {key: "3600000"}}})
-	s.reload()
+	s.reload("SIGHUP")
 	check(time.Hour, "=3600000 (from broker 1)")
 	sources.Flags = []config.Setting{{Key: key, Value: "60000", Source: "as --set"}}
-	s.reload()
+	s.reload("SIGHUP")
 	check(time.Minute, "=60000 (as --set); broker 1 has 3600000. So kcoord is stricter")
 	sources.Flags = nil
-	s.reload()
+	s.reload("SIGHUP")
 	check(time.Hour, "=3600000 (from broker 1)")
 	s.followBrokers(config.Brokers{Values: map[int32]map[string]string{1: {key: "900000"}}})
 	check(15*time.Minute, "=900000, like the brokers")

@@ -6,10 +6,12 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -18,16 +20,29 @@ import (
 	"github.com/kcoord/kcoord/internal/clienthost"
 )
 
-// reload applies settings that can change while kcoord runs, and logs all changes. If a setting is invalid, nothing
-// changes.
-func (s *server) reload() {
+// requestReload lets the goroutine of Run reload the settings, and waits for the outcome.
+func (s *server) requestReload(ctx context.Context) (*adminpb.ReloadSettingsResponse, error) {
+	answer := make(chan *adminpb.ReloadSettingsResponse, 1)
+	select {
+	case s.reloads <- answer:
+		return <-answer, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// reload applies settings that can change while kcoord runs. If a setting is invalid, nothing changes. It returns the
+// outcome, and logs it in lines that begin with the cause.
+func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 	s.systemd.reloading()
 	defer s.systemd.ready()
-	s.reloadFiles()
+	outcome := &adminpb.ReloadSettingsResponse{Errors: s.reloadFiles()}
 	next, err := s.load()
 	if err != nil {
-		s.log.Error().Msgf("SIGHUP: no setting was changed: %s", usererror.OneLine(err))
-		return
+		problem := "no setting was changed: " + usererror.OneLine(err)
+		s.log.Error().Msgf("%s: %s", cause, problem)
+		outcome.Errors = append(outcome.Errors, problem)
+		return outcome
 	}
 	s.mu.Lock()
 	previous := s.current
@@ -45,27 +60,50 @@ func (s *server) reload() {
 	}
 	if s.quorum != nil {
 		s.quorum.port.SetNodes(current.Quorum.NodePrincipals)
+		s.quorum.replica.SetBootstrap(current.Quorum.BootstrapServers)
 	}
 	// Log a change of the log level if the old or the new level allows it.
 	zerolog.SetGlobalLevel(min(logLevel(previous), logLevel(current)))
 	for _, c := range changes {
+		outcome.Changes = append(outcome.Changes, changeMessage(c))
 		if c.Effective {
-			s.log.Info().Msgf("SIGHUP: %s", c)
+			s.log.Info().Msgf("%s: %s", cause, c)
 		} else {
-			s.log.Warn().Msgf("SIGHUP: %s", c)
+			s.log.Warn().Msgf("%s: %s", cause, c)
 		}
 	}
 	for _, warning := range current.Warnings {
 		if !slices.Contains(previous.Warnings, warning) {
-			s.log.Warn().Msgf("SIGHUP: %s", warning)
+			s.log.Warn().Msgf("%s: %s", cause, warning)
 		}
+		outcome.Warnings = append(outcome.Warnings, validUTF8(warning))
 	}
 	if len(changes) == 0 {
-		s.log.Info().Msg("SIGHUP: the settings are the same as before")
+		s.log.Info().Msgf("%s: the settings are the same as before", cause)
 	}
 	zerolog.SetGlobalLevel(logLevel(current))
 	s.logDifferences()
+	for _, d := range s.differences {
+		if d.IsStricter {
+			outcome.Warnings = append(outcome.Warnings, d.Text)
+		}
+	}
+	return outcome
 }
+
+func changeMessage(c config.Change) *adminpb.SettingChange {
+	m := &adminpb.SettingChange{Key: c.Key, Source: validUTF8(c.Source), NeedsRestart: !c.Effective}
+	if !c.Followed {
+		m.OldValue = new(validUTF8(c.Old))
+	}
+	if !c.Follows {
+		m.NewValue = new(validUTF8(c.New))
+	}
+	return m
+}
+
+// validUTF8 lets gRPC send a text that contains a path in another encoding.
+func validUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // applyLimits passes on the current settings that can follow the brokers.
 func (s *server) applyLimits() {
@@ -159,7 +197,7 @@ func (s *server) resolveOverrides(ofHost map[string]int) map[netip.Addr]int {
 	for _, host := range slices.Sorted(maps.Keys(ofHost)) {
 		addr, err := clienthost.Resolve(ctx, host)
 		if err != nil {
-			s.log.Warn().Err(err).Str("host", host).Msg("ignoring an unknown host in max.connections.per.ip.overrides: correct it, and send SIGHUP")
+			s.log.Warn().Err(err).Str("host", host).Msg("ignoring an unknown host in max.connections.per.ip.overrides: correct it, and run kcoord config reload")
 			continue
 		}
 		ofIP[addr.WithZone("")] = ofHost[host]

@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -62,9 +63,10 @@ type server struct {
 	upstream    *upstream.Broker
 	producerIDs *upstream.ProducerIDs
 	markers     *upstream.Markers
-	failed      chan error  // errors that end the process
-	instance    string      // random id by which kcoord's commands recognize this process
-	listening   atomic.Bool // true while kcoord accepts Kafka clients
+	reloads     chan chan<- *adminpb.ReloadSettingsResponse // see requestReload
+	failed      chan error                                  // errors that end the process
+	instance    string                                      // random id by which kcoord's commands recognize this process
+	listening   atomic.Bool                                 // true while kcoord accepts Kafka clients
 	closers     []func(context.Context) error
 	coreClosers int // how many of the first closers belong to storage, the broker and the coordinator
 
@@ -86,7 +88,7 @@ type server struct {
 // Options are what a command passes to Run.
 type Options struct {
 	Config  config.Config
-	Load    func() (config.Config, error) // reads the settings again after SIGHUP
+	Load    func() (config.Config, error) // reads the settings again for a reload
 	Version string                        // the release of kcoord
 	// StartBroker is nil if the broker is another process.
 	StartBroker BrokerStarter
@@ -107,6 +109,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: log.Logger,
 		metrics: registry{prometheus.NewRegistry()}, failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
 		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()), isolation: sidecars.NewIsolation(),
+		reloads: make(chan chan<- *adminpb.ReloadSettingsResponse),
 	}
 	splice.Limit(s.fileLimits.pipes)
 	s.brokerSettings = brokersettings.New(s.log, slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey})...)
@@ -136,7 +139,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	return s.wait(ctx, hangup)
 }
 
-// wait reloads changed files, and the settings on SIGHUP or when those of the brokers change. It returns when ctx is
+// wait reloads changed files, and the settings on request or when those of the brokers change. It returns when ctx is
 // canceled or a listener fails.
 func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	judged := s.isolation.Judged()
@@ -156,7 +159,9 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 		case <-tick.C:
 			s.reloadFiles()
 		case <-hangup:
-			s.reload()
+			s.reload("SIGHUP")
+		case answer := <-s.reloads:
+			answer <- s.reload("config reload")
 		case b := <-s.brokerSettings.Updates():
 			s.followBrokers(config.Brokers(b))
 		case <-ctx.Done():

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/kcoord/kcoord/api/ssl"
@@ -43,20 +44,22 @@ func (s *server) openStores(settings ssl.Settings) (*ssl.Stores, error) {
 	return stores, nil
 }
 
-// reloadFiles reads the watched files that have changed.
-func (s *server) reloadFiles() {
+// reloadFiles reads the watched files that have changed. It returns all problems, but logs each only once.
+func (s *server) reloadFiles() (problems []string) {
 	for _, w := range s.watched {
 		changed, err := w.reload()
 		problem := ""
 		if err != nil {
-			problem = usererror.OneLine(err)
+			problem = fmt.Sprintf("cannot reload the files of %s, so %s: %s", w.setting, w.afterError, usererror.OneLine(err))
+			problems = append(problems, problem)
 		}
 		switch {
 		case err != nil && problem != w.lastErr:
-			s.log.Error().Msgf("cannot reload the files of %s, so %s: %s", w.setting, w.afterError, problem)
+			s.log.Error().Msg(problem)
 		case changed:
 			s.log.Info().Msgf("reloaded the files of %s", w.setting)
 		}
 		w.lastErr = problem
 	}
+	return problems
 }
