@@ -20,10 +20,12 @@ type flagAlias struct {
 
 var flagAliases = []flagAlias{
 	{name: "bootstrap-server", flags: []string{"upstream", "source", "from", "to"}, placeholder: "HOST:PORT"},
+	{name: "upstream", flags: []string{"source", "from", "to"}, placeholder: "HOST:PORT"},
 	{name: "y", flags: []string{"yes"}},
 	{name: "execute", flags: []string{"yes"}},
 	{name: "all-groups", flags: []string{"all"}, command: "groups describe"},
 	{name: "group", argument: "group", patternsOf: []string{"groups", "offsets"}},
+	{name: "pattern", argument: "pattern"},
 	{name: "transactional-id", argument: "id", patternsOf: []string{"txns"}},
 }
 

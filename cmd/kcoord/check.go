@@ -23,7 +23,15 @@ type checkCommand struct {
 
 	Watch         bool   `help:"Check only what kcoord watch needs, and show its rights."`
 	CommandConfig string `placeholder:"FILE" help:"With --watch: properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
+	cli.OutputFlag
 	cli.ServerFlags
+}
+
+// checkReport is the output for programs.
+type checkReport struct {
+	Failures int             `yaml:"failures"`
+	Warnings int             `yaml:"warnings"`
+	Findings []check.Finding `yaml:"findings"`
 }
 
 var levelColors = map[check.Level]table.Color{check.OK: table.Green, check.Warn: table.Yellow, check.Fail: table.Red}
@@ -46,27 +54,36 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	if c.Watch {
 		found = check.Watch(ctx, planned, cluster)
 	} else {
-		found = check.All(ctx, planned, cluster, askAdmin(planned.Admin))
+		found = check.All(ctx, planned, cluster, askAdmin(cli.AdminOf(planned)))
 	}
-	style := table.StyleFor(os.Stdout)
-	fails := 0
-	for _, f := range found {
+	report := checkReport{Findings: found}
+	var text strings.Builder
+	for i := range found {
+		f := &found[i]
 		if f.Command == check.PlaceTopics {
 			f.Command = c.placeTopics(planned.Account.Protocol)
 		}
-		lines := strings.Split(cli.WrapText(table.Plain(f.Text), 74), "\n")
-		for line := range strings.Lines(f.Settings + f.Command) { // not wrapped, so that it can be copied
-			lines = append(lines, "  "+table.Plain(strings.TrimSuffix(line, "\n")))
-		}
-		fmt.Printf("%s  %s\n", style.Paint(levelColors[f.Level], fmt.Sprintf("%-4s", f.Level)), strings.Join(lines, "\n      "))
-		if f.Level == check.Fail {
-			fails++
+		text.WriteString(formatFinding(*f))
+		switch f.Level {
+		case check.Fail:
+			report.Failures++
+		case check.Warn:
+			report.Warnings++
 		}
 	}
-	if fails > 0 {
-		return fmt.Errorf("%d of %d checks failed", fails, len(found))
+	if err := cli.PrintResult(os.Stdout, c.Output, report, text.String()); err != nil || report.Failures == 0 {
+		return err
 	}
-	return nil
+	return fmt.Errorf("%d of %d checks failed", report.Failures, len(found))
+}
+
+func formatFinding(f check.Finding) string {
+	lines := strings.Split(cli.WrapText(table.Plain(f.Text), 74), "\n")
+	for line := range strings.Lines(f.Settings + f.Command) { // not wrapped, so that it can be copied
+		lines = append(lines, "  "+table.Plain(strings.TrimSuffix(line, "\n")))
+	}
+	level := table.StyleFor(os.Stdout).Paint(levelColors[f.Level], fmt.Sprintf("%-4s", f.Level))
+	return level + "  " + strings.Join(lines, "\n      ") + "\n"
 }
 
 // placeTopics returns that command with the settings of this check.
@@ -92,12 +109,12 @@ func (c *checkCommand) placeTopics(protocol config.Protocol) string {
 	return shell.Command(format+" --yes", values...)
 }
 
-// askAdmin asks the admin API on an address, which is empty if that API is off.
-func askAdmin(address string) check.AskKcoord {
+// askAdmin asks the admin API. Its address is empty if that API is off.
+func askAdmin(admin *cli.AdminFlags) check.AskKcoord {
 	return func(ctx context.Context) *adminpb.ClusterFeatures {
 		var resp *adminpb.DescribeVersionsResponse
 		// After an error, the finding names a command that has the flags for credentials, and that shows the error.
-		_ = cli.AdminAt(address).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		_ = admin.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 			resp, err = api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
 			return err
 		})

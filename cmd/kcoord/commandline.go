@@ -41,7 +41,7 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	if len(args) > 1 && (args[0] == "downgrade" || args[0] == "upgrade") && versionArgument.MatchString(args[1]) {
 		return nil, usererror.Errorf("%w: write kcoord %s --to %s", err, args[0], args[1])
 	}
-	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags(), line.checkDescribeParts(), line.checkOneGroup()); err != nil {
+	if err := cmp.Or(line.checkFamily(parser.Model.Node), line.checkAliasValues(), line.checkBrokerFlags(), line.checkDescribeParts(), line.checkOneGroup(), line.checkPattern()); err != nil {
 		return nil, err
 	}
 	command := "kcoord"
@@ -144,6 +144,19 @@ func (l commandLine) checkOneGroup() error {
 		ids[i] = regexp.QuoteMeta(id)
 	}
 	return usererror.Errorf("%s takes one group: run it for each, or make one plan with `%s`", l.command.Path(), shell.Command("--pattern %s", strings.Join(ids, "|")))
+}
+
+// checkPattern fails if a command about one group or transactional id has got --pattern.
+func (l commandLine) checkPattern() error {
+	hasPattern := slices.ContainsFunc(l.flags, func(flag string) bool { return strings.HasPrefix(flag, "--pattern=") })
+	if !hasPattern || len(l.command.Positional) == 0 || findFlag(l.command, "--pattern") != nil {
+		return nil
+	}
+	listing, ok := map[string]string{"group": "groups list", "id": "txns list"}[l.command.Positional[0].Name]
+	if !ok {
+		return nil
+	}
+	return usererror.Errorf("%s takes one name, and no --pattern: find the names with kcoord %s --pattern, and run it for each", l.command.Path(), listing)
 }
 
 // checkAliasValues fails if a flag such as --group lacks its value. kong would call the flag unknown.

@@ -115,12 +115,15 @@ func candidates(node *kong.Node, flag *kong.Flag, positional int, last string, w
 
 // storedNames returns the names that a running kcoord knows for an argument, or nothing if it does not respond quickly.
 func storedNames(argument string, words []string) (names []string) {
-	var a cli.AdminFlags
-	if _, err := kong.Must(&a, kong.Vars{"admin": cli.DefaultAdmin}).Parse(nil); err != nil { // reads the environment
-		return nil
+	var flags []string
+	for _, flag := range []string{"--admin", "--config"} {
+		if i := slices.Index(words, flag); i >= 0 && i+1 < len(words) {
+			flags = append(flags, flag, words[i+1])
+		}
 	}
-	if i := slices.Index(words, "--admin"); i >= 0 && i+1 < len(words) {
-		a.Admin = words[i+1]
+	var a cli.AdminFlags
+	if _, err := kong.Must(&a, kong.Vars{"admin": cli.DefaultAdmin}).Parse(flags); err != nil { // also reads the environment
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -18,12 +18,13 @@ import (
 
 type configCommand struct {
 	Explain configExplainCommand `cmd:"" help:"Show the value of a setting, where it was set, and how to change it."`
+	Reload  configReloadCommand  `cmd:"" help:"Let a running kcoord read its settings again. Shows what has changed, what needs a restart, and what is wrong. In a quorum, run it for each node."`
 }
 
 type configExplainCommand struct {
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker."`
-	Output   string  `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
-	Key      string  `arg:"" optional:"" help:"Key of a setting. Without a key, all settings are listed."`
+	cli.OutputFlag
+	Key string `arg:"" optional:"" help:"Key of a setting. Without a key, the settings are listed. The table leaves out a few rare ones unless they are set, or with -o wide."`
 	cli.ServerFlags
 }
 
@@ -59,7 +60,10 @@ func (e *configExplainCommand) Run() error {
 	}
 	t := table.New("KEY", "VALUE", "SOURCE")
 	for _, x := range settings {
-		t.Row(x.Name, x.Value, sourceOf(x))
+		isRare := x.Unsupported || x.Name == "quorum.voters"
+		if !isRare || x.Source != "" || e.Output == "wide" {
+			t.Row(x.Name, x.Value, sourceOf(x))
+		}
 	}
 	return t.Print(os.Stdout, cli.OutputStyle(e.Output))
 }
@@ -92,7 +96,7 @@ func printSetting(x config.Explanation) error {
 	orEmpty := func(s string) string { return cmp.Or(s, "(empty)") }
 	takesEffect := "after a restart"
 	if x.Reloads {
-		takesEffect = "after SIGHUP"
+		takesEffect = "after kcoord config reload"
 	}
 	lines := []struct{ name, text string }{
 		{"value", orEmpty(x.Value)}, {"source", sourceOf(x)}, {"default", orEmpty(x.Default)},

@@ -39,11 +39,17 @@ var allSections = []helpSection{
 	}},
 	{"More on groups, offsets and clients:", []string{"groups", "offsets", "clients"}},
 	{"Transactions:", []string{"txns"}},
-	{"Backups and quorums:", []string{"backup", "quorum", "storage"}},
+	{"Backups and quorums:", []string{"backup", "quorum", "storage format", "storage info"}},
 	{"Upgrades and downgrades:", []string{"upgrade", "downgrade", "downgrade status", "downgrade restore", "versions"}},
-	{"Kafka's files and records:", []string{"log", "record"}},
+	{"Stored records:", []string{"record list"}},
 	{"Other commands:", []string{"help", "version", "completion"}},
+	{"Rarely needed:", rareCommands},
 }
+
+// rareCommands appear only in kcoord help --all, and in the help of a family that has no other commands.
+var rareCommands = []string{"log dump", "log verify", "record decode", "storage random-uuid"}
+
+func isRare(command *kong.Node) bool { return slices.Contains(rareCommands, command.Path()) }
 
 // sectionedCommands returns the commands that the sections name, and gives each the title of its section.
 func sectionedCommands(app *kong.Node, sections []helpSection) (sorted []*kong.Node) {
@@ -92,6 +98,9 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	}
 	if lines := examples[selected.Path()]; lines != nil {
 		selected.Detail = "Examples:\n\n\t" + strings.Join(lines, "\n\t") + "\n\n" + selected.Detail
+	}
+	if common := slices.DeleteFunc(slices.Clone(selected.Children), isRare); len(common) > 0 {
+		selected.Children = common
 	}
 	putOwnFlagsFirst(selected)
 	return kong.DefaultHelpPrinter(options, ctx)

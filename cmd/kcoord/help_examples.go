@@ -4,11 +4,12 @@ package main
 var examples = map[string][]string{
 	"demo":           {"kcoord demo"},
 	"dev":            {"kcoord dev", "kcoord dev --data kcoord-data --listen 127.0.0.1:19092"},
-	"serve":          {"kcoord serve --config kcoord.yaml", "kcoord serve --upstream 127.0.0.1:19092 --data kcoord-data"},
+	"serve":          {"kcoord serve --config kcoord.yaml", "kcoord serve --upstream 127.0.0.1:19092 --data kcoord-data --admin 127.0.0.1:9094"},
 	"check":          {"kcoord check --config kcoord.yaml", "kcoord check --watch --upstream 127.0.0.1:9092"},
 	"watch":          {"kcoord watch --upstream 127.0.0.1:9092 --data kcoord-data"},
 	"status":         {"kcoord status", "kcoord status --admin 127.0.0.1:9094 -o json"},
 	"config explain": {"kcoord config explain group.max.size --config kcoord.yaml"},
+	"config reload":  {"kcoord config reload", "kcoord config reload --config kcoord.yaml -o json"},
 	"token create":   {"kcoord token create read alice --file tokens.txt"},
 
 	"groups list":         {"kcoord groups list", "kcoord groups list --pattern 'billing.*' --only-with-lag"},

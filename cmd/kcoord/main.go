@@ -42,7 +42,7 @@ type commands struct {
 	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade kcoord's own records, or check a rollback of Kafka."`
 	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade kcoord's own records. Shows the plan first."`
 	Check     checkCommand              `cmd:"" help:"Check a broker's settings and kcoord's rights. Run this before the first start."`
-	Config    configCommand             `cmd:"" help:"Explain the settings of kcoord."`
+	Config    configCommand             `cmd:"" help:"Explain and reload the settings of kcoord."`
 	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`
 	Record    recordCommand             `cmd:"" help:"List and decode Kafka's coordinator records."`
 	Log       logs.Command              `cmd:"" help:"Print and check the segments of a Kafka broker."`

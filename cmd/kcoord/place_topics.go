@@ -50,7 +50,7 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 	if err := p.logIn(ctx, site); err != nil {
 		return err
 	}
-	goal, err := p.goal(ctx, site, sidecar.Admin)
+	goal, err := p.goal(ctx, site, cli.AdminOf(sidecar))
 	if err != nil {
 		return cli.Refuse(err)
 	}
@@ -73,7 +73,7 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 	if isConfirmed, err := p.Confirm(ctx, &cli.AdminFlags{}, "place the topics"); !isConfirmed {
 		return err
 	}
-	if err := p.checkNoNewNames(ctx, sidecar.Admin); err != nil {
+	if err := p.checkNoNewNames(ctx, cli.AdminOf(sidecar)); err != nil {
 		return cli.Refuse(err)
 	}
 	progress := cli.NewProgress()
@@ -86,7 +86,7 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 		return fmt.Errorf("%w; to finish the plan, run this command again", withNeededRights(err))
 	}
 	fmt.Printf("The topics are on %s.\n", where)
-	return p.checkNoNewNames(ctx, sidecar.Admin)
+	return p.checkNoNewNames(ctx, cli.AdminOf(sidecar))
 }
 
 // logIn replaces kcoord's account with the operator's, if the flags name one.
@@ -109,7 +109,7 @@ func (p *placeTopicsCommand) logIn(ctx context.Context, site *check.Site) error 
 	return site.UseAccount(conn, operator.Account)
 }
 
-func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin string) (placement.Goal, error) {
+func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *cli.AdminFlags) (placement.Goal, error) {
 	if !p.Back {
 		return site.CoordinatorBrokers(ctx)
 	}
@@ -117,10 +117,10 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin s
 	if err != nil {
 		return goal, err
 	}
-	if admin == "" {
+	if admin.Admin == "" {
 		return goal, errors.New("--back must ask kcoord whether it still owns groups: set admin in the sidecar's settings, and restart it")
 	}
-	return goal, cli.AdminAt(admin).StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+	return goal, admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		warnings, err := checkOwnsNothing(ctx, api)
 		cli.PrintWarnings(warnings)
 		return err
@@ -128,13 +128,13 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin s
 }
 
 // checkNoNewNames repeats the check of --back, because the running nodes may not have read their settings again.
-func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin string) error {
+func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.AdminFlags) error {
 	if !p.Back {
 		return nil
 	}
-	return cli.AdminAt(admin).StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+	return admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		if _, err := checkOwnsNothing(ctx, api); err != nil {
-			return fmt.Errorf("%w; first send SIGHUP to each kcoord, so that it leaves new names to the brokers", err)
+			return fmt.Errorf("%w; first run kcoord config reload for each node, so that it leaves new names to the brokers", err)
 		}
 		return nil
 	})

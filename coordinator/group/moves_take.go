@@ -127,7 +127,7 @@ func (m *Machine) sizeObstacle(records *state.Group) string {
 		return fmt.Sprintf("it has a record of %d bytes, and kcoord stores at most %d: leave it with the broker", largest, maxDeletion)
 	case largest > m.maxBatch():
 		return fmt.Sprintf("it has a record of %d bytes, and kcoord's limit is %d: make sure that max.message.bytes of __consumer_offsets allows the record, "+
-			"and that kcoord's account has DescribeConfigs on that topic; then send SIGHUP to each kcoord", largest, m.maxBatch())
+			"and that kcoord's account has DescribeConfigs on that topic; then run kcoord config reload for each node", largest, m.maxBatch())
 	}
 	return ""
 }

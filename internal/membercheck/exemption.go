@@ -15,7 +15,7 @@ type Pattern[Policy any] struct {
 
 // Exemption returns the step that lets a group commit without a member.
 func Exemption(id string) string {
-	return fmt.Sprintf(`add "%s=allow" to transaction.offset.commit.legacy.groups in each kcoord, and send SIGHUP`, Escape(id))
+	return fmt.Sprintf(`add "%s=allow" to transaction.offset.commit.legacy.groups in each kcoord, and run kcoord config reload`, Escape(id))
 }
 
 var plainID = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.:/@-]*$`)

@@ -105,7 +105,7 @@ func (o *operator) cure(a *application, flags ...string) {
 		}
 		return err
 	})
-	advice := regexp.MustCompile(`add "(.*?)" to ` + exemptions + ` in each kcoord, and send SIGHUP`)
+	advice := regexp.MustCompile(`add "(.*?)" to ` + exemptions + ` in each kcoord, and run kcoord config reload`)
 	if match := advice.FindStringSubmatch(strings.Join(strings.Fields(out), " ")); match != nil {
 		o.setEntry(a, match[1])
 	}

@@ -35,12 +35,12 @@ const (
 
 // Finding is the result of one check.
 type Finding struct {
-	Level   Level
-	Text    string
-	Command string // the shell commands that fix the problem, one on each line, or empty
+	Level   Level  `yaml:"level"`
+	Text    string `yaml:"text"`
+	Command string `yaml:"command"` // the shell commands that fix the problem, one on each line, or empty
 	// Settings has lines for settings files that fix the problem, or is empty. A comment names each file, and each line
 	// ends with a newline.
-	Settings string
+	Settings string `yaml:"settings"`
 }
 
 func isFailure(f Finding) bool { return f.Level == Fail }

@@ -106,7 +106,7 @@ func (site *Site) DataBrokers() (placement.Goal, error) {
 	targets, absent := others.where(isDataBroker).except(isCordoned), others.except(isDataBroker).where(hasUserPartitions)
 	switch {
 	case !leavesNewNames(site.c.config):
-		return placement.Goal{}, errors.New("new groups could get two coordinators: set broker.groups=.* and broker.transactional.ids=.* in each kcoord, and send SIGHUP")
+		return placement.Goal{}, errors.New("new groups could get two coordinators: set broker.groups=.* and broker.transactional.ids=.* in each kcoord, and run kcoord config reload")
 	case absent != nil:
 		return placement.Goal{}, fmt.Errorf("some brokers (%s) are down or do not respond, so they would get no replicas: start them", absent)
 	case targets == nil:

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/client"
+	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -32,11 +34,17 @@ const DefaultAdmin = "127.0.0.1:9094"
 type AdminFlags struct {
 	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API. If it needs a token, put that into KCOORD_TOKEN. Default address: ${default}."`
 	Output string `short:"o" enum:"${only_output=table,wide,json,yaml}" default:"${only_output=table}" help:"Output format: ${only_output=table (as wide as the terminal), wide, json or yaml}."`
+	Config string `placeholder:"FILE" help:"File with kcoord's settings in YAML. It gives the address and the certificate of the admin API. --admin and KCOORD_ADMIN override that address."`
 	tlsFlags
+
+	hasAdminFlag  bool // --admin is on the command line
+	hasReadConfig bool
+	serverSSL     ssl.Settings // admin.ssl.* of the server, if its settings are known
 }
 
 // AfterApply passes the flags to the Run methods of subcommands.
 func (a *AdminFlags) AfterApply(c *kong.Context) error {
+	a.hasAdminFlag = slices.ContainsFunc(c.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "admin" })
 	c.Bind(a)
 	return nil
 }
@@ -53,6 +61,7 @@ type API struct {
 	adminpb.TransactionsClient
 	adminpb.VersionsClient
 	adminpb.ClientsClient
+	adminpb.SettingsClient
 	adminpb.QuorumClient
 	adminpb.BackupsClient
 	adminpb.MovesClient
@@ -86,6 +95,9 @@ func Call[Req, Resp any](ctx context.Context, method func(context.Context, Req, 
 
 // StreamAPI is like CallAPI, but has no time limit.
 func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API) error) error {
+	if err := a.readConfig(); err != nil {
+		return err
+	}
 	if !IsHostPort(a.Admin) {
 		return usererror.Errorf("--admin %q: use the form HOST:PORT", a.Admin)
 	}
@@ -110,7 +122,7 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 func NewAPI(conn grpc.ClientConnInterface) API {
 	return API{
 		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
-		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
+		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewSettingsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
 		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn), adminpb.NewRecordsClient(conn), adminpb.NewLagsClient(conn),
 		adminpb.NewProducersClient(conn), adminpb.NewMemberChecksClient(conn), adminpb.NewCuresClient(conn),
 	}

@@ -22,25 +22,27 @@ type tlsFlags struct {
 	TLSKey  string `name:"tls-key" placeholder:"FILE" env:"KCOORD_TLS_KEY" help:"Private key, if it is not in the file of --tls-cert."`
 }
 
-// AdminAt returns the flags for a command that has none. The credentials come from the environment.
-func AdminAt(address string) *AdminFlags {
+func tlsFromEnv() tlsFlags {
 	hasTLS, _ := strconv.ParseBool(os.Getenv("KCOORD_TLS"))
-	return &AdminFlags{Admin: address, tlsFlags: tlsFlags{
-		TLS: hasTLS, TLSCA: os.Getenv("KCOORD_TLS_CA"), TLSCert: os.Getenv("KCOORD_TLS_CERT"), TLSKey: os.Getenv("KCOORD_TLS_KEY"),
-	}}
+	return tlsFlags{TLS: hasTLS, TLSCA: os.Getenv("KCOORD_TLS_CA"), TLSCert: os.Getenv("KCOORD_TLS_CERT"), TLSKey: os.Getenv("KCOORD_TLS_KEY")}
 }
 
 // ConnectionFlags returns the flags with which another command reaches the same kcoord. It leaves out those that the
 // environment or the defaults supply.
 func (a *AdminFlags) ConnectionFlags() string {
-	implied := AdminAt(cmp.Or(os.Getenv("KCOORD_ADMIN"), DefaultAdmin))
+	implied := tlsFromEnv()
 	var words []string
 	add := func(flag, value, impliedValue string) {
 		if value != impliedValue {
 			words = append(words, flag, value)
 		}
 	}
-	add("--admin", a.Admin, implied.Admin)
+	add("--config", a.Config, "")
+	if a.Config == "" {
+		add("--admin", a.Admin, cmp.Or(os.Getenv("KCOORD_ADMIN"), DefaultAdmin))
+	} else if a.hasAdminFlag {
+		add("--admin", a.Admin, "")
+	}
 	add("--tls-ca", a.TLSCA, implied.TLSCA)
 	add("--tls-cert", a.TLSCert, implied.TLSCert)
 	add("--tls-key", a.TLSKey, implied.TLSKey)
@@ -50,7 +52,7 @@ func (a *AdminFlags) ConnectionFlags() string {
 	return shell.Command("%s", words)
 }
 
-func (f tlsFlags) hasTLS() bool { return f != tlsFlags{} }
+func (a *AdminFlags) hasTLS() bool { return a.tlsFlags != tlsFlags{} || a.serverSSL.HasKeystore() }
 
 // flagsOfSettings replaces settings with the matching flags in the errors of package ssl.
 var flagsOfSettings = strings.NewReplacer(
@@ -80,6 +82,9 @@ func (a *AdminFlags) credentials() (client.Credentials, error) {
 		return c, usererror.Mark(errors.New(flagsOfSettings.Replace(err.Error())))
 	}
 	c.TLS = stores.ClientConfig(a.Admin)
+	if a.TLSCA == "" && a.serverSSL.HasKeystore() {
+		trustOwnCertificate(c.TLS, a.serverSSL)
+	}
 	return c, nil
 }
 

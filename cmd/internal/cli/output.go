@@ -189,3 +189,8 @@ func PrintResult(w io.Writer, output string, data any, text string) error {
 	}
 	return WriteData(w, output, &n)
 }
+
+// OutputFlag is the flag --output of a command that does not call the admin API.
+type OutputFlag struct {
+	Output string `short:"o" enum:"table,wide,json,yaml" default:"table" help:"Output format: table (as wide as the terminal), wide, json or yaml."`
+}

@@ -80,15 +80,23 @@ func FlagSetting(key string, value *string) []config.Setting {
 
 // StorageFlags are the flags of kcoord serve that select the data folder and the quorum's settings.
 type StorageFlags struct {
-	Data       *string  `placeholder:"DIR" help:"Data folder."`
-	Properties string   `short:"c" placeholder:"FILE" help:"File with settings in Kafka's format."`
-	Config     string   `placeholder:"FILE" help:"File with settings in YAML."`
-	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting, such as quorum.node.id. May be repeated."`
+	FolderFlags
+	Config string `placeholder:"FILE" help:"File with settings in YAML."`
 }
 
 // Load returns the configuration, and prints its warnings. It fails if no data folder is set.
-func (f *StorageFlags) Load() (config.Config, error) {
-	flags := ServerFlags{Data: f.Data, Properties: f.Properties, Config: f.Config, Set: f.Set}
+func (f *StorageFlags) Load() (config.Config, error) { return f.LoadWith(f.Config) }
+
+// FolderFlags are the StorageFlags of a command that gets --config from AdminFlags.
+type FolderFlags struct {
+	Data       *string  `placeholder:"DIR" help:"Data folder."`
+	Properties string   `short:"c" placeholder:"FILE" help:"File with settings in Kafka's format."`
+	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any setting, such as quorum.node.id. May be repeated."`
+}
+
+// LoadWith is StorageFlags.Load with the value of --config.
+func (f *FolderFlags) LoadWith(configFile string) (config.Config, error) {
+	flags := ServerFlags{Data: f.Data, Properties: f.Properties, Config: configFile, Set: f.Set}
 	c, err := flags.Load(nil)
 	PrintWarnings(c.Warnings)
 	if err == nil && c.Data == "" {

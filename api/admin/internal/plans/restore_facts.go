@@ -122,7 +122,7 @@ func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBrok
 		g, err = pl.readGroup(ctx, id, mayAskBroker)
 	}
 	if inspect.IsAtBroker(err) { // a deleted group cannot be taken
-		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and send SIGHUP to each kcoord", err)
+		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and run kcoord config reload for each node", err)
 	}
 	return g, err
 }

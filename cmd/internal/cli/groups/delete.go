@@ -19,8 +19,8 @@ import (
 )
 
 type deleteCommand struct {
-	Groups  []string `arg:"" optional:"" name:"group" help:"Group ids."`
-	Pattern []string `sep:"none" placeholder:"REGEXP" help:"Delete the groups whose id matches this regular expression (RE2) completely. May be repeated."`
+	Groups []string `arg:"" optional:"" name:"group" help:"Group ids."`
+	cli.PatternFlag
 	cli.ChangeFlags
 }
 
@@ -66,25 +66,14 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 // selectGroups sets Groups to the groups of both owners that match a pattern.
 func (d *deleteCommand) selectGroups(ctx context.Context, api cli.API) error {
-	if slices.Contains(d.Pattern, "") { // the server would list all groups
-		return usererror.Errorf("--pattern is empty: give a regular expression, such as 'console-consumer-.*'")
+	resp, err := api.ListMatching(ctx, &adminpb.ListGroupsRequest{Broker: true}, d.Pattern)
+	if err != nil {
+		return err
 	}
-	for _, pattern := range d.Pattern {
-		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: pattern, Broker: true})
-		if err != nil {
-			return err
-		}
-		if reason := resp.GetBrokerUnknown(); reason != "" {
-			return fmt.Errorf("nothing was deleted, because the list of the broker's groups may be incomplete; try again, or name the groups: %s", reason)
-		}
-		matches := slices.Concat(resp.GetGroups(), resp.GetBrokerGroups())
-		if len(matches) == 0 {
-			return usererror.Errorf("no group matches %q: --pattern must match the whole id", pattern)
-		}
-		for _, g := range matches {
-			d.Groups = append(d.Groups, g.GetGroup())
-		}
+	if reason := resp.GetBrokerUnknown(); reason != "" {
+		return fmt.Errorf("nothing was deleted, because the list of the broker's groups may be incomplete; try again, or name the groups: %s", reason)
 	}
+	d.Groups = cli.GroupIDs(slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()))
 	slices.Sort(d.Groups)
 	d.Groups = slices.Compact(d.Groups)
 	return nil

@@ -25,12 +25,16 @@ import (
 type describeCommand struct {
 	Groups []string `arg:"" optional:"" name:"group" help:"Group ids."`
 	All    bool     `help:"Show all groups, also the broker's."`
+	cli.PatternFlag
 }
+
+// lists reports whether the groups come from a listing.
+func (d *describeCommand) lists() bool { return d.All || len(d.Pattern) > 0 }
 
 // Run shows the state, members and offsets of groups.
 func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	if (len(d.Groups) == 0) != d.All {
-		return usererror.Mark(errors.New("name groups, or show all with --all"))
+	if (len(d.Groups) == 0) != d.lists() {
+		return usererror.Mark(errors.New("name groups, or show all with --all, or some with --pattern"))
 	}
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := d.describe(ctx, api)
@@ -48,7 +52,7 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			deletion := findDeletion(ctx, api, g)
 			if deletion != nil {
 				errs = append(errs, deletedError(g.GetGroup(), deletion))
-			} else if !d.All || !hasOnlyRefusals(g) {
+			} else if !d.lists() || !hasOnlyRefusals(g) {
 				errs = append(errs, groupError(g))
 			}
 			if a.IsData() {
@@ -72,12 +76,12 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 // brokerGroupsAtOnce keeps each call within its time limit. kcoord asks the broker about one group after the other.
 const brokerGroupsAtOnce = 200
 
-// describe returns the descriptions of the selected groups. With --all, those of the broker come last.
+// describe returns the descriptions of the selected groups. In a listing, those of the broker come last.
 func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.DescribeGroupsResponse, error) {
 	own, brokers := d.Groups, []string(nil)
-	if d.All {
+	if d.lists() {
 		// The server looks for groups that ACLs hide only in a list with the lag.
-		listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true, Lag: true, RecentLag: true})
+		listed, err := api.ListMatching(ctx, &adminpb.ListGroupsRequest{Broker: true, Lag: true, RecentLag: true}, d.Pattern)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +91,7 @@ func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.D
 		if err := (cli.OwnerFlag{}).WarnOfBroker("groups", listed.GetBrokerUnknown()); err != nil {
 			return nil, err
 		}
-		own, brokers = idsOf(listed.GetGroups()), idsOf(listed.GetBrokerGroups())
+		own, brokers = cli.GroupIDs(listed.GetGroups()), cli.GroupIDs(listed.GetBrokerGroups())
 	}
 	all := &adminpb.DescribeGroupsResponse{}
 	for _, ids := range slices.AppendSeq([][]string{own}, slices.Chunk(brokers, brokerGroupsAtOnce)) {
@@ -98,13 +102,6 @@ func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.D
 		all.Groups = append(all.Groups, resp.GetGroups()...)
 	}
 	return all, nil
-}
-
-func idsOf(groups []*adminpb.ListedGroup) (ids []string) {
-	for _, g := range groups {
-		ids = append(ids, g.GetGroup())
-	}
-	return ids
 }
 
 func isMissing(g *adminpb.DescribedGroup) bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -16,10 +17,14 @@ import (
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-type memberCheckCommand struct{}
+type memberCheckCommand struct{ cli.PatternFlag }
 
 // Run lists the groups that commit in transactions without a member. It fails after an incomplete list.
-func (memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+func (m memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	selector, err := cli.NewSelector(m.Pattern)
+	if err != nil {
+		return err
+	}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListMemberChecks(ctx, &adminpb.ListMemberChecksRequest{})
 		if status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err) {
@@ -28,11 +33,16 @@ func (memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
+		noun := "group"
+		if len(m.Pattern) > 0 {
+			noun = "matching group"
+			resp.Checks = slices.DeleteFunc(resp.Checks, func(c *adminpb.MemberCheck) bool { return !selector.Matches(c.GetGroup()) })
+		}
 		t := table.New("GROUP", "CHECK", "CLIENT-ID", "HOST", "TRANSACTIONAL-ID", "LAST-SEEN")
 		for _, c := range resp.GetChecks() {
 			t.Row(c.GetGroup(), cli.FormatCheck(c), c.GetClientId(), c.GetClientHost(), c.GetTransactionalId(), cli.FormatTime(c.GetLastSeenMs()))
 		}
-		if err := a.Print(resp, t, "kcoord knows no group that commits in transactions without a member."); err != nil {
+		if err := a.Print(resp, t, "kcoord knows no "+noun+" that commits in transactions without a member."); err != nil {
 			return err
 		}
 		if err := a.PrintNote(memberCheckNotes(resp, cmp.Or(cli.OutputStyle(a.Output).Width, 100))); err != nil {

@@ -15,7 +15,7 @@ type resumeCommand struct{ moves.Flags }
 // Run shows the bypassed groups that match a pattern, and lets the mirror overwrite their offsets at the broker. If
 // the mirror is off, bypasses are unknown, so all matching groups count.
 func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	selector, err := r.Selector()
+	selector, err := cli.NewSelector(r.Patterns)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,12 @@ type Kind interface {
 	row(r *adminpb.MoveReport) []string
 }
 
+// Flags are the arguments of the commands that select names by patterns.
+type Flags struct {
+	Patterns []string `arg:"" name:"pattern" sep:"none" help:"Names, or regular expressions (RE2) that must match the whole name, for example 'orders-.*'."`
+	cli.ChangeFlags
+}
+
 // Take moves groups from the broker to kcoord.
 type Take struct {
 	Flags
@@ -153,7 +159,7 @@ func countCancelled(reports []*adminpb.MoveReport) (n int) {
 
 // plan returns a report for each name that matches a pattern.
 func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, error) {
-	selector, err := m.Selector()
+	selector, err := cli.NewSelector(m.Patterns)
 	if err != nil {
 		return nil, err
 	}

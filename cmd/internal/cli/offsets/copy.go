@@ -23,15 +23,24 @@ import (
 
 // copyFlags are the flags that `kcoord offsets import` and `kcoord offsets export` have in common.
 type copyFlags struct {
-	Group         []string `sep:"none" placeholder:"GROUP" help:"Copy only this group. May be repeated."`
-	Overwrite     bool     `help:"Also copy offsets that are lower than the target's."`
-	CommandConfig string   `placeholder:"FILE" help:"Properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
+	Group []string `sep:"none" placeholder:"GROUP" help:"Copy only this group. May be repeated."`
+	cli.PatternFlag
+	Overwrite     bool   `help:"Also copy offsets that are lower than the target's."`
+	CommandConfig string `placeholder:"FILE" help:"Properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
 	cli.ChangeFlags
+
+	selector *cli.Selector
+}
+
+// AfterApply compiles the patterns.
+func (f *copyFlags) AfterApply() (err error) {
+	f.selector, err = cli.NewSelector(f.Pattern)
+	return err
 }
 
 // selected reports whether a group is to be copied.
 func (f *copyFlags) selected(id string) bool {
-	return len(f.Group) == 0 || slices.Contains(f.Group, id)
+	return len(f.Group)+len(f.Pattern) == 0 || slices.Contains(f.Group, id) || f.selector.Matches(id)
 }
 
 type importCommand struct {
@@ -106,7 +115,9 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 func (i *importCommand) checkVisible(b *brokerClient) error {
 	scopes := []check.Scope{check.DescribeTopics, check.DescribeGroups}
 	if len(i.Group) > 0 {
-		scopes = scopes[:1]
+		if len(i.Pattern) == 0 {
+			scopes = scopes[:1]
+		}
 		if hidden, err := new(access.Cache).Denied(b.conn, access.Freshness{}, access.GroupDescribe, i.Group); err == nil && len(hidden) > 0 {
 			return usererror.Errorf("%s would hide some offsets: use --command-config with a user that has Describe on the groups %q", b.address, slices.Sorted(maps.Keys(hidden)))
 		}
@@ -198,10 +209,17 @@ func copyOffsets(ctx context.Context, a *cli.AdminFlags, brokers string, f copyF
 
 // execute prints the plan. If the user confirms it, execute copies each group. Only a dry run may have no target.
 func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []groupCopy, target copyTarget) error {
+	var ids []string
+	for _, c := range copies {
+		ids = append(ids, c.plan.GetGroup())
+	}
 	for _, id := range f.Group {
-		if !slices.ContainsFunc(copies, func(c groupCopy) bool { return c.plan.GetGroup() == id }) {
+		if !slices.Contains(ids, id) {
 			return usererror.Errorf("there is no group %q to copy", id)
 		}
+	}
+	if err := f.selector.CheckEachMatches("group to copy", ids); err != nil {
+		return err
 	}
 	if target != nil {
 		compareWithTopics(ctx, target, copies)

@@ -62,6 +62,7 @@ type csvOffset struct {
 	group     string
 	topic     string
 	partition int32
+	isPadded  bool // the group has spaces around it, and neither a mark nor the command confirms them
 	offset    int64
 }
 
@@ -96,8 +97,11 @@ func parseCSV(text []byte, named []string) ([]csvOffset, error) {
 			return nil, fmt.Errorf("line %d: %w", r.line, err)
 		case !hasGroup:
 			o.group = named[0]
-		case (o.group == "" || o.group != strings.TrimSpace(o.group)) && o.group == cells["group"] && !slices.Contains(named, o.group):
-			return nil, fmt.Errorf("line %d: the group %q is blank or has spaces around it: correct it, or name it in the command", r.line, o.group)
+		case o.group != cells["group"], slices.Contains(named, o.group): // it is marked or named, so it is exact
+		case strings.TrimSpace(o.group) == "":
+			return nil, fmt.Errorf("line %d: the group %q is blank: correct it, or name it in the command", r.line, o.group)
+		default:
+			o.isPadded = o.group != strings.TrimSpace(o.group)
 		}
 		o.group, o.topic = names.share(o.group), names.share(o.topic)
 		offsets = append(offsets, o)

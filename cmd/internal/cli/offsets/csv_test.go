@@ -46,7 +46,7 @@ func TestCSVIsRefused(t *testing.T) {
 		"g,t,0,1.234\n":                  "write a whole number",
 		"g,t,0,-1\n":                     "must not be negative",
 		"g,t,0,1\n,t,1,1\n":              `line 2: the group "" is blank`,
-		"g ,t,0,1\n":                     "has spaces around it",
+		" ,t,0,1\n":                      `the group " " is blank`,
 		"g,t,0,1\n\"g,t,1,1\n":           "line 2",
 		"team,topic,partition,offset\n":  `the column "team" is unknown`,
 	} {

@@ -2,22 +2,70 @@ package offsets
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 type deleteCommand struct {
-	Group string `arg:"" help:"Group id."`
+	Group *string `arg:"" optional:"" help:"Group id."`
+	cli.PatternFlag
 	topicFlags
 	cli.ChangeFlags
 }
 
 // Run plans the deletion of offsets and deletes them.
 func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if (d.Group == nil) == (len(d.Pattern) == 0) {
+		return usererror.Errorf("either name one group, or select groups with --pattern")
+	}
 	partitions, err := d.partitions()
 	if err != nil {
 		return err
 	}
-	return planAndApply(ctx, a, &adminpb.PlanOffsetsRequest{Group: d.Group, Partitions: partitions, Target: &adminpb.PlanOffsetsRequest_Delete{Delete: true}}, &d.ChangeFlags)
+	if d.Group != nil {
+		return planAndApply(ctx, a, &adminpb.PlanOffsetsRequest{Group: *d.Group, Partitions: partitions, Target: deletion}, &d.ChangeFlags)
+	}
+	var plans []*adminpb.OffsetsPlan
+	err = a.StreamAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		plans, err = d.planMatching(ctx, api, partitions)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if plans == nil {
+		return usererror.Errorf("no group that matches --pattern has offsets for these topics: check their names")
+	}
+	return cli.ConfirmAndApply(ctx, a, &d.ChangeFlags, plans...)
+}
+
+var deletion = &adminpb.PlanOffsetsRequest_Delete{Delete: true}
+
+// planMatching returns a plan for each matching group that has offsets in the partitions. It asks for plans of all
+// topics, because kcoord refuses to plan for a topic that the group lacks.
+func (d *deleteCommand) planMatching(ctx context.Context, api cli.API, partitions []*adminpb.TopicPartitions) (plans []*adminpb.OffsetsPlan, _ error) {
+	groups, err := groupsWithOffsets(ctx, api, d.Pattern)
+	if err != nil {
+		return nil, err
+	}
+	isKept := func(c *adminpb.OffsetChange) bool {
+		return !d.AllTopics && !slices.ContainsFunc(partitions, func(t *adminpb.TopicPartitions) bool {
+			return t.Topic == c.Topic && (len(t.Partitions) == 0 || slices.Contains(t.Partitions, c.Partition))
+		})
+	}
+	err = cli.Each(groups, func(group string) (*adminpb.OffsetsPlan, error) {
+		return askPlan(ctx, api, &adminpb.PlanOffsetsRequest{Group: group, Target: deletion, AllowMembers: true}) // ConfirmAndApply checks the members
+	}, func(_ string, plan *adminpb.OffsetsPlan, err error) error {
+		if err != nil {
+			return err
+		}
+		if plan.Changes = slices.DeleteFunc(plan.Changes, isKept); len(plan.Changes) > 0 {
+			plans = append(plans, plan)
+		}
+		return nil
+	})
+	return plans, err
 }

@@ -24,6 +24,7 @@ import (
 type resetCommand struct {
 	Groups    []string `arg:"" optional:"" name:"group" help:"Group ids."`
 	AllGroups bool     `help:"Reset all groups that kcoord owns and that have offsets. If kcoord runs as kcoord watch, reset all of the broker's groups. With --from-file, reset all groups in the file, and create missing ones."`
+	cli.PatternFlag
 	topicFlags
 	ToEarliest bool           `xor:"target" help:"Reset to the beginning of each partition."`
 	ToLatest   bool           `xor:"target" help:"Reset to the end of each partition."`
@@ -40,8 +41,8 @@ type resetCommand struct {
 // Run plans a reset and applies it.
 func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	switch {
-	case len(r.Groups) > 0 && r.AllGroups, len(r.Groups) == 0 && !r.AllGroups && r.FromFile == "":
-		return usererror.Errorf("name groups, or reset all with --all-groups")
+	case len(r.Groups) > 0 && r.lists(), len(r.Groups) == 0 && !r.lists() && r.FromFile == "":
+		return usererror.Errorf("name groups, or reset all with --all-groups, or some with --pattern")
 	case r.Export && a.IsData():
 		return usererror.Errorf("--export prints CSV: remove -o %s", a.Output)
 	}
@@ -73,6 +74,9 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return cmp.Or(err, leftOut) // a script must not take a part for the whole
 }
 
+// lists reports whether flags select the groups, and not their names.
+func (r *resetCommand) lists() bool { return r.AllGroups || len(r.Pattern) > 0 }
+
 func (r *resetCommand) isDryRun() bool { return r.DryRun || r.Export && !r.Yes }
 
 // cutLeftOut returns the plans that have changes, and an error that names their offline partitions.
@@ -103,8 +107,8 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 		return nil, err
 	}
 	groups := r.Groups
-	if r.AllGroups {
-		if groups, err = groupsWithOffsets(ctx, api); err != nil {
+	if r.lists() {
+		if groups, err = groupsWithOffsets(ctx, api, r.Pattern); err != nil {
 			return nil, err
 		}
 	}
@@ -169,7 +173,7 @@ func (r *resetCommand) keepCurrent(plans []*adminpb.OffsetsPlan) ([]*adminpb.Off
 	named := len(plans)
 	plans = slices.DeleteFunc(plans, func(p *adminpb.OffsetsPlan) bool { return len(p.GetChanges()) == 0 && p.LeftOut == nil })
 	lacksTopic := !r.AllTopics && slices.Contains(slices.Collect(maps.Values(isKept)), false)
-	if len(plans) == 0 || len(plans) < named && !r.AllGroups || lacksTopic {
+	if len(plans) == 0 || len(plans) < named && !r.lists() || lacksTopic {
 		return nil, usererror.Errorf("no offsets are committed for %s: check the names, or choose another position than --to-current", firstOf(skipped))
 	}
 	cli.PrintWarnings([]string{"the plan leaves out partitions without a committed offset: " + firstOf(skipped)})
@@ -180,14 +184,15 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 	return fmt.Sprintf("%s:%s of group %q", topic, cli.FormatRanges(partitions), plan.GetGroup())
 }
 
-// groupsWithOffsets returns the groups that have offsets in partitions that may exist. Those of the broker count only for
-// kcoord watch, because scripts rely on kcoord serve to leave them alone.
-func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ error) {
+// groupsWithOffsets returns the groups that have offsets in partitions that may exist. Without patterns, those of the broker
+// count only for kcoord watch, because scripts rely on kcoord serve to leave them alone.
+func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string) (groups []string, _ error) {
 	node, err := cli.Call(ctx, api.DescribeNode, &adminpb.DescribeNodeRequest{})
 	if err != nil {
 		return nil, err
 	}
-	resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Lag: true, Broker: node.GetWatchesOnly()})
+	wantsBroker := node.GetWatchesOnly() || len(patterns) > 0
+	resp, err := api.ListMatching(ctx, &adminpb.ListGroupsRequest{Lag: true, Broker: wantsBroker}, patterns)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +202,7 @@ func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ err
 	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		hasOffsets := g.Lag != nil
 		if !hasOffsets { // its partitions may be offline
-			listed, err := cli.Call(ctx, api.ListOffsets, &adminpb.ListOffsetsRequest{Group: g.GetGroup(), Broker: node.GetWatchesOnly()})
+			listed, err := cli.Call(ctx, api.ListOffsets, &adminpb.ListOffsetsRequest{Group: g.GetGroup(), Broker: wantsBroker})
 			if err != nil && status.Code(err) != codes.NotFound {
 				return nil, err
 			}
@@ -208,6 +213,9 @@ func groupsWithOffsets(ctx context.Context, api cli.API) (groups []string, _ err
 		if hasOffsets {
 			groups = append(groups, g.GetGroup())
 		}
+	}
+	if groups == nil && len(patterns) > 0 {
+		return nil, usererror.Errorf("no group that matches --pattern has offsets")
 	}
 	if groups == nil && !node.GetWatchesOnly() {
 		return nil, usererror.Errorf("no group has offsets in kcoord: to reset a group of the broker, name it")

@@ -33,10 +33,22 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 	if err != nil {
 		return nil, err
 	}
+	if err := r.trimGroups(ctx, api, rows); err != nil {
+		return nil, err
+	}
 	offsets := offsetsByGroup(rows)
 	groups := r.Groups
 	if len(groups) == 0 {
 		groups = slices.Sorted(maps.Keys(offsets))
+	}
+	if len(r.Pattern) > 0 {
+		selector, err := cli.NewSelector(r.Pattern)
+		if err != nil {
+			return nil, err
+		}
+		if groups, err = selector.Select("group in "+r.FromFile, groups); err != nil {
+			return nil, err
+		}
 	}
 	for _, id := range groups {
 		if offsets[id] == nil {
@@ -61,6 +73,30 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 		fmt.Fprintf(os.Stderr, "Skipped the rows of %s: %s.\n", table.Count(int64(len(others)), "other group"), firstOf(others))
 	}
 	return plans, nil
+}
+
+// trimGroups removes the spaces around the groups of padded rows. It fails if a group has such spaces in its id, because
+// the row may then mean either group.
+func (r *resetCommand) trimGroups(ctx context.Context, api cli.API, rows []csvOffset) error {
+	if !slices.ContainsFunc(rows, func(row csvOffset) bool { return row.isPadded }) {
+		return nil
+	}
+	listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true})
+	if err != nil {
+		return err
+	}
+	ids := slices.Sorted(slices.Values(cli.GroupIDs(slices.Concat(listed.GetGroups(), listed.GetBrokerGroups()))))
+	for i, row := range rows {
+		if !row.isPadded {
+			continue
+		}
+		if _, exists := slices.BinarySearch(ids, row.group); exists || listed.GetBrokerUnknown() != "" {
+			return usererror.Errorf("%s: line %d: the group %q has spaces around it, which may be part of its id: remove them, or name the group in the command",
+				r.FromFile, row.line, row.group)
+		}
+		rows[i].group = strings.TrimSpace(row.group)
+	}
+	return nil
 }
 
 // offsetsByGroup collects the rows of each group. As in Kafka's tool, the last row of a partition counts.

@@ -14,7 +14,7 @@ import (
 )
 
 type recoverCommand struct {
-	cli.StorageFlags
+	cli.FolderFlags
 	cli.ChangeFlags
 }
 
@@ -34,7 +34,7 @@ type recoveryPlan struct {
 
 // Run makes a stopped node the only voter of a new quorum.
 func (r *recoverCommand) Run(ctx context.Context, a *cli.AdminFlags) (err error) {
-	c, err := r.Load()
+	c, err := r.LoadWith(a.Config)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // StorageCommand is kcoord storage.
 type StorageCommand struct {
 	Format     storageFormatCommand `cmd:"" help:"Prepare a data folder for a node of a quorum. A kcoord that runs alone does not need this."`
-	Info       storageInfoCommand   `cmd:"" help:"Show the ids of a data folder."`
+	Info       storageInfoCommand   `cmd:"" help:"Show the ids of a data folder. They belong to kcoord's quorum, not to Kafka's cluster."`
 	RandomUUID randomUUIDCommand    `cmd:"" name:"random-uuid" help:"Print a new cluster id or directory id."`
 }
 
@@ -24,7 +24,7 @@ type storageFormatCommand struct {
 	cli.StorageFlags
 	ClusterID            string  `short:"t" placeholder:"ID" help:"Id of the quorum, the same on all nodes (default with --standalone: a new one)."`
 	Standalone           bool    `short:"s" xor:"voters" help:"Begin a new quorum with this node as its only voter. Existing data is kept."`
-	InitialControllers   *string `short:"I" xor:"voters" placeholder:"LIST" help:"Begin a new quorum with these voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas. Use the same list on all of them."`
+	InitialControllers   *string `short:"I" xor:"voters" group:"Rarely needed:" placeholder:"LIST" help:"Begin a new quorum with these voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas. Use the same list on all of them."`
 	NoInitialControllers bool    `short:"N" xor:"voters" help:"Join an existing quorum as an observer."`
 	Auto                 bool    `xor:"voters" help:"Join an existing quorum, or begin one if no node in quorum.bootstrap.servers has data. Do nothing if the folder is formatted. This lets all nodes use the same start script."`
 	IgnoreFormatted      bool    `short:"g" help:"Do nothing if the folder is already formatted for this node."`
@@ -73,6 +73,7 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 	} else {
 		fmt.Printf("Formatted %s.\n", c.Data)
 	}
+	fmt.Println("These are the ids of kcoord's quorum (--cluster-id) and of this node (quorum.node.id), not Kafka's:")
 	return printMembership(m)
 }
 

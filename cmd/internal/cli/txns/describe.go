@@ -14,13 +14,42 @@ import (
 )
 
 type describeCommand struct {
-	IDs []string `arg:"" name:"id" help:"Transactional ids."`
+	IDs     []string `arg:"" optional:"" name:"id" help:"Transactional ids."`
+	Pattern []string `sep:"none" placeholder:"REGEXP" help:"Select kcoord's transactional ids that match this regular expression (RE2) completely. May be repeated."`
+}
+
+// selectIDs returns the named ids, or those of kcoord that match a pattern.
+func (d *describeCommand) selectIDs(ctx context.Context, api cli.API) (ids []string, _ error) {
+	if len(d.Pattern) == 0 {
+		return d.IDs, nil
+	}
+	selector, err := cli.NewSelector(d.Pattern)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Pattern: selector.ListPattern()})
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range resp.GetTransactions() {
+		if selector.Matches(x.GetTransactionalId()) {
+			ids = append(ids, x.GetTransactionalId())
+		}
+	}
+	return ids, selector.CheckEachMatches("transactional id of kcoord", ids)
 }
 
 // Run prints a paragraph for each transactional id.
 func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
+	if (len(d.IDs) == 0) == (len(d.Pattern) == 0) {
+		return usererror.Errorf("either name the transactional ids, or select them with --pattern")
+	}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.DescribeTransactions(ctx, &adminpb.DescribeTransactionsRequest{TransactionalIds: d.IDs})
+		ids, err := d.selectIDs(ctx, api)
+		if err != nil {
+			return err
+		}
+		resp, err := api.DescribeTransactions(ctx, &adminpb.DescribeTransactionsRequest{TransactionalIds: ids})
 		if err != nil {
 			return err
 		}

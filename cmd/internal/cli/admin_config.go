@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"os"
+
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// AdminOf returns the flags that reach the kcoord with these settings, for a command that has no such flags. The
+// credentials come from the environment.
+func AdminOf(c config.Config) *AdminFlags {
+	return &AdminFlags{Admin: dialAddress(c.Admin), tlsFlags: tlsFromEnv(), serverSSL: c.AdminSSL}
+}
+
+// readConfig applies --config, once. As for a server, --admin and KCOORD_ADMIN override the file's address.
+func (a *AdminFlags) readConfig() error {
+	if a.Config == "" || a.hasReadConfig {
+		return nil
+	}
+	sources := config.Sources{YAML: a.Config, Env: os.Environ()}
+	if a.hasAdminFlag {
+		sources.Flags = FlagSetting("admin", &a.Admin)
+	}
+	c, err := config.LoadAdmin(sources)
+	if err != nil {
+		return usererror.Mark(err)
+	}
+	if _, port, _ := net.SplitHostPort(c.Admin); port == "" || port == "0" { // the default address may be another kcoord's
+		return usererror.Errorf("%s does not set admin to a fixed address: set it there, or name the address with --admin", a.Config)
+	}
+	PrintWarnings(c.Warnings)
+	a.Admin, a.serverSSL, a.hasReadConfig = dialAddress(c.Admin), c.AdminSSL, true
+	return nil
+}
+
+// dialAddress returns the address at which this machine reaches a listener. A wildcard, also [::], includes 127.0.0.1.
+func dialAddress(listen string) string {
+	host, port, err := net.SplitHostPort(listen)
+	if err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return listen
+}
+
+// trustOwnCertificate accepts only the certificate in the server's key store. That needs neither its authority nor one of
+// its host names. If this user cannot open the key store, the usual verification stays.
+func trustOwnCertificate(c *tls.Config, server ssl.Settings) {
+	stores, err := ssl.Open(server)
+	if err != nil {
+		return
+	}
+	c.InsecureSkipVerify = true // VerifyConnection replaces Go's checks
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		if !state.PeerCertificates[0].Equal(stores.Certificate()) {
+			return errors.New("x509: it is not the certificate in admin.ssl.keystore.*") // see handshakeError
+		}
+		return nil
+	}
+}

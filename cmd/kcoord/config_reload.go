@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+type configReloadCommand struct{ cli.AdminFlags }
+
+// Run lets one node read its settings again, and prints the outcome.
+func (r *configReloadCommand) Run(ctx context.Context) error {
+	return r.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		resp, err := api.ReloadSettings(ctx, &adminpb.ReloadSettingsRequest{})
+		if status.Code(err) == codes.Unimplemented {
+			return usererror.Errorf("the server on %s lacks this command: send SIGHUP to it, or upgrade it to kcoord 0.7.0 or later", r.Admin)
+		}
+		if err != nil {
+			return err
+		}
+		cli.PrintWarnings(resp.GetWarnings())
+		t := table.New("KEY", "OLD", "NEW", "IN-EFFECT")
+		for _, c := range resp.GetChanges() {
+			inEffect := "now"
+			if c.GetNeedsRestart() {
+				inEffect = "after a restart"
+			}
+			t.Row(c.GetKey(), c.GetOldValue(), c.GetNewValue(), inEffect)
+		}
+		if err := r.Print(resp, t, "No setting has changed."); err != nil || len(resp.GetErrors()) == 0 {
+			return err
+		}
+		return usererror.Errorf("%s", strings.Join(resp.GetErrors(), "; "))
+	})
+}
