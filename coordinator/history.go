@@ -55,6 +55,11 @@ func (n *Node) AddLogStarts(ctx context.Context, commit history.Key, starts []hi
 	return n.history.AddLogStarts(ctx, int(n.groups.Partition(commit.ID)), commit, starts)
 }
 
+// AddDismissal stores that an operator has dismissed some events of a group. There must be at least one. Only the admin API may call it.
+func (n *Node) AddDismissal(ctx context.Context, id string, by history.Actor, events []history.EventID) error {
+	return n.history.AddDismissal(ctx, int(n.groups.Partition(id)), id, by, events)
+}
+
 // AddLogSamples adds the ranges of some topics' logs to the history. The samples of a topic must be sorted by time.
 func (n *Node) AddLogSamples(ctx context.Context, byTopic map[string][]history.LogSample) error {
 	return n.history.AddLogSamples(ctx, byTopic)

@@ -112,6 +112,7 @@ var readMethods = map[string]bool{
 	adminpb.Clients_ListClients_FullMethodName:                      true,
 	adminpb.Clients_ListOldClients_FullMethodName:                   true,
 	adminpb.Cures_PlanCure_FullMethodName:                           true,
+	adminpb.Cures_PlanDismissal_FullMethodName:                      true,
 	adminpb.Node_DescribeNode_FullMethodName:                        true,
 	adminpb.Groups_ListGroups_FullMethodName:                        true,
 	adminpb.Groups_DescribeGroups_FullMethodName:                    true,

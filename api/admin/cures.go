@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/api/admin/internal/plans"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -15,6 +16,7 @@ import (
 type cures struct {
 	adminpb.UnimplementedCuresServer
 	planner     *plans.Planner
+	logs        *lags.Logs // may be nil
 	log         zerolog.Logger
 	watchesOnly bool
 }

@@ -110,7 +110,7 @@ func addSharedAccidents(resp *adminpb.SurveyGroupsResponse, v *lags.Survey) {
 	for _, a := range v.SharedAccidents {
 		resp.SharedAccidents = append(resp.SharedAccidents, &adminpb.SharedAccident{
 			GroupCount: int32(len(a.Groups)), Groups: validTexts(a.Groups[:min(len(a.Groups), examples)]),
-			Text: validText(a.Text), SinceMs: a.Since.UnixMilli(), Command: a.Command,
+			Text: validText(a.Text), SinceMs: a.Since.UnixMilli(), Command: a.Command, DismissCommand: unlessZero(a.DismissCommand),
 		})
 	}
 	for i, r := range v.Attention.Sorted() {
@@ -140,7 +140,7 @@ func findingMessages(findings []lags.Finding) (all []*adminpb.Finding) {
 	for _, f := range findings {
 		all = append(all, &adminpb.Finding{
 			Kind: string(f.Kind), Severe: f.Kind.IsSevere(), Text: validText(f.Text), Command: validText(f.Command), SinceMs: millis(f.Since),
-			SkipCommand: unlessZero(validText(f.SkipCommand)),
+			SkipCommand: unlessZero(validText(f.SkipCommand)), DismissCommand: unlessZero(validText(f.DismissCommand)),
 		})
 	}
 	return all

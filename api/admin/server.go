@@ -148,7 +148,7 @@ func New(o Options) *Server {
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
 		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.node, watchesOnly: o.Node.GetWatchesOnly()})
-		adminpb.RegisterCuresServer(g, &cures{planner: planner, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
+		adminpb.RegisterCuresServer(g, &cures{planner: planner, logs: broker.logs, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterRecordsServer(g, recordService)
 		adminpb.RegisterNodeServer(g, &node{description: o.Node, condition: o.Condition})
 		grpc_health_v1.RegisterHealthServer(g, s.health)

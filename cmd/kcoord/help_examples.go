@@ -17,6 +17,7 @@ var examples = map[string][]string{
 	"groups watch":        {"kcoord groups watch billing"},
 	"groups history":      {"kcoord groups history billing --since 2h"},
 	"groups member-check": {"kcoord groups member-check"},
+	"groups dismiss":      {"kcoord groups dismiss billing", "kcoord groups dismiss --pattern 'test-.*' --yes"},
 	"groups cure":         {"kcoord groups cure billing --dry-run", "kcoord groups cure billing --topic returns"},
 	"groups take":         {"kcoord groups take 'billing.*' --dry-run"},
 	"groups give-back":    {"kcoord groups give-back billing --dry-run"},

@@ -38,6 +38,7 @@ const (
 
 	fieldCommandID     protowire.Number = 22
 	fieldCommandGroups protowire.Number = 23
+	fieldDismisses     protowire.Number = 24 // repeated
 )
 
 const (
@@ -89,6 +90,9 @@ func AppendEvent(b []byte, e Event) []byte {
 	for _, s := range e.Starts {
 		b = appendBytes(b, fieldStart, appendLogStart(nil, s))
 	}
+	for _, id := range e.Dismisses {
+		b = appendInt(b, fieldDismisses, int64(id))
+	}
 	return b
 }
 
@@ -128,6 +132,8 @@ func DecodeEvent(b []byte) (Event, bool) {
 			s, ok := decodeLogStart(text)
 			e.Starts = append(e.Starts, s)
 			return ok
+		case fieldDismisses:
+			e.Dismisses = append(e.Dismisses, EventID(n))
 		case fieldSource:
 			e.Source = Source(n)
 		case fieldPresumed:

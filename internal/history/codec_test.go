@@ -73,6 +73,17 @@ func TestCommandRoundTrips(t *testing.T) {
 	}
 }
 
+func TestDismissalRoundTrips(t *testing.T) {
+	const stored = "\x01\x10\x22\xc0\x01\x0e\xc0\x01\x01"
+	e := Event{Kind: Dismissal, Dismisses: []EventID{7, -1}}
+	if got, ok := DecodeEvent([]byte(stored)); !ok || !reflect.DeepEqual(got, e) || string(AppendEvent(nil, e)) != stored {
+		t.Errorf("read as %+v, %t, and written as %q", got, ok, AppendEvent(nil, e))
+	}
+	if id := (&Event{At: time.UnixMilli(5), Place: Place{Sequence: 3}}).ID(); id != 0xc0000000005 {
+		t.Errorf("stored dismissals do not match the id %x", id)
+	}
+}
+
 func TestStepsRoundDown(t *testing.T) {
 	for _, n := range []int64{1, 7, 8, 9, 15, 16, 1000, 1 << 40, math.MaxInt64} {
 		if got := StepOf(n).Records(); got > n || got < n-n/5 {

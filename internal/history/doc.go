@@ -5,7 +5,7 @@
 //
 //	prefix     12 bytes   kcoord.own.h
 //	stream     1          see Stream
-//	kind       1          0 for a group, 1 for a transactional id
+//	kind       1          0 for a group, 1 for a transactional id; package historystore has further kinds
 //	id         2 + n      the length, then the id
 //	time       8          Unix milliseconds
 //	sequence   8          grows with each event of the shard

@@ -33,12 +33,25 @@ type Event struct {
 	// Starts has log starts that an earlier commit has passed. Such an event has the kind Committed, and no changes.
 	// restore.Judge moves them to the Jump.
 	Starts []LogStart
+	// Dismisses has the events of a Dismissal. It names each one, so that no clock can make it cover a later event.
+	Dismisses []EventID
+	// IsDismissed is never stored. It is a result of restore.Judge.
+	IsDismissed bool
 	// Place is set by a read of the history. See SetPlace.
 	Place Place
 	// Verdict, Doubt and Standing are never stored. They are results of restore.Judge.
 	Verdict  Verdict
 	Doubt    Doubt
 	Standing Standing
+}
+
+// EventID tells an event from the others of its group. It is stored, so its formula never changes.
+type EventID int64
+
+// ID returns the id of an event that was read from the history. A repetition gives the event a new id.
+func (e *Event) ID() EventID {
+	const timeBits = 42
+	return EventID(e.At.UnixMilli() ^ int64(e.Place.Sequence<<timeBits))
 }
 
 // Standing says what kcoord may claim about an event.

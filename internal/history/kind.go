@@ -32,6 +32,8 @@ const (
 	SingleCommit
 	// Gap ends a time whose commits compaction had removed from the broker's log before kcoord read them.
 	Gap
+	// Dismissal is an operator's statement that some events need no attention. The API does not show it.
+	Dismissal
 )
 
 // The events of a transactional id. Txn.Rule tells them apart further.

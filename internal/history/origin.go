@@ -1,7 +1,6 @@
 package history
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -153,8 +152,5 @@ func (e *Event) IsTransactional() bool {
 // HasSameCause reports whether two events have the same author and text.
 func (e *Event) HasSameCause(other *Event) bool { return e.By == other.By && e.Detail == other.Detail }
 
-// IsConfirmedDeletion reports whether the event only deletes offsets or a group, by a plan of one of kcoord's own commands.
-func (e *Event) IsConfirmedDeletion() bool {
-	keepsOffset := func(c Change) bool { return c.After.Offset >= 0 }
-	return e.By.Command.ID != 0 && e.Origin() == Request && !slices.ContainsFunc(e.Changes, keepsOffset)
-}
+// IsConfirmed reports whether an operator has confirmed the event: in the plan of one of kcoord's own commands, or with a Dismissal.
+func (e *Event) IsConfirmed() bool { return e.By.Command.ID != 0 || e.IsDismissed }

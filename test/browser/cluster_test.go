@@ -66,6 +66,17 @@ func (d dev) commit(group string, offset int64) {
 	rig.Retry(d.t, "a commit", func() error { return d.Commit(group, "orders", offset) })
 }
 
+// resetAsTool moves all offsets of a group to 0, like kafka-consumer-groups.
+func (d dev) resetAsTool(group, clientID string) {
+	d.t.Helper()
+	tool := kadm.NewClient(d.Franz(d.t, kgo.ClientID(clientID)))
+	committed, err := tool.FetchOffsets(d.t.Context(), group)
+	rig.Check(d.t, err)
+	var starts kadm.Offsets
+	committed.Each(func(o kadm.OffsetResponse) { starts.AddOffset(o.Topic, o.Partition, 0, -1) })
+	rig.Retry(d.t, "a reset", func() error { return tool.CommitAllOffsets(d.t.Context(), group, starts) })
+}
+
 func (d dev) offset(group string) int64 {
 	offset, err := d.Offset(group, "orders")
 	rig.Check(d.t, err)

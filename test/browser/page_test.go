@@ -140,7 +140,7 @@ func TestManyFindings(t *testing.T) {
 	for i := range 8 {
 		group := fmt.Sprint("group-", i)
 		d.commit(group, 7)
-		d.admin("offsets", "reset", group, "--all-topics", "--to-earliest", "--yes")
+		d.resetAsTool(group, fmt.Sprint("adminclient-", i))
 	}
 	const visible = `$$("#attention p:not(.muted) a").filter(a => a.checkVisibility()).length`
 	b := newTab(t, d.Node)
@@ -157,6 +157,14 @@ func TestManyFindings(t *testing.T) {
 	b.open("/?q=group-5")
 	b.see("#attention", "^Needs attention Group group-5 .* leaves out 7 other groups")
 	b.inspect("now-findings-search")
+
+	b.open("/group?id=group-5")
+	b.see("#attention details", "end this finding")
+	b.eval(`$("#attention summary").click()`)
+	b.inspect("group-dismiss")
+	d.paste(b.eval(`$("#attention details code").textContent`))
+	b.see("#undo", "kcoord offsets undo group-5 ")
+	b.expect(`$$("#attention details").length`, "0")
 }
 
 // TestLocalTimes gives a time from the page to a command.
@@ -229,7 +237,7 @@ func TestHostileNames(t *testing.T) {
 	b.follow("#groups tbody a")
 	b.see("#lanes", regexp.QuoteMeta(names[1]))
 	check("group-hostile")
-	b.follow(`#summary a[href^="records"]`)
+	b.follow(`#title a[href^="records"]`)
 	b.see("#records", "GroupMetadataValue version 3 .*"+regexp.QuoteMeta(`></a></title></svg>{{.}}&amp;`))
 	check("records-hostile")
 	member.Close()
@@ -290,7 +298,7 @@ func TestTransactions(t *testing.T) {
 	b.follow("#fences tbody a")
 	b.see("#summary", "^StateCompleteAbort ")
 	b.inspect("transactions-one")
-	b.follow(`#summary a[href^="records"]`)
+	b.follow(`#title a[href^="records"]`)
 	b.see("#records tbody", `^TransactionLogValue version 1 .*"transactionalId":"payments-0"`)
 	b.inspect("records-transaction")
 }

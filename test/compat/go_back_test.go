@@ -81,6 +81,8 @@ func goBack(t *testing.T, b *rig.Broker, c *rig.Cluster, release string) {
 	awaitOutput(t, c, "7", "offsets", "history", watched)
 	c.Admin("groups", "take", taken, "--yes")
 	c.Admin("offsets", "reset", taken, "--all-topics", "--to-earliest", "--yes")
+	dismissed := topic + "-dismissed"
+	dismissDeletion(t, c, dismissed, topic)
 
 	p, written := c.NewProducer(topic+"-producer", rig.V2), []string{"back", "forward"}
 	for i, executable := range []string{release, ""} {
@@ -99,12 +101,22 @@ func goBack(t *testing.T, b *rig.Broker, c *rig.Cluster, release string) {
 		awaitOutput(t, c, "reset", "offsets", "history", taken)
 		awaitOutput(t, c, watched, "groups", "list", "--owner", "broker")
 		awaitOutput(t, c, taken, "groups", "list", "--owner", "kcoord")
+		awaitOutput(t, c, "7", "groups", "restore", dismissed, "--dry-run")
 		c.Commit(taken, topic, int64(i+1))
 	}
+	awaitOutput(t, c, "No", "groups", "dismiss", "--pattern", dismissed, "--dry-run")
 	awaitOutput(t, c, "7", "offsets", "history", watched)
 	if got := b.Committed(topic); !slices.Equal(got, written) {
 		t.Errorf("committed records: %v, want %v", got, written)
 	}
+}
+
+// dismissDeletion lets a tool delete a new group with the offset 7, and dismisses that accident.
+func dismissDeletion(t *testing.T, c *rig.Cluster, group, topic string) {
+	c.Commit(group, topic, 7)
+	_, err := kadm.NewClient(c.Franz(t)).DeleteGroup(t.Context(), group)
+	rig.Check(t, err)
+	c.Admin("groups", "dismiss", group, "--yes")
 }
 
 // awaitOutput repeats a command until it prints a word.

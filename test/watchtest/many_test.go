@@ -33,6 +33,41 @@ func TestUnnoticedReset(t *testing.T) {
 	})
 }
 
+// TestDismissalSurvivesRestart also checks that the watch knows its own reset in the broker's log.
+func TestDismissalSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	b := sharedBroker(t)
+	n := startWatch(b)
+	reset, deleted, planned := newGroup(t, b, "dismissed"), newGroup(t, b, "dismissed"), newGroup(t, b, "dismissed")
+	for _, g := range []group{reset, deleted, planned} {
+		g.consume(100)
+	}
+	awaitAccidents := func(want int) {
+		t.Helper()
+		rig.Retry(t, "the accidents", func() error {
+			out := run(t, n, "groups", "dismiss", "--pattern", reset.id, "--pattern", deleted.id, "--pattern", planned.id, "--dry-run")
+			if strings.Count(out, "The group ") != want || strings.Contains(out, planned.id) {
+				return errors.New(out)
+			}
+			return nil
+		})
+	}
+	run(t, n, "offsets", "reset", planned.id, "--all-topics", "--to-earliest", "--yes")
+	planned.expectChanges(n, "reset 100>0")
+	reset.reset(50)
+	deleted.delete()
+	awaitAccidents(2)
+	run(t, n, "groups", "dismiss", reset.id, deleted.id, "--yes")
+	n.Kill()
+	n.Start()
+	n.AwaitReady()
+	awaitAccidents(0)
+	deleted.restore(n)
+	deleted.expectOffset(100)
+	reset.delete()
+	awaitAccidents(1)
+}
+
 func TestAccidentsOfManyGroups(t *testing.T) {
 	t.Parallel()
 	b := sharedBroker(t)

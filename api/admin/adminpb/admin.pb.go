@@ -738,9 +738,11 @@ type Finding struct {
 	// The command to run next, without flags for the admin API. It may be empty, or one of Kafka's tools.
 	Command string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
 	// The command that skips the record at which the group is stuck. Stop the consumers first. Absent if that would not help.
-	SkipCommand   *string `protobuf:"bytes,6,opt,name=skip_command,json=skipCommand,proto3,oneof" json:"skip_command,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SkipCommand *string `protobuf:"bytes,6,opt,name=skip_command,json=skipCommand,proto3,oneof" json:"skip_command,omitempty"`
+	// The command that ends the finding about an accident, and changes no offset. Absent for other findings.
+	DismissCommand *string `protobuf:"bytes,7,opt,name=dismiss_command,json=dismissCommand,proto3,oneof" json:"dismiss_command,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Finding) Reset() {
@@ -811,6 +813,13 @@ func (x *Finding) GetCommand() string {
 func (x *Finding) GetSkipCommand() string {
 	if x != nil && x.SkipCommand != nil {
 		return *x.SkipCommand
+	}
+	return ""
+}
+
+func (x *Finding) GetDismissCommand() string {
+	if x != nil && x.DismissCommand != nil {
+		return *x.DismissCommand
 	}
 	return ""
 }
@@ -3447,16 +3456,18 @@ const file_admin_proto_rawDesc = "" +
 	"\x13_unassigned_recordsB\n" +
 	"\n" +
 	"\b_ignoredB\x13\n" +
-	"\x11_catch_up_seconds\"\xc9\x01\n" +
+	"\x11_catch_up_seconds\"\x8b\x02\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x1e\n" +
 	"\bsince_ms\x18\x04 \x01(\x03H\x00R\asinceMs\x88\x01\x01\x12\x18\n" +
 	"\acommand\x18\x05 \x01(\tR\acommand\x12&\n" +
-	"\fskip_command\x18\x06 \x01(\tH\x01R\vskipCommand\x88\x01\x01B\v\n" +
+	"\fskip_command\x18\x06 \x01(\tH\x01R\vskipCommand\x88\x01\x01\x12,\n" +
+	"\x0fdismiss_command\x18\a \x01(\tH\x02R\x0edismissCommand\x88\x01\x01B\v\n" +
 	"\t_since_msB\x0f\n" +
-	"\r_skip_command\"}\n" +
+	"\r_skip_commandB\x12\n" +
+	"\x10_dismiss_command\"}\n" +
 	"\x15DescribeGroupsRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x18\n" +
 	"\aoffsets\x18\x02 \x01(\bR\aoffsets\x12\x16\n" +

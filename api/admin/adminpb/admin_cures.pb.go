@@ -277,6 +277,230 @@ func (x *ApplyCureResponse) GetMirrorProblem() string {
 	return ""
 }
 
+// Without groups and patterns, the request selects all groups.
+type PlanDismissalRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Groups []string               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Regular expressions (RE2), of which one must match the whole id.
+	Patterns []string `protobuf:"bytes,2,rep,name=patterns,proto3" json:"patterns,omitempty"`
+	// Select only the accident at this time, and those that the same command has caused in other selected groups. 0: all.
+	EventMs       int64 `protobuf:"varint,3,opt,name=event_ms,json=eventMs,proto3" json:"event_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanDismissalRequest) Reset() {
+	*x = PlanDismissalRequest{}
+	mi := &file_admin_cures_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanDismissalRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanDismissalRequest) ProtoMessage() {}
+
+func (x *PlanDismissalRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_cures_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanDismissalRequest.ProtoReflect.Descriptor instead.
+func (*PlanDismissalRequest) Descriptor() ([]byte, []int) {
+	return file_admin_cures_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PlanDismissalRequest) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *PlanDismissalRequest) GetPatterns() []string {
+	if x != nil {
+		return x.Patterns
+	}
+	return nil
+}
+
+func (x *PlanDismissalRequest) GetEventMs() int64 {
+	if x != nil {
+		return x.EventMs
+	}
+	return 0
+}
+
+type DismissalPlan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted by group, and then the latest first.
+	Accidents     []*Accident `protobuf:"bytes,1,rep,name=accidents,proto3" json:"accidents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DismissalPlan) Reset() {
+	*x = DismissalPlan{}
+	mi := &file_admin_cures_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DismissalPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DismissalPlan) ProtoMessage() {}
+
+func (x *DismissalPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_cures_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DismissalPlan.ProtoReflect.Descriptor instead.
+func (*DismissalPlan) Descriptor() ([]byte, []int) {
+	return file_admin_cures_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DismissalPlan) GetAccidents() []*Accident {
+	if x != nil {
+		return x.Accidents
+	}
+	return nil
+}
+
+// Accident is a change of offsets that may be a mistake.
+type Accident struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// They identify the accident's events in the group's history, and have no other meaning.
+	EventIds []int64 `protobuf:"varint,2,rep,packed,name=event_ids,json=eventIds,proto3" json:"event_ids,omitempty"`
+	// As in Finding.
+	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	// In milliseconds since 1970.
+	AtMs          int64 `protobuf:"varint,5,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Accident) Reset() {
+	*x = Accident{}
+	mi := &file_admin_cures_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Accident) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Accident) ProtoMessage() {}
+
+func (x *Accident) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_cures_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Accident.ProtoReflect.Descriptor instead.
+func (*Accident) Descriptor() ([]byte, []int) {
+	return file_admin_cures_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Accident) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Accident) GetEventIds() []int64 {
+	if x != nil {
+		return x.EventIds
+	}
+	return nil
+}
+
+func (x *Accident) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Accident) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Accident) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+type ApplyDismissalResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyDismissalResponse) Reset() {
+	*x = ApplyDismissalResponse{}
+	mi := &file_admin_cures_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyDismissalResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyDismissalResponse) ProtoMessage() {}
+
+func (x *ApplyDismissalResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_cures_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyDismissalResponse.ProtoReflect.Descriptor instead.
+func (*ApplyDismissalResponse) Descriptor() ([]byte, []int) {
+	return file_admin_cures_proto_rawDescGZIP(), []int{6}
+}
+
 var File_admin_cures_proto protoreflect.FileDescriptor
 
 const file_admin_cures_proto_rawDesc = "" +
@@ -301,10 +525,25 @@ const file_admin_cures_proto_rawDesc = "" +
 	"\n" +
 	"next_steps\x18\a \x03(\tR\tnextSteps\":\n" +
 	"\x11ApplyCureResponse\x12%\n" +
-	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem2\x9c\x01\n" +
+	"\x0emirror_problem\x18\x01 \x01(\tR\rmirrorProblem\"e\n" +
+	"\x14PlanDismissalRequest\x12\x16\n" +
+	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x1a\n" +
+	"\bpatterns\x18\x02 \x03(\tR\bpatterns\x12\x19\n" +
+	"\bevent_ms\x18\x03 \x01(\x03R\aeventMs\"H\n" +
+	"\rDismissalPlan\x127\n" +
+	"\taccidents\x18\x01 \x03(\v2\x19.kcoord.admin.v1.AccidentR\taccidents\"z\n" +
+	"\bAccident\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1b\n" +
+	"\tevent_ids\x18\x02 \x03(\x03R\beventIds\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12\x13\n" +
+	"\x05at_ms\x18\x05 \x01(\x03R\x04atMs\"\x18\n" +
+	"\x16ApplyDismissalResponse2\xcf\x02\n" +
 	"\x05Cures\x12G\n" +
 	"\bPlanCure\x12 .kcoord.admin.v1.PlanCureRequest\x1a\x19.kcoord.admin.v1.CurePlan\x12J\n" +
-	"\tApplyCure\x12\x19.kcoord.admin.v1.CurePlan\x1a\".kcoord.admin.v1.ApplyCureResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
+	"\tApplyCure\x12\x19.kcoord.admin.v1.CurePlan\x1a\".kcoord.admin.v1.ApplyCureResponse\x12V\n" +
+	"\rPlanDismissal\x12%.kcoord.admin.v1.PlanDismissalRequest\x1a\x1e.kcoord.admin.v1.DismissalPlan\x12Y\n" +
+	"\x0eApplyDismissal\x12\x1e.kcoord.admin.v1.DismissalPlan\x1a'.kcoord.admin.v1.ApplyDismissalResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 
 var (
 	file_admin_cures_proto_rawDescOnce sync.Once
@@ -318,26 +557,35 @@ func file_admin_cures_proto_rawDescGZIP() []byte {
 	return file_admin_cures_proto_rawDescData
 }
 
-var file_admin_cures_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_admin_cures_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_admin_cures_proto_goTypes = []any{
-	(*PlanCureRequest)(nil),   // 0: kcoord.admin.v1.PlanCureRequest
-	(*CurePlan)(nil),          // 1: kcoord.admin.v1.CurePlan
-	(*ApplyCureResponse)(nil), // 2: kcoord.admin.v1.ApplyCureResponse
-	(*TopicPartitions)(nil),   // 3: kcoord.admin.v1.TopicPartitions
-	(*OffsetChange)(nil),      // 4: kcoord.admin.v1.OffsetChange
+	(*PlanCureRequest)(nil),        // 0: kcoord.admin.v1.PlanCureRequest
+	(*CurePlan)(nil),               // 1: kcoord.admin.v1.CurePlan
+	(*ApplyCureResponse)(nil),      // 2: kcoord.admin.v1.ApplyCureResponse
+	(*PlanDismissalRequest)(nil),   // 3: kcoord.admin.v1.PlanDismissalRequest
+	(*DismissalPlan)(nil),          // 4: kcoord.admin.v1.DismissalPlan
+	(*Accident)(nil),               // 5: kcoord.admin.v1.Accident
+	(*ApplyDismissalResponse)(nil), // 6: kcoord.admin.v1.ApplyDismissalResponse
+	(*TopicPartitions)(nil),        // 7: kcoord.admin.v1.TopicPartitions
+	(*OffsetChange)(nil),           // 8: kcoord.admin.v1.OffsetChange
 }
 var file_admin_cures_proto_depIdxs = []int32{
-	3, // 0: kcoord.admin.v1.PlanCureRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	4, // 1: kcoord.admin.v1.CurePlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	0, // 2: kcoord.admin.v1.Cures.PlanCure:input_type -> kcoord.admin.v1.PlanCureRequest
-	1, // 3: kcoord.admin.v1.Cures.ApplyCure:input_type -> kcoord.admin.v1.CurePlan
-	1, // 4: kcoord.admin.v1.Cures.PlanCure:output_type -> kcoord.admin.v1.CurePlan
-	2, // 5: kcoord.admin.v1.Cures.ApplyCure:output_type -> kcoord.admin.v1.ApplyCureResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	7, // 0: kcoord.admin.v1.PlanCureRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	8, // 1: kcoord.admin.v1.CurePlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	5, // 2: kcoord.admin.v1.DismissalPlan.accidents:type_name -> kcoord.admin.v1.Accident
+	0, // 3: kcoord.admin.v1.Cures.PlanCure:input_type -> kcoord.admin.v1.PlanCureRequest
+	1, // 4: kcoord.admin.v1.Cures.ApplyCure:input_type -> kcoord.admin.v1.CurePlan
+	3, // 5: kcoord.admin.v1.Cures.PlanDismissal:input_type -> kcoord.admin.v1.PlanDismissalRequest
+	4, // 6: kcoord.admin.v1.Cures.ApplyDismissal:input_type -> kcoord.admin.v1.DismissalPlan
+	1, // 7: kcoord.admin.v1.Cures.PlanCure:output_type -> kcoord.admin.v1.CurePlan
+	2, // 8: kcoord.admin.v1.Cures.ApplyCure:output_type -> kcoord.admin.v1.ApplyCureResponse
+	4, // 9: kcoord.admin.v1.Cures.PlanDismissal:output_type -> kcoord.admin.v1.DismissalPlan
+	6, // 10: kcoord.admin.v1.Cures.ApplyDismissal:output_type -> kcoord.admin.v1.ApplyDismissalResponse
+	7, // [7:11] is the sub-list for method output_type
+	3, // [3:7] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_admin_cures_proto_init() }
@@ -356,7 +604,7 @@ func file_admin_cures_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_cures_proto_rawDesc), len(file_admin_cures_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

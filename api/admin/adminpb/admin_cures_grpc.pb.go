@@ -19,16 +19,19 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Cures_PlanCure_FullMethodName  = "/kcoord.admin.v1.Cures/PlanCure"
-	Cures_ApplyCure_FullMethodName = "/kcoord.admin.v1.Cures/ApplyCure"
+	Cures_PlanCure_FullMethodName       = "/kcoord.admin.v1.Cures/PlanCure"
+	Cures_ApplyCure_FullMethodName      = "/kcoord.admin.v1.Cures/ApplyCure"
+	Cures_PlanDismissal_FullMethodName  = "/kcoord.admin.v1.Cures/PlanDismissal"
+	Cures_ApplyDismissal_FullMethodName = "/kcoord.admin.v1.Cures/ApplyDismissal"
 )
 
 // CuresClient is the client API for Cures service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Cures ends the refusals of a group whose transactional commits have named no member. Stop its application first: kcoord
-// cannot see a consumer that is no member.
+// Cures ends the findings that only an operator can judge. A cure ends the refusals of a group whose transactional commits have
+// named no member. Stop its application first: kcoord cannot see a consumer that is no member. A dismissal ends the findings about
+// accidents, for the groups of both owners.
 type CuresClient interface {
 	// PlanCure returns the changes that a cure would make. Errors:
 	//
@@ -41,6 +44,12 @@ type CuresClient interface {
 	//	INVALID_ARGUMENT     the plan has "needs_choice"
 	//	FAILED_PRECONDITION  the group has members, or has got another offset or refusal since the plan was made
 	ApplyCure(ctx context.Context, in *CurePlan, opts ...grpc.CallOption) (*ApplyCureResponse, error)
+	// PlanDismissal returns the accidents of the last day that nobody has reversed or confirmed. It leaves out "went-past-refused",
+	// which needs a cure. INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
+	PlanDismissal(ctx context.Context, in *PlanDismissalRequest, opts ...grpc.CallOption) (*DismissalPlan, error)
+	// ApplyDismissal ends the findings about exactly these accidents. It changes no offset, and an undo remains possible. After an
+	// error, it can be repeated.
+	ApplyDismissal(ctx context.Context, in *DismissalPlan, opts ...grpc.CallOption) (*ApplyDismissalResponse, error)
 }
 
 type curesClient struct {
@@ -71,12 +80,33 @@ func (c *curesClient) ApplyCure(ctx context.Context, in *CurePlan, opts ...grpc.
 	return out, nil
 }
 
+func (c *curesClient) PlanDismissal(ctx context.Context, in *PlanDismissalRequest, opts ...grpc.CallOption) (*DismissalPlan, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DismissalPlan)
+	err := c.cc.Invoke(ctx, Cures_PlanDismissal_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *curesClient) ApplyDismissal(ctx context.Context, in *DismissalPlan, opts ...grpc.CallOption) (*ApplyDismissalResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ApplyDismissalResponse)
+	err := c.cc.Invoke(ctx, Cures_ApplyDismissal_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // CuresServer is the server API for Cures service.
 // All implementations must embed UnimplementedCuresServer
 // for forward compatibility.
 //
-// Cures ends the refusals of a group whose transactional commits have named no member. Stop its application first: kcoord
-// cannot see a consumer that is no member.
+// Cures ends the findings that only an operator can judge. A cure ends the refusals of a group whose transactional commits have
+// named no member. Stop its application first: kcoord cannot see a consumer that is no member. A dismissal ends the findings about
+// accidents, for the groups of both owners.
 type CuresServer interface {
 	// PlanCure returns the changes that a cure would make. Errors:
 	//
@@ -89,6 +119,12 @@ type CuresServer interface {
 	//	INVALID_ARGUMENT     the plan has "needs_choice"
 	//	FAILED_PRECONDITION  the group has members, or has got another offset or refusal since the plan was made
 	ApplyCure(context.Context, *CurePlan) (*ApplyCureResponse, error)
+	// PlanDismissal returns the accidents of the last day that nobody has reversed or confirmed. It leaves out "went-past-refused",
+	// which needs a cure. INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
+	PlanDismissal(context.Context, *PlanDismissalRequest) (*DismissalPlan, error)
+	// ApplyDismissal ends the findings about exactly these accidents. It changes no offset, and an undo remains possible. After an
+	// error, it can be repeated.
+	ApplyDismissal(context.Context, *DismissalPlan) (*ApplyDismissalResponse, error)
 	mustEmbedUnimplementedCuresServer()
 }
 
@@ -104,6 +140,12 @@ func (UnimplementedCuresServer) PlanCure(context.Context, *PlanCureRequest) (*Cu
 }
 func (UnimplementedCuresServer) ApplyCure(context.Context, *CurePlan) (*ApplyCureResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyCure not implemented")
+}
+func (UnimplementedCuresServer) PlanDismissal(context.Context, *PlanDismissalRequest) (*DismissalPlan, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlanDismissal not implemented")
+}
+func (UnimplementedCuresServer) ApplyDismissal(context.Context, *DismissalPlan) (*ApplyDismissalResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyDismissal not implemented")
 }
 func (UnimplementedCuresServer) mustEmbedUnimplementedCuresServer() {}
 func (UnimplementedCuresServer) testEmbeddedByValue()               {}
@@ -162,6 +204,42 @@ func _Cures_ApplyCure_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Cures_PlanDismissal_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlanDismissalRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CuresServer).PlanDismissal(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cures_PlanDismissal_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CuresServer).PlanDismissal(ctx, req.(*PlanDismissalRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Cures_ApplyDismissal_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DismissalPlan)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CuresServer).ApplyDismissal(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cures_ApplyDismissal_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CuresServer).ApplyDismissal(ctx, req.(*DismissalPlan))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Cures_ServiceDesc is the grpc.ServiceDesc for Cures service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -176,6 +254,14 @@ var Cures_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyCure",
 			Handler:    _Cures_ApplyCure_Handler,
+		},
+		{
+			MethodName: "PlanDismissal",
+			Handler:    _Cures_PlanDismissal_Handler,
+		},
+		{
+			MethodName: "ApplyDismissal",
+			Handler:    _Cures_ApplyDismissal_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -381,9 +381,11 @@ type SharedAccident struct {
 	// The time of the first change, in milliseconds since 1970.
 	SinceMs int64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// The command that reverses all changes, without flags for the admin API.
-	Command       string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Command string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
+	// The command that ends the findings, and changes no offset. Absent before 0.7.0.
+	DismissCommand *string `protobuf:"bytes,6,opt,name=dismiss_command,json=dismissCommand,proto3,oneof" json:"dismiss_command,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SharedAccident) Reset() {
@@ -447,6 +449,13 @@ func (x *SharedAccident) GetSinceMs() int64 {
 func (x *SharedAccident) GetCommand() string {
 	if x != nil {
 		return x.Command
+	}
+	return ""
+}
+
+func (x *SharedAccident) GetDismissCommand() string {
+	if x != nil && x.DismissCommand != nil {
+		return *x.DismissCommand
 	}
 	return ""
 }
@@ -982,14 +991,16 @@ const file_admin_lag_proto_rawDesc = "" +
 	"\x10shared_accidents\x18\x15 \x03(\v2\x1f.kcoord.admin.v1.SharedAccidentR\x0fsharedAccidents\x1aZ\n" +
 	"\fReadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
-	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\x92\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.kcoord.admin.v1.GroupFindingsR\x05value:\x028\x01\"\xd4\x01\n" +
 	"\x0eSharedAccident\x12\x1f\n" +
 	"\vgroup_count\x18\x01 \x01(\x05R\n" +
 	"groupCount\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x19\n" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x18\n" +
-	"\acommand\x18\x05 \x01(\tR\acommand\"\x9d\x01\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\x12,\n" +
+	"\x0fdismiss_command\x18\x06 \x01(\tH\x00R\x0edismissCommand\x88\x01\x01B\x12\n" +
+	"\x10_dismiss_command\"\x9d\x01\n" +
 	"\vTopicTotals\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x16\n" +
 	"\x06groups\x18\x02 \x01(\x05R\x06groups\x12\x10\n" +
@@ -1097,6 +1108,7 @@ func file_admin_lag_proto_init() {
 		return
 	}
 	file_admin_proto_init()
+	file_admin_lag_proto_msgTypes[2].OneofWrappers = []any{}
 	file_admin_lag_proto_msgTypes[3].OneofWrappers = []any{}
 	file_admin_lag_proto_msgTypes[6].OneofWrappers = []any{}
 	file_admin_lag_proto_msgTypes[9].OneofWrappers = []any{}

@@ -22,6 +22,7 @@ type finding struct {
 	Command          string     // may be empty
 	Note             string     // about the command; may be empty
 	SkipCommand      string     // may be empty
+	DismissCommand   string     // may be empty
 	Groups           []string   // some groups of a shared accident
 	Unnamed          int        // the number of its other groups
 	Examples         []finding
@@ -39,6 +40,9 @@ func (v *view) groupFinding(id string, f *adminpb.Finding) finding {
 	}
 	if f.SkipCommand != nil {
 		shown.SkipCommand = table.Plain(f.GetSkipCommand()) + v.adminFlags()
+	}
+	if f.DismissCommand != nil {
+		shown.DismissCommand = table.Plain(f.GetDismissCommand()) + v.adminFlags()
 	}
 	return shown
 }

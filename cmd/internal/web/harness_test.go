@@ -124,7 +124,7 @@ func (h *harness) serve(r *http.Request) response {
 func (h *harness) get(target string) response { return h.serve(request(target)) }
 
 var (
-	inlineTag = regexp.MustCompile(`</?(a|bdi|span|strong|code|time)\b[^>]*>`)
+	inlineTag = regexp.MustCompile(`</?(a|bdi|span|strong|code|time|wbr)\b[^>]*>`)
 	anyTag    = regexp.MustCompile(`<[^>]*>`)
 )
 

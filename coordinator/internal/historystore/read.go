@@ -21,6 +21,7 @@ const (
 )
 
 // Group returns the events of a group in a shard, oldest first. At equal times, a sample comes before exact events.
+// Dismissals follow the other events, and only if the query names their kind.
 func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Query) ([]history.Event, error) {
 	var current []history.Event
 	if q.WithCurrent { // first, so that the events explain all its offsets
@@ -33,7 +34,11 @@ func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Quer
 		}
 	}
 	events, err := k.readAll(ctx, k.stores[shard:shard+1], entity.Name{Kind: entity.Group, ID: id}, q)
-	return append(events, current...), err
+	var dismissals []history.Event
+	if err == nil && slices.Contains(q.Kinds, history.Dismissal) {
+		dismissals, err = k.readAll(ctx, k.stores[shard:shard+1], entity.Name{Kind: dismissalKind, ID: id}, q)
+	}
+	return append(append(events, dismissals...), current...), err
 }
 
 // Txn is like Group, for a transactional id in the shards from <= number < to. The query applies to each shard.

@@ -27,7 +27,7 @@
 //	goes much further than usual, or is its sender's only one        Jump or SingleCommit  ordinary or suspicion
 //	any other                                                        no event
 //
-// Only facts become Mistakes, and thus findings.
+// Only facts become Mistakes, and thus findings. A change that an operator has confirmed is none, but an undo still finds it.
 //
 // Undo reverses the latest change only if no other one can be meant: see history.Doubt.
 package restore

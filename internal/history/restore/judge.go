@@ -18,7 +18,7 @@ type LogStarts func(topics []string) map[Partition]history.Position
 // The argument current is a sample of the group's offsets now. Judge calls starts at most once. The result has the
 // order of the log.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
-	events = history.InOrder(events)
+	events = history.InOrder(applyDismissals(events))
 	moves, tracks := make([][]move, len(events)), map[Partition]track{}
 	for i := range events {
 		if e := &events[i]; e.Kind != history.Progress {
@@ -76,6 +76,24 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 		}
 	}
 	return judged
+}
+
+// applyDismissals replaces the dismissals by marks on their events.
+func applyDismissals(events []history.Event) []history.Event {
+	isDismissed := map[history.EventID]bool{}
+	for i := range events {
+		for _, id := range events[i].Dismisses {
+			isDismissed[id] = true
+		}
+	}
+	if len(isDismissed) == 0 {
+		return events
+	}
+	events = slices.DeleteFunc(slices.Clone(events), func(e history.Event) bool { return e.Kind == history.Dismissal })
+	for i := range events {
+		events[i].IsDismissed = isDismissed[events[i].ID()]
+	}
+	return events
 }
 
 // findDeleted finds the traces of auto.offset.reset.

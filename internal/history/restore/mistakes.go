@@ -9,7 +9,7 @@ import (
 
 // Mistake is a change of offsets that is a fact, and that no operator has reversed. Its Result is the one that an undo of it gets. A skip
 // includes the resets that directly follow it, because only an undo of the skip recovers the records.
-// A deletion that an operator has confirmed is no mistake.
+// A change that an operator has confirmed is no mistake.
 type Mistake struct {
 	Result
 	// IsDefault means that Undo chooses it. HasUniqueTime means that UndoAt finds it by the time Reverses.At.
@@ -18,6 +18,8 @@ type Mistake struct {
 	MaySkip bool
 	// Latest is the time of the latest change that it includes.
 	Latest time.Time
+	// Events has the events of all these changes. A dismissal of them ends the mistake.
+	Events []history.EventID
 }
 
 // Mistakes returns the mistakes after a time, newest first. The other arguments are those of Undo.
@@ -29,8 +31,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		for _, at := range slices.CompactFunc(slices.Clone(next.times), time.Time.Equal) {
 			changesAt[at.UnixMilli()]++
 		}
-		whole := next.event()
-		c := &candidate{change: next, latest: next.first(), isIntended: whole.IsConfirmedDeletion()}
+		c := &candidate{change: next, latest: next.first()}
 		c.isDefault = chosen.At.Equal(c.first()) && slices.EqualFunc(chosen.Changes, sorted(c.moves), isSameMove)
 		for p := range c.moves {
 			if ledgers[p] == nil {
@@ -41,7 +42,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		candidates = append(candidates, c)
 	}
 	for _, c := range slices.Backward(candidates) {
-		if !c.first().After(since) || !c.mayBeMistake() || c.isIntended || (c.onlyCreates() && c.Origin() != history.PastRefused) {
+		if !c.first().After(since) || !c.mayBeMistake() || c.IsConfirmed() || (c.onlyCreates() && c.Origin() != history.PastRefused) {
 			continue
 		}
 		r := c.reverse(current)
@@ -49,19 +50,18 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 			continue
 		}
 		found = append(found, Mistake{
-			Result: r, IsDefault: c.isDefault, HasUniqueTime: changesAt[c.first().UnixMilli()] == 1, MaySkip: c.maySkip, Latest: c.latest,
+			Result: r, IsDefault: c.isDefault, HasUniqueTime: changesAt[c.first().UnixMilli()] == 1, MaySkip: c.maySkip, Latest: c.latest, Events: c.ids,
 		})
 	}
 	return found
 }
 
 // candidate is a change that may be a Mistake. It loses the partitions in which it was reversed.
+// A confirmed change is no mistake, but stays in the ledgers, so that its undo is none either.
 type candidate struct {
 	*change
 	isDefault, maySkip, isPartlyReversed bool
 	latest                               time.Time
-	// An intended deletion is no mistake, but stays in the ledgers, so that its undo is none either.
-	isIntended bool
 }
 
 // maxLedger limits the changes of a partition that a later one can reverse.
@@ -131,7 +131,7 @@ func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 // include merges the move of a later reset into a recent skip or deletion, unless consumers have worked in between.
 // An undo of that reset is merged too.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
-	if o.isIntended || c.isIntended || o.Origin() == history.PastRefused { // a cure ends that one, but not the reset
+	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // a cure ends that one, but not the reset
 		return false
 	}
 	own, m := o.moves[p], c.moves[p]
@@ -140,6 +140,9 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 		return false
 	}
 	o.included = append(o.included, m.Before.Offset)
+	if !slices.Contains(o.ids, c.ids[0]) { // another partition may have added them
+		o.ids = append(o.ids, c.ids...)
+	}
 	if !c.Origin().IsRepair() {
 		o.latest = c.first()
 	}

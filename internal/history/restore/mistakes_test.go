@@ -2,6 +2,8 @@ package restore
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,7 +62,10 @@ func TestMistakes(t *testing.T) {
 
 		"100 deleted@plan a:90>-":                                              "",
 		"100 delete@plan a:90>-; 200 undo@plan a:10>90":                        "",
-		"100 reset@plan a:90>- b:90>0":                                         "100*",
+		"100 reset@plan a:90>- b:90>0":                                         "",
+		"100 reset@plan a:90>500; 200 reset@op a:500>0":                        "200*!",
+		"100 reset@op a:90>500; 200 reset@plan a:500>600":                      "100",
+		"100 reset@plan a:90>0; 200 undo@op a:0>90":                            "",
 		"100 delete@plan a:90>-; 200 reset@op a:->500; 300 reset@op a:500>900": "300*",
 	} {
 		events, current := parse(text), map[Partition]int64{}
@@ -87,6 +92,41 @@ func TestMistakes(t *testing.T) {
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: %q, not %q", text, got, want)
+		}
+		undo := Undo(events, current)
+		events = dismissAll(events, current)
+		if left := Mistakes(events, time.Unix(10, 0), current); len(left) > 0 {
+			t.Errorf("%s: a dismissal leaves %v", text, left)
+		}
+		if got := Undo(events, current); !maps.Equal(got.Targets, undo.Targets) {
+			t.Errorf("%s: after a dismissal, the undo sets %v, not %v", text, got.Targets, undo.Targets)
+		}
+	}
+}
+
+func dismissAll(events []history.Event, current map[Partition]int64) []history.Event {
+	dismissal := history.Event{Kind: history.Dismissal}
+	for _, m := range Mistakes(events, time.Unix(10, 0), current) {
+		dismissal.Dismisses = append(dismissal.Dismisses, m.Events...)
+	}
+	return applyDismissals(append(events, dismissal))
+}
+
+// TestDismissalHidesNoLaterMistake dismisses the first event. The second one may have the same time, or an earlier one.
+func TestDismissalHidesNoLaterMistake(t *testing.T) {
+	for _, text := range []string{
+		"100 reset@op a:90>500; 200 reset@op a:500>900",
+		"100 reset@op a:90>30; 100 reset@op a:30>10",
+		"100 reset@op a:90>30; 50 reset@op a:30>10",
+		"100 rewind a:90>30; 101 rewind b:90>30", // they form one change
+	} {
+		events := parse(text)
+		for i := range events {
+			events[i].SetPlace(events[i].At, uint64(i))
+		}
+		events = applyDismissals(append(events, history.Event{Kind: history.Dismissal, Dismisses: []history.EventID{events[0].ID()}}))
+		if found := Mistakes(events, time.Unix(10, 0), nil); len(found) != 1 || !slices.Contains(found[0].Events, events[1].ID()) {
+			t.Errorf("%s: the mistakes are %v", text, found)
 		}
 	}
 }

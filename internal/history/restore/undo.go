@@ -142,7 +142,8 @@ func reverseOne(all []*change, i int, current map[Partition]int64) Result {
 type change struct {
 	history.Event
 	moves map[Partition]history.Change
-	times []time.Time // of the requests, newest first
+	times []time.Time       // of the requests, newest first
+	ids   []history.EventID // of the requests
 }
 
 func (c *change) first() time.Time { return c.times[len(c.times)-1] }
@@ -182,7 +183,7 @@ func changesIn(events []history.Event) (all []*change) {
 		if !slices.Contains(Changes, e.Kind) || !e.Origin().IsReversible() {
 			continue
 		}
-		next := &change{Event: e, moves: map[Partition]history.Change{}, times: []time.Time{e.At}}
+		next := &change{Event: e, moves: map[Partition]history.Change{}, times: []time.Time{e.At}, ids: []history.EventID{e.ID()}}
 		for _, c := range e.Changes {
 			if !c.Before.IsSame(c.After) {
 				next.moves[partitionOf(c)] = c
@@ -207,7 +208,7 @@ func joinAny(later []*change, e *change) bool {
 		for p, m := range e.moves {
 			c.moves[p] = m
 		}
-		c.times = append(c.times, e.At)
+		c.times, c.ids, c.IsDismissed = append(c.times, e.At), append(c.ids, e.ID()), c.IsDismissed && e.IsDismissed
 		c.Standing, c.Starts = min(c.Standing, e.Standing), slices.Concat(c.Starts, e.Starts)
 		if e.Doubt < c.Doubt {
 			c.Kind, c.Doubt, c.Verdict, c.Detail = e.Kind, e.Doubt, e.Verdict, e.Detail

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/shell"
@@ -58,6 +59,14 @@ func (r *Reset) Kind() Kind {
 		return WentPastLost
 	}
 	return WasReset
+}
+
+// DismissCommand returns the command that ends a finding of a group without any other change, or "" if the kind has none.
+func DismissCommand(group string, k Kind) string {
+	if k == WentPastRefused || !slices.Contains(AccidentKinds, k) {
+		return ""
+	}
+	return shell.Command("kcoord groups dismiss %s", group)
 }
 
 // Explain is like the function Explain.

@@ -123,7 +123,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 		add(f.Past.Reset.Kind(), at)
 	}
 	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck && !isRefused {
-		add(FallingBehind, later(f.arrival(max(f.Age, f.Waited), now), f.Rebalanced, f.Past.Reset.At))
+		add(FallingBehind, later(f.arrival(max(f.Age, f.Waited), now), f.Rebalanced, f.Past.Reset.At, f.Past.ToolCommit))
 	}
 	if s := f.storm(now); s.total > 0 {
 		add(RepeatedRebalances, s.since)

@@ -19,7 +19,7 @@ func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 		return false, true
 	case !f.isLate(f.Waited, now):
 		return false, false
-	case f.TrendSince.Before(later(f.arrival(f.Waited, now), f.Rebalanced, f.Past.Reset.At)): // a burst, a restart or a reset has added the lag
+	case f.TrendSince.Before(later(f.arrival(f.Waited, now), f.Rebalanced, f.Past.Reset.At, f.Past.ToolCommit)): // a burst, a restart or a reset has added the lag
 		return false, false
 	}
 	return true, true

@@ -23,8 +23,11 @@ type past struct {
 	logs     lag.Ranges        // of their topics, as far as they are known
 }
 
+// storedKinds are the kinds of events from which accidents follow.
+var storedKinds = append([]history.Kind{history.Dismissal}, restore.Evidence...)
+
 func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rules, logs inspect.LogRanges) (*past, error) {
-	events, err := n.GroupHistory(ctx, id, history.Query{Kinds: restore.Evidence, WithCurrent: true})
+	events, err := n.GroupHistory(ctx, id, history.Query{Kinds: storedKinds, WithCurrent: true})
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +95,7 @@ func (p *past) accident(id string) *lag.Accident {
 			break
 		}
 	}
-	for _, c := range restore.ChangesOf(id, p.events, func(restore.Partition) bool { return true }) {
+	for _, c := range p.changes(id) {
 		if c.At.Equal(a.Reset.At) {
 			a.Change = &c
 			break
@@ -106,13 +109,18 @@ func (p *past) accident(id string) *lag.Accident {
 	return a
 }
 
+func (p *past) changes(id string) []restore.GroupChange {
+	return restore.ChangesOf(id, p.events, func(restore.Partition) bool { return true })
+}
+
 // clearedAt returns the value of lag.Accident.Cleared.
 func (p *past) clearedAt() time.Time {
 	if len(p.offsets) > 0 {
 		return time.Time{}
 	}
+	keepsOffset := func(c history.Change) bool { return c.After.Offset >= 0 }
 	for _, e := range slices.Backward(p.events) {
-		if e.IsConfirmedDeletion() {
+		if e.IsConfirmed() && !slices.ContainsFunc(e.Changes, keepsOffset) {
 			return e.At
 		}
 		if len(e.Changes) > 0 {

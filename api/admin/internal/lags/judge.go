@@ -24,7 +24,7 @@ type Judge struct {
 // Finding is a finding with its explanation.
 type Finding struct {
 	diagnosis.Finding
-	Text, Command, SkipCommand string
+	Text, Command, SkipCommand, DismissCommand string
 }
 
 // Verdict has the lag of a group, and the facts for its findings.
@@ -124,7 +124,7 @@ func (j Judge) whyMissing(l *inspect.Listed) string {
 func (v *Verdict) Findings() (all []Finding) {
 	for _, found := range diagnosis.Diagnose(&v.facts, v.at) {
 		text, command := diagnosis.Explain(&v.facts, found.Kind, v.at)
-		all = append(all, Finding{found, text, command, diagnosis.SkipCommand(&v.facts, found.Kind, v.at)})
+		all = append(all, Finding{found, text, command, diagnosis.SkipCommand(&v.facts, found.Kind, v.at), diagnosis.DismissCommand(v.facts.Group, found.Kind)})
 	}
 	return all
 }

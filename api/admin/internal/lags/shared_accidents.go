@@ -17,6 +17,8 @@ type SharedAccident struct {
 	Groups        []string // sorted
 	Since         time.Time
 	Text, Command string
+	// DismissCommand ends the findings without an undo.
+	DismissCommand string
 }
 
 // joinAccidents divides the accidents by the rules of an undo of many groups.
@@ -47,6 +49,7 @@ func (v *Survey) IsJoined(id string, k diagnosis.Kind) bool { return isJoinable(
 
 func explainBatch(b *restore.Batch, accidents map[string]*lag.Accident) SharedAccident {
 	shared := SharedAccident{Groups: b.Groups(), Since: b.First(), Command: "kcoord groups events"}
+	shared.DismissCommand = "kcoord groups dismiss --all-groups --event " + inspect.FormatEventTime(b.First())
 	verb := "deleted"
 	canUndo := false
 	for _, id := range shared.Groups {

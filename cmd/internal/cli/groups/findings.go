@@ -66,7 +66,9 @@ func formatFindings(g *adminpb.DescribedGroup, width int) string {
 		}
 		if f.SkipCommand != nil {
 			fmt.Fprintf(&text, "  %-12s stop the consumers, and run\n  %-12s %s\n", "to skip it", "", table.Plain(f.GetSkipCommand()))
-			fmt.Fprintf(&text, "  %-12s kcoord then shows this reset as a finding for a day\n", "")
+		}
+		if f.DismissCommand != nil {
+			fmt.Fprintf(&text, "  %-12s %s\n", "to accept it", table.Plain(f.GetDismissCommand()))
 		}
 	}
 	return text.String()

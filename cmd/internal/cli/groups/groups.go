@@ -18,6 +18,7 @@ type Command struct {
 	Events       history.Events       `cmd:"" help:"Show the events of all groups, by default those of the last day."`
 	MemberCheck  memberCheckCommand   `cmd:"" help:"List the groups whose transactional commits name no group member. Also show whether kcoord refuses these commits."`
 	Cure         cureCommand          `cmd:"" help:"End the refusals of a group whose commits name no member, and bring it back to its unprocessed records. Stop its application first."`
+	Dismiss      dismissCommand       `cmd:"" help:"End the findings about past accidents, such as a reset by another tool. This changes no offset, and an undo remains possible."`
 	Take         moves.Take           `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
 	GiveBack     moves.GiveBack       `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`
 	ResumeMirror resumeCommand        `cmd:"" help:"Resume copying a group's offsets to the broker. This overwrites the offsets that another client has committed there."`

@@ -1,0 +1,76 @@
+package accidents
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// Accident is an accident that an operator can dismiss.
+type Accident struct {
+	Group string
+	diagnosis.Reset
+	Events []history.EventID
+}
+
+// List reads the accidents of some groups, also those that a later one hides. With a time, it returns only the accident at that
+// time, and those that the same command has caused in other groups.
+func (t *Tracker) List(ctx context.Context, n *coordinator.Node, ids []string, at time.Time) ([]Accident, error) {
+	accidents, changes := make([][]Accident, len(ids)), make([][]restore.GroupChange, len(ids))
+	logs := newLogCache(t.brokers, nil)
+	var reading errgroup.Group
+	reading.SetLimit(readers)
+	for i, id := range ids {
+		reading.Go(func() error {
+			return panics.Try(func() error {
+				p, err := readPast(ctx, n, id, t.Rules(), logs)
+				if err == nil {
+					accidents[i], changes[i] = p.dismissible(id), p.changes(id)
+				}
+				return err
+			})
+		})
+	}
+	if err := reading.Wait(); err != nil {
+		return nil, err
+	}
+	if at.IsZero() {
+		return slices.Concat(accidents...), nil
+	}
+	shared := sharedTimes(slices.Concat(changes...), at)
+	return slices.DeleteFunc(slices.Concat(accidents...), func(a Accident) bool {
+		return !a.At.Equal(at) && !slices.ContainsFunc(shared[a.Group], a.At.Equal)
+	}), nil
+}
+
+// dismissible returns the accidents of a group, newest first. Only a cure ends went-past-refused, because it also needs a restart.
+func (p *past) dismissible(id string) (all []Accident) {
+	for i, m := range p.mistakes {
+		if r := p.describe(i); r.Kind() != diagnosis.WentPastRefused {
+			r.Earlier = 0 // they have their own entries
+			all = append(all, Accident{id, r, m.Events})
+		}
+	}
+	return all
+}
+
+// sharedTimes returns, by group, the times of the changes that belong to the same command as the change at a time.
+func sharedTimes(changes []restore.GroupChange, at time.Time) map[string][]time.Time {
+	times := map[string][]time.Time{}
+	for _, b := range restore.Batches(changes) {
+		if slices.ContainsFunc(b.Changes, func(c restore.GroupChange) bool { return c.At.Equal(at) }) {
+			for _, c := range b.Changes {
+				times[c.Group] = append(times[c.Group], c.At)
+			}
+		}
+	}
+	return times
+}

@@ -1,0 +1,24 @@
+package historystore
+
+import (
+	"context"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/history"
+)
+
+// dismissalKind is the kind of the names that have the dismissals of a group. It is stored, so it never changes. With their own
+// name, dismissals do not compete for the group's share, and releases before 0.7.0 only let them expire.
+const dismissalKind entity.Kind = 'd'
+
+// AddDismissal stores that an operator has dismissed some events of a group, and waits until that is durable.
+func (k *Keeper) AddDismissal(ctx context.Context, shard int, id string, by history.Actor, events []history.EventID) error {
+	e := history.Event{At: time.Now(), Kind: history.Dismissal, By: by, Dismisses: events}
+	key := history.Key{Stream: history.Events, Name: entity.Name{Kind: dismissalKind, ID: id}, At: e.At, Sequence: uint64(events[0])}
+	r := history.Record{Key: key.Bytes(), Value: history.AppendEvent(nil, e)}
+	key.Kind = entity.Group // it is news about the group
+	var b Batch
+	b.AddEvent(r, history.Written{Key: key, Bytes: len(r.Key) + len(r.Value)})
+	return k.Write(ctx, shard, &b)
+}
