@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -23,7 +24,7 @@ const (
 	yieldPause  = time.Minute
 )
 
-// Reach tells which brokers a node can use.
+// Reach tells which brokers a node can use, and whether clients can find it.
 type Reach struct {
 	// HasBroker means that a sidecar's broker responds, or any broker of a gateway.
 	HasBroker bool
@@ -31,7 +32,12 @@ type Reach struct {
 	IsStopping bool
 	// Missed has the running brokers to which the node cannot connect. It is nil if they are unknown.
 	Missed []int32
+	// IsFound means that the address which clients get for the node leads to it. IsLost means that it leads elsewhere, or no
+	// longer works. IsUnverified means that the node cannot connect to it. All are false until the node has tried.
+	IsFound, IsLost, IsUnverified bool
 }
+
+func (r Reach) hasTriedAddress() bool { return r.IsFound || r.IsLost || r.IsUnverified }
 
 // SetReach replaces the reach of all voters, by node id. The caller must not change the map afterwards.
 func (r *Replica) SetReach(byNode map[int32]Reach) {
@@ -60,13 +66,15 @@ type defect struct {
 }
 
 var (
-	fullDisk       = &defect{reason: "its disk is full"}
-	stalledDisk    = &defect{reason: "its disk is stalled"}
-	wrongClock     = &defect{reason: "its clock differs from the majority's"}
-	stoppingBroker = &defect{reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
-	noBroker       = &defect{reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
-	missedBrokers  = &defect{reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
-	slowDisk       = &defect{reason: "its disk is slow", patience: maxPatience}
+	fullDisk          = &defect{reason: "its disk is full"}
+	stalledDisk       = &defect{reason: "its disk is stalled"}
+	wrongClock        = &defect{reason: "its clock differs from the majority's"}
+	stoppingBroker    = &defect{reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
+	noBroker          = &defect{reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
+	lostAddress       = &defect{reason: "clients cannot find it", mayFinishWrites: true}
+	missedBrokers     = &defect{reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
+	unverifiedAddress = &defect{reason: "it cannot connect to its own advertised address", patience: maxPatience, mayFinishWrites: true}
+	slowDisk          = &defect{reason: "its disk is slow", patience: maxPatience}
 )
 
 // defectBeside returns why a node is less fit to lead than another one, or nil. The gravest difference decides, so no
@@ -74,6 +82,7 @@ var (
 func (f fitness) defectBeside(other fitness) *defect {
 	isSlower := f.writeTime > slowFactor*other.writeTime
 	knowsMissed := f.HasBroker && f.Missed != nil && other.Missed != nil
+	knowsAddresses := f.hasTriedAddress() && other.hasTriedAddress()
 	switch {
 	case f.isFull != other.isFull:
 		return fullDisk.onlyIf(f.isFull)
@@ -89,8 +98,12 @@ func (f fitness) defectBeside(other fitness) *defect {
 		return noBroker.onlyIf(other.HasBroker)
 	case other.IsStopping:
 		return nil
+	case knowsAddresses && f.IsLost != other.IsLost:
+		return lostAddress.onlyIf(f.IsLost)
 	case knowsMissed && len(f.Missed) != len(other.Missed):
 		return missedBrokers.onlyIf(len(f.Missed) > len(other.Missed))
+	case knowsAddresses && f.IsUnverified != other.IsUnverified:
+		return unverifiedAddress.onlyIf(f.IsUnverified)
 	}
 	return slowDisk.onlyIf(f.writeTime > slowWrite && isSlower && other.writeTime != 0 && !other.wasSlow)
 }
@@ -118,6 +131,14 @@ func (r *Replica) fitnessOf(l *leadership, id uint64) fitness {
 		Reach: r.reach[r.members.Members[id].Node], isFull: r.lacksSpace(l, f.space), isStalled: f.writeTime > r.o.StallTimeout,
 		hasWrongClock: sharesWrongClock || r.hasWrongClock(l, id), writeTime: f.writeTime, wasSlow: f.flags&flagWasSlow != 0,
 	}
+}
+
+// checkFound returns an error if a handover to a node would leave the clients without a coordinator.
+func (r *Replica) checkFound(node int32) error {
+	if own := r.reach[r.self.Node]; r.reach[node].IsLost && own.hasTriedAddress() && !own.IsLost {
+		return fmt.Errorf("%w: clients cannot find node %d: kcoord status says why", ErrInvalid, node)
+	}
+	return nil
 }
 
 // canTakeOver reports whether another member could lead at all, once it has the whole log.

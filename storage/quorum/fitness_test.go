@@ -26,6 +26,7 @@ func (c *cluster) writeFor(d time.Duration) {
 
 func TestReachDecidesTheLeader(t *testing.T) {
 	all, none, older, stopping := missing(), Reach{}, Reach{HasBroker: true}, Reach{HasBroker: true, IsStopping: true}
+	found, lost, unverified := Reach{HasBroker: true, IsFound: true}, Reach{HasBroker: true, IsLost: true}, Reach{HasBroker: true, IsUnverified: true}
 	type phase struct {
 		leader, a, b Reach
 		seconds      time.Duration
@@ -39,6 +40,10 @@ func TestReachDecidesTheLeader(t *testing.T) {
 		"no broker":                   {[]phase{{none, none, older, 3}}, true},
 		"older releases may miss it":  {[]phase{{missing(1), older, older, 12}}, false},
 		"its broker stops":            {[]phase{{stopping, stopping, all, 1}}, true},
+		"clients cannot find it":      {[]phase{{lost, lost, unverified, 1}}, true},
+		"clients find nobody":         {[]phase{{lost, lost, lost, 12}}, false},
+		"only it is unverified":       {[]phase{{unverified, lost, found, 12}}, true},
+		"the others have not tried":   {[]phase{{lost, older, older, 12}}, false},
 		"the defect changes":          {[]phase{{missing(1), none, all, 6}, {none, none, all, 1}, {missing(1), none, all, 4}}, true},
 		"the only broker restarts":    {[]phase{{none, all, all, 1}, {none, none, none, 5}, {none, all, all, 4}, {all, all, all, 3}}, false},
 		"one of the brokers restarts": {[]phase{{missing(1), all, all, 7}, {missing(1), missing(1), missing(1), 3}, {missing(1), all, all, 4}}, false},
@@ -156,6 +161,9 @@ func TestPreferencesHaveNoCircle(t *testing.T) {
 	random := func() fitness {
 		f := fitness{isFull: rarely(), hasWrongClock: rarely(), wasSlow: rarely(), writeTime: time.Millisecond << rng.IntN(16)}
 		f.Reach = Reach{HasBroker: !rarely(), IsStopping: rarely(), Missed: make([]int32, rng.IntN(3))}
+		f.IsLost = rarely()
+		f.IsUnverified = !f.IsLost && rarely()
+		f.IsFound = !f.IsLost && !f.IsUnverified
 		f.isStalled = f.writeTime > 3*time.Second
 		return f
 	}

@@ -16,7 +16,8 @@ import (
 
 // leadership is the state of one term in which this node leads.
 type leadership struct {
-	term uint64
+	term      uint64
+	electedAt instant
 	// first is the index of the term's first entry. isReady means that it is applied.
 	first   uint64
 	isReady bool
@@ -65,7 +66,7 @@ func (r *Replica) beginLeadership() {
 		r.setRecovering(false)
 	}
 	r.leading = &leadership{
-		term: r.term, first: r.log.last, ended: make(chan struct{}), rosterAt: r.now(),
+		term: r.term, first: r.log.last, ended: make(chan struct{}), electedAt: r.now(), rosterAt: r.now(),
 		followers: map[uint64]*follower{}, registrations: map[uint64]Member{},
 	}
 	r.trackMembers(r.leading)

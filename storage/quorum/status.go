@@ -52,6 +52,8 @@ type Status struct {
 type Description struct {
 	Leader int32
 	Term   storage.Term
+	// Age is the time since the leader's election.
+	Age time.Duration
 	// HighWatermark is the index after the last committed entry, or -1 until the leader has committed one in its term.
 	HighWatermark int64
 	// Voters and Observers are sorted by node id. The voters of a static quorum have no directory id.
@@ -157,7 +159,7 @@ func (r *Replica) Describe(context.Context) (Description, error) {
 	if l == nil {
 		return Description{}, ErrNotLeader
 	}
-	d := Description{Leader: r.self.Node, Term: storage.Term(l.term), HighWatermark: -1}
+	d := Description{Leader: r.self.Node, Term: storage.Term(l.term), Age: r.now() - l.electedAt, HighWatermark: -1}
 	if r.log.committed >= l.first {
 		d.HighWatermark = int64(r.log.committed) + 1
 	}
