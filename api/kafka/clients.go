@@ -9,16 +9,17 @@ import (
 
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/recordbin"
 )
 
-// Clients returns the connected clients. A connection has the client id of its first request.
+// Clients returns the connected clients, without kcoord's probes. A connection has the client id of its first request.
 func (s *Server) Clients() []clients.Connected {
 	var all []clients.Connected
 	for _, c := range s.connections() {
 		c.mu.Lock()
-		if c.isIdentified() {
+		if c.isIdentified() && c.client.ID != upstream.ProbeID {
 			all = append(all, c.client)
 		}
 		c.mu.Unlock()

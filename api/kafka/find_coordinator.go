@@ -13,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/entity"
 )
@@ -45,8 +46,12 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		// Clients back off after COORDINATOR_NOT_AVAILABLE, and some give up their partitions. So wait for an election.
 		q.AwaitLeader(c.Context())
 	}
-	passed := c.passKeys(k, req)
-	own := slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
+	var passed map[string]call.Part
+	var own []string
+	if c.clientID != upstream.ProbeID { // a lookup at the broker would need a right, and could create an internal topic
+		passed = c.passKeys(k, req)
+		own = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
+	}
 	denied, denial := deniedKeys(k, req.CoordinatorType, own)
 	code, locate := c.locateCoordinators(req.CoordinatorType)
 	if code == 0 {

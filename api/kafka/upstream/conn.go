@@ -24,8 +24,21 @@ type Conn struct {
 // Connect logs in to a broker, and checks that it answers requests. If TLS or SASL is the reason for a failure, the
 // error wraps a LoginError. The context also limits all later requests.
 func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
-	c := &Conn{ctx: ctx, Addr: addr, l: &link{timeout: handshakeTimeout, mechanism: a.SASL, fallback: &fallback{}}}
-	c.l.dial = func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, addr) }
+	return connect(ctx, addr, &link{mechanism: a.SASL, dial: func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, addr) }})
+}
+
+// ConnectToSelf is like Connect, for a socket of this process that clients know by another address. Some logins need that
+// address. Its requests have the client id ProbeID.
+func ConnectToSelf(ctx context.Context, socket, advertised string, a Account) (*Conn, error) {
+	return connect(ctx, socket, &link{mechanism: a.SASL, clientID: new(ProbeID), dial: func(ctx context.Context) (net.Conn, error) {
+		defer noteDialed(ctx, advertised)
+		return a.Dial(ctx, socket)
+	}})
+}
+
+func connect(ctx context.Context, addr string, l *link) (*Conn, error) {
+	l.timeout, l.fallback = handshakeTimeout, &fallback{}
+	c := &Conn{ctx: ctx, Addr: addr, l: l}
 	c.l.onVersions = func(resp *kmsg.ApiVersionsResponse) { c.Versions = resp }
 	if err := c.l.open(ctx); err != nil {
 		return nil, err

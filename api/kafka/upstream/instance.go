@@ -44,16 +44,31 @@ func SetHasLeader(resp *kmsg.ApiVersionsResponse, hasLeader bool) {
 	resp.UnknownTags.Set(leaderTag, strconv.AppendBool(nil, hasLeader))
 }
 
+// nodeTag is the tagged field with the id of a node in its quorum.
+const nodeTag = 0x6b636e // "kcn"
+
+// SetNode tells which node of a quorum responds. Call it after SetInstance.
+func SetNode(resp *kmsg.ApiVersionsResponse, node int32) {
+	resp.UnknownTags.Set(nodeTag, strconv.AppendInt(nil, int64(node), 10))
+}
+
+// ProbeID is the client id with which kcoord tries a port of a kcoord. That port names its coordinator for any key, and does not
+// list the connection as a client.
+const ProbeID = "kcoord-probe"
+
 // Responder describes the other end of a connection.
 type Responder struct {
 	Instance string // empty unless it is a kcoord
 	// Both fields are false outside a quorum, and for releases up to 0.4.0.
 	HasLeader, LacksLeader bool
+	// HasNode is false outside a quorum, and for releases up to 0.6.0.
+	HasNode bool
+	Node    int32
 }
 
 // Identify is like Instance, but also tells whether the kcoord has a leader.
 func Identify(ctx context.Context, nc net.Conn) (r Responder, err error) {
-	l := &link{nc: nc, timeout: 3 * time.Second, onVersions: ignoreVersions}
+	l := &link{nc: nc, timeout: 3 * time.Second, onVersions: ignoreVersions, clientID: new(ProbeID)}
 	if err := l.requestVersions(ctx, []int16{3, 0}); err != nil { // version 3 is the oldest with tagged fields
 		return Responder{}, err
 	}
@@ -67,6 +82,9 @@ func responderOf(resp *kmsg.ApiVersionsResponse) (r Responder) {
 			r.Instance = string(value)
 		case leaderTag:
 			r.HasLeader, r.LacksLeader = string(value) == "true", string(value) == "false"
+		case nodeTag:
+			node, err := strconv.ParseInt(string(value), 10, 32)
+			r.Node, r.HasNode = int32(node), err == nil
 		}
 	})
 	return r

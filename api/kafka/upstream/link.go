@@ -36,7 +36,7 @@ type link struct {
 	denials         *denials                        // may be nil
 	fallback        *fallback                       // may be nil
 	isEssential     bool                            // the link has priority over the connections of clients
-	clientID        *string                         // nil: the default; otherwise the link may have to pass a sidecar
+	clientID        *string                         // nil: the default; with cluster.ClientID, the link may have to pass a sidecar
 	cannotConnect   atomic.Bool                     // the latest attempt has failed; any goroutine may read this
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far

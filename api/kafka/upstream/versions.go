@@ -160,7 +160,7 @@ func (l *link) chooseVersions(resp *kmsg.ApiVersionsResponse) {
 
 func (l *link) requestVersion(ctx context.Context, version int16) (*kmsg.ApiVersionsResponse, error) {
 	req := ownSoftware.Request(version)
-	if l.clientID != nil {
+	if l.clientID != nil && *l.clientID == cluster.ClientID {
 		nodekey.Add(req)
 	}
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
