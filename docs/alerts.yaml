@@ -47,6 +47,15 @@ groups:
           summary: "{{ $value }} groups of {{ $labels.instance }} are also used directly at the broker."
           description: Records may be processed twice, and these groups are not mirrored. `kcoord groups list` marks them and says what to do. Point their clients at kcoord.
 
+      - alert: KcoordClientPathBroken
+        expr: kcoord_needs_attention{kind="client-path",severe="true"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} finds that clients cannot reach kcoord, or that they bypass it."
+          description: Commits may fail or miss kcoord. `kcoord status` names the address. See https://github.com/kcoord/kcoord/blob/main/docs/operate/troubleshoot.md#clients-cannot-reach-kcoord
+
       - alert: KcoordReplicasWithoutSidecar
         expr: kcoord_replicas_without_sidecar > 0
         for: 1m

@@ -132,6 +132,7 @@ var readMethods = map[string]bool{
 	adminpb.Offsets_PlanOffsets_FullMethodName:                      true,
 	adminpb.Quorum_DescribeQuorum_FullMethodName:                    true,
 	adminpb.Records_ListRecords_FullMethodName:                      true,
+	adminpb.Status_DescribeStatus_FullMethodName:                    true,
 	adminpb.Transactions_ListTransactions_FullMethodName:            true,
 	adminpb.Transactions_DescribeTransactions_FullMethodName:        true,
 	adminpb.Transactions_PlanAbort_FullMethodName:                   true,

@@ -54,10 +54,14 @@ func (q *quorumService) DescribeQuorum(ctx context.Context, _ *adminpb.DescribeQ
 	} else if err != nil {
 		return nil, quorumStatus(err)
 	}
-	return &adminpb.DescribeQuorumResponse{
+	resp := &adminpb.DescribeQuorumResponse{
 		LeaderId: d.Leader, LeaderEpoch: int64(d.Term), HighWatermark: d.HighWatermark, Static: own.Static,
 		Voters: quorumMembers(d.Voters, d.HighWatermark), Observers: quorumMembers(d.Observers, d.HighWatermark),
-	}, nil
+	}
+	if d.Leader >= 0 {
+		resp.LeadingMs = new(d.Age.Milliseconds())
+	}
+	return resp, nil
 }
 
 func withoutProgress(members []quorum.Member) (all []quorum.Progress) {

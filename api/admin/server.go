@@ -45,6 +45,7 @@ type Server struct {
 	*grpc.Server
 	followers *grpc.Server // serves the same API to other nodes, which name the caller themselves
 	inProcess *inprocess.Conn
+	reader    *inprocess.Conn
 	health    *health.Server
 	draining  <-chan struct{}
 	drain     *context.CancelFunc // closes draining; a pointer, because Server must stay comparable
@@ -79,6 +80,8 @@ type Options struct {
 	Condition func(context.Context) *adminpb.NodeCondition
 	// Reload reads the settings of this node again. It fails only if its context ends. nil: ReloadSettings is not implemented.
 	Reload func(context.Context) (*adminpb.ReloadSettingsResponse, error)
+	// Status computes the answer of DescribeStatus. nil: that call is not implemented.
+	Status func(context.Context) (*adminpb.DescribeStatusResponse, error)
 }
 
 // node returns the Node behind Coordinator, or nil if there is none.
@@ -100,7 +103,7 @@ func New(o Options) *Server {
 	running, drain := context.WithCancel(context.Background())
 	s := &Server{
 		Server: grpc.NewServer(append(options, o.Access.serverOptions()...)...), followers: grpc.NewServer(options...),
-		inProcess: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: &drain, extras: &sync.WaitGroup{},
+		inProcess: &inprocess.Conn{}, reader: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: &drain, extras: &sync.WaitGroup{},
 	}
 	broker := cmp.Or(o.Broker, &Broker{})
 	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
@@ -131,6 +134,7 @@ func New(o Options) *Server {
 	for _, g := range []guard{
 		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive},
 		{Server: s.followers, authenticate: trustFollower},
+		{Server: grpc.NewServer(), inProcess: s.reader, authenticate: trustReader}, // this server gets no listener
 	} {
 		g.router, g.log, g.refusals, g.watchesOnly = o.Router, o.Log, refusals, o.Node.GetWatchesOnly()
 		adminpb.RegisterGroupsServer(g, &groups{
@@ -151,6 +155,7 @@ func New(o Options) *Server {
 		adminpb.RegisterCuresServer(g, &cures{planner: planner, logs: broker.logs, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterRecordsServer(g, recordService)
 		adminpb.RegisterNodeServer(g, &node{description: o.Node, condition: o.Condition})
+		adminpb.RegisterStatusServer(g, &statusService{describe: o.Status})
 		grpc_health_v1.RegisterHealthServer(g, s.health)
 		reflection.Register(g)
 	}
@@ -160,6 +165,13 @@ func New(o Options) *Server {
 // InProcess returns a connection for callers in this process. Their calls are authenticated, authorized and forwarded
 // like all others. The context of a call must have a peer with the client's address and, with TLS, its certificates.
 func (s *Server) InProcess() grpc.ClientConnInterface { return s.inProcess }
+
+// Reader is like InProcess, for kcoord's own calls. They need no credentials, and may only read.
+func (s *Server) Reader() grpc.ClientConnInterface { return s.reader }
+
+func trustReader(context.Context) (identity, context.Context, error) {
+	return identity{principal: "kcoord"}, context.Background(), nil
+}
 
 // drainTimeout is how long Drain waits for calls in flight.
 const drainTimeout = 300 * time.Millisecond

@@ -56,6 +56,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	} else {
 		found = check.All(ctx, planned, cluster, askAdmin(cli.AdminOf(planned)))
 	}
+	found = append(found, runningProblems(ctx, planned)...)
 	report := checkReport{Findings: found}
 	var text strings.Builder
 	for i := range found {

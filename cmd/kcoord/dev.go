@@ -41,7 +41,8 @@ func (d *devCommand) Run(ctx context.Context) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(c.Data)) }()
 	}
-	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, StartBroker: startEmbedded})
+	const check = "kcoord status -o wide" // kcoord check needs a broker of its own
+	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, CheckCommand: check, StartBroker: startEmbedded})
 }
 
 // checkDevSettings refuses the settings that need a real broker.

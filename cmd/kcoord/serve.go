@@ -29,5 +29,5 @@ func (s *serveCommand) Run(ctx context.Context) error {
 	if c.Data == "" {
 		return usererror.Mark(errors.New("set the data folder with --data DIR"))
 	}
-	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version})
+	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, CheckCommand: checkCommandFor("kcoord check", &s.ServerFlags, s.Upstream, "")})
 }

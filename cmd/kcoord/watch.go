@@ -40,5 +40,6 @@ func (w *watchCommand) Run(ctx context.Context) error {
 	case c.Data == "":
 		return usererror.Errorf("set the data folder with --data DIR")
 	}
-	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version})
+	check := checkCommandFor("kcoord check --watch", &flags, w.Upstream, w.CommandConfig)
+	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, CheckCommand: check})
 }

@@ -22,6 +22,7 @@ type Node struct {
 	ID        int32    // in its quorum
 	Broker    int32    // -1 until it has identified its broker
 	Addresses []string // of all its listeners
+	IsLost    bool     // its broker sends clients elsewhere
 }
 
 // Quorum is the quorum of a sidecar.
@@ -157,7 +158,9 @@ func addressesByBroker(nodes []Node, brokerOf map[int32]int32) map[int32][]strin
 		if n.Broker >= 0 {
 			brokerOf[n.ID] = n.Broker
 		}
-		if broker, isKnown := brokerOf[n.ID]; isKnown {
+		broker, isKnown := brokerOf[n.ID]
+		isSecond := n.IsLost && all[broker] != nil
+		if isKnown && !isSecond {
 			all[broker] = n.Addresses
 		}
 	}

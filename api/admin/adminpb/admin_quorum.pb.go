@@ -65,9 +65,11 @@ type DescribeQuorumResponse struct {
 	// The position after the last committed entry of the replicated log. -1: unknown.
 	HighWatermark int64 `protobuf:"varint,3,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	// The voters cannot change.
-	Static        bool            `protobuf:"varint,4,opt,name=static,proto3" json:"static,omitempty"`
-	Voters        []*QuorumMember `protobuf:"bytes,5,rep,name=voters,proto3" json:"voters,omitempty"`
-	Observers     []*QuorumMember `protobuf:"bytes,6,rep,name=observers,proto3" json:"observers,omitempty"`
+	Static    bool            `protobuf:"varint,4,opt,name=static,proto3" json:"static,omitempty"`
+	Voters    []*QuorumMember `protobuf:"bytes,5,rep,name=voters,proto3" json:"voters,omitempty"`
+	Observers []*QuorumMember `protobuf:"bytes,6,rep,name=observers,proto3" json:"observers,omitempty"`
+	// The milliseconds since the leader's election. Absent without a leader, and in releases before 0.7.0.
+	LeadingMs     *int64 `protobuf:"varint,7,opt,name=leading_ms,json=leadingMs,proto3,oneof" json:"leading_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,6 +144,13 @@ func (x *DescribeQuorumResponse) GetObservers() []*QuorumMember {
 		return x.Observers
 	}
 	return nil
+}
+
+func (x *DescribeQuorumResponse) GetLeadingMs() int64 {
+	if x != nil && x.LeadingMs != nil {
+		return *x.LeadingMs
+	}
+	return 0
 }
 
 // QuorumMember is a node with one data folder. Unknown numbers are -1.
@@ -478,14 +487,17 @@ var File_admin_quorum_proto protoreflect.FileDescriptor
 const file_admin_quorum_proto_rawDesc = "" +
 	"\n" +
 	"\x12admin_quorum.proto\x12\x0fkcoord.admin.v1\"\x17\n" +
-	"\x15DescribeQuorumRequest\"\x8b\x02\n" +
+	"\x15DescribeQuorumRequest\"\xbe\x02\n" +
 	"\x16DescribeQuorumResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\x05R\bleaderId\x12!\n" +
 	"\fleader_epoch\x18\x02 \x01(\x03R\vleaderEpoch\x12%\n" +
 	"\x0ehigh_watermark\x18\x03 \x01(\x03R\rhighWatermark\x12\x16\n" +
 	"\x06static\x18\x04 \x01(\bR\x06static\x125\n" +
 	"\x06voters\x18\x05 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\x06voters\x12;\n" +
-	"\tobservers\x18\x06 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\tobservers\"\xd7\x03\n" +
+	"\tobservers\x18\x06 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\tobservers\x12\"\n" +
+	"\n" +
+	"leading_ms\x18\a \x01(\x03H\x00R\tleadingMs\x88\x01\x01B\r\n" +
+	"\v_leading_ms\"\xd7\x03\n" +
 	"\fQuorumMember\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\x12\x18\n" +
@@ -568,6 +580,7 @@ func file_admin_quorum_proto_init() {
 	if File_admin_quorum_proto != nil {
 		return
 	}
+	file_admin_quorum_proto_msgTypes[1].OneofWrappers = []any{}
 	file_admin_quorum_proto_msgTypes[2].OneofWrappers = []any{}
 	file_admin_quorum_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}

@@ -3,6 +3,7 @@ package account
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -11,23 +12,34 @@ import (
 )
 
 // Probe asks who responds on an address. It does not log in.
-func Probe(ctx context.Context, address string, u config.Upstream) (upstream.Responder, error) {
+func Probe(ctx context.Context, address string, u config.Upstream) (_ upstream.Responder, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	nc, err := upstream.Account{}.Dial(ctx, address)
+	var a upstream.Account
+	if u.Protocol.HasTLS() {
+		// The certificate need not name the address on which kcoord listens. No secret is sent.
+		if a.TLS, err = Unverified(u.SSL, ssl.Open); err != nil {
+			return upstream.Responder{}, err
+		}
+	}
+	nc, err := a.Dial(ctx, address)
 	if err != nil {
 		return upstream.Responder{}, err
 	}
 	defer nc.Close()
-	if u.Protocol.HasTLS() {
-		stores, err := ssl.Open(u.SSL)
-		if err != nil {
-			return upstream.Responder{}, err
-		}
-		// The certificate need not name the address on which kcoord listens. No secret is sent.
+	return upstream.Identify(ctx, nc)
+}
+
+// Unverified returns a handshake that accepts any certificate. Its connections are of the type *tls.Conn.
+func Unverified(settings ssl.Settings, openStores func(ssl.Settings) (*ssl.Stores, error)) (upstream.Handshake, error) {
+	stores, err := openStores(settings)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, nc net.Conn, address string) (net.Conn, error) {
 		unverified := stores.ClientConfig(address)
 		unverified.InsecureSkipVerify, unverified.VerifyConnection = true, nil
-		nc = tls.Client(nc, unverified)
-	}
-	return upstream.Identify(ctx, nc)
+		secured := tls.Client(nc, unverified)
+		return secured, secured.HandshakeContext(ctx)
+	}, nil
 }

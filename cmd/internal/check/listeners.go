@@ -130,6 +130,11 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		}
 		at = append(at, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
 	}
+	if len(at) == 1 && instanceAt(ctx, addressOf(brokers[0]), account.ThroughSidecar(l.Upstream, l)) != "" {
+		c.add(Warn, "The broker already advertises a sidecar (broker %s), so clients would not find this one at %s. Give each sidecar its own broker, or run gateways (gateway.listen). "+
+			"If both addresses lead to this kcoord, set advertise to the broker's.", at[0], advertisedBy(l))
+		return
+	}
 	if len(at) == 1 {
 		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
 		return

@@ -58,6 +58,7 @@ type API struct {
 	adminpb.GroupsClient
 	adminpb.OffsetsClient
 	adminpb.NodeClient
+	adminpb.StatusClient
 	adminpb.TransactionsClient
 	adminpb.VersionsClient
 	adminpb.ClientsClient
@@ -121,7 +122,7 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 // NewAPI returns the clients of all services.
 func NewAPI(conn grpc.ClientConnInterface) API {
 	return API{
-		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewTransactionsClient(conn),
+		adminpb.NewGroupsClient(conn), adminpb.NewOffsetsClient(conn), adminpb.NewNodeClient(conn), adminpb.NewStatusClient(conn), adminpb.NewTransactionsClient(conn),
 		adminpb.NewVersionsClient(conn), adminpb.NewClientsClient(conn), adminpb.NewSettingsClient(conn), adminpb.NewQuorumClient(conn), adminpb.NewBackupsClient(conn),
 		adminpb.NewMovesClient(conn), adminpb.NewHistoryClient(conn), adminpb.NewRecordsClient(conn), adminpb.NewLagsClient(conn),
 		adminpb.NewProducersClient(conn), adminpb.NewMemberChecksClient(conn), adminpb.NewCuresClient(conn),

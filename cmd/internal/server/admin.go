@@ -74,7 +74,7 @@ func limitAdmin(l net.Listener, connections int, a *admin.Access) net.Listener {
 func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string) *admin.Server {
 	o := admin.Options{Coordinator: &s.nodes, Versions: &s.nodes, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
 		Version: s.version, Listen: addressOf(l.kafka, ""), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
-		WatchesOnly: s.config.WatchesOnly,
+		WatchesOnly: s.config.WatchesOnly, Page: s.pageURL(l),
 	}}
 	if q := s.quorum; q != nil {
 		o.Router, o.Quorum = q.roles.route, q.replica
@@ -86,7 +86,14 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 		o.ClusterVersion, o.FeatureNeeds = s.clusterVersion, s.features.Needs
 	}
 	limited := limitAdmin(l.admin, s.fileLimits.admin, &o.Access)
-	a := admin.New(o)
+	var a *admin.Server
+	o.Status = func(ctx context.Context) (*adminpb.DescribeStatusResponse, error) {
+		r := s.statusReader(a)
+		r.AwaitsFindings = true
+		return r.Read(ctx)
+	}
+	a = admin.New(o)
+	s.metrics.MustRegister(newAttentionMetrics(a))
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })
 	if l.admin != nil {
 		s.serve("admin", func() error { return a.Serve(limited) })

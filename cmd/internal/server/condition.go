@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // conditionTimeout is how long kcoord status waits for the list of brokers.
@@ -19,14 +20,44 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 	sender, disconnect := s.upstream.Sender()
 	s.onClose(func(context.Context) error { disconnect(); return nil })
 	return func(ctx context.Context) *adminpb.NodeCondition {
-		c := &adminpb.NodeCondition{Setup: s.setup(), Problem: s.problem()}
+		c := &adminpb.NodeCondition{Setup: s.setup(), Problem: s.problem(), CheckCommand: s.checkCommand}
+		if since := s.problemSince.Load(); since != nil {
+			c.ProblemMs = time.Since(*since).Milliseconds()
+		}
 		if s.quorum != nil {
 			c.NodeId = new(s.quorum.membership.NodeID)
 		}
 		if err := s.describeBrokers(ctx, sender, c); err != nil {
 			c.BrokersUnknown = err.Error()
+		} else {
+			s.describePath(ctx, c)
 		}
 		return c
+	}
+}
+
+// timeProblems notes when the readiness check begins to report a problem, until ctx ends.
+func (s *server) timeProblems(ctx context.Context) {
+	for wait.Sleep(ctx, time.Second) == nil {
+		if s.problem() == "" {
+			s.problemSince.Store(nil)
+		} else {
+			s.problemSince.CompareAndSwap(nil, new(time.Now()))
+		}
+	}
+}
+
+// describePath waits briefly for the first attempt after a start, or after the broker's return.
+func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
+	ctx, cancel := context.WithTimeout(ctx, conditionTimeout/2)
+	defer cancel()
+	result, hasTried := s.clientPath.Await(ctx)
+	c.NotVerified = slices.Clone(result.NotVerified)
+	if !hasTried {
+		c.NotVerified = []string{"The clients' way is not verified: kcoord has not tried it yet"}
+	}
+	for _, f := range result.Faults {
+		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})
 	}
 }
 

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -127,6 +129,16 @@ func (s *server) warning() string {
 		return other + ", and " + space
 	}
 	return space + other
+}
+
+// readinessWarning adds the faults that clients meet to warning. Failing instead could hide the node behind a load balancer for good.
+func (s *server) readinessWarning() string {
+	faults := s.clientPath.Latest().Faults
+	i := slices.IndexFunc(faults, func(f clientpath.Fault) bool { return f.IsSevere })
+	if warning := s.warning(); warning != "" || i < 0 {
+		return warning
+	}
+	return strings.Replace(faults[i].Text, "Clients", "clients", 1)
 }
 
 func (s *server) reachWarning() string {

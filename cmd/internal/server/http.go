@@ -23,6 +23,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/web"
 	"github.com/kcoord/kcoord/internal/lag"
 	"github.com/kcoord/kcoord/internal/panics"
@@ -32,7 +33,7 @@ import (
 func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) error {
 	socket, mux := l.page, http.NewServeMux()
 	if l.http != nil {
-		socket, mux = l.http, monitoringRoutes(s.metricsHandler(broker), s.checkAlive, s.checkReady, s.warning)
+		socket, mux = l.http, monitoringRoutes(s.metricsHandler(broker), s.checkAlive, s.checkReady, s.readinessWarning)
 	}
 	if socket == nil {
 		return nil
@@ -51,7 +52,8 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) e
 			}
 			socket = web.WithHTTPS(socket, stores)
 		}
-		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Health: s.problem, CheckBroker: func() error { return s.checkBroker(s.upstream) }})
+		status := &health.Recent{Reader: s.statusReader(a)}
+		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Status: status.Get, Health: s.problem})
 		page.Register(mux)
 		s.onClose(func(context.Context) error { page.Close(); return nil })
 	}

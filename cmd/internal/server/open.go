@@ -206,6 +206,7 @@ func (s *server) serveClients(l listeners, advertised string) error {
 		s.quorum.serve(a)
 	}
 	s.listening.Store(true)
+	s.watchClientPath()
 	return nil
 }
 

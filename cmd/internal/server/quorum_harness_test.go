@@ -90,7 +90,12 @@ func startQuorum(t *testing.T, settings ...string) (all []*testNode) {
 		eventually(t, func() error {
 			return n.serves("/metrics", fmt.Sprintf(`kcoord_quorum_members{kind="voter"} %d`, len(all)))
 		})
-		eventually(t, func() error { return n.serves("/readyz", "ok\n") })
+		eventually(t, func() error {
+			if n.serves("/readyz", "ok, but clients bypass kcoord") == nil { // the only warning: a fake broker advertises no sidecar
+				return nil
+			}
+			return n.serves("/readyz", "ok\n")
+		})
 	}
 	return all
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/nodekey"
@@ -48,6 +49,8 @@ type info struct {
 	Missed []int32 `json:"missed"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
+	// Address tells whether clients find the node. It is empty in older releases.
+	Address clientpath.Verdict `json:"address,omitempty"`
 }
 
 // parsedInfo saves parsing the leader's info for each request.
@@ -103,7 +106,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
 	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
 	i.Missed = append([]int32{}, q.s.markers.Missed()...)
-	i.HasDataBrokers = q.s.layout.SeesDataBrokers()
+	i.HasDataBrokers, i.Address = q.s.layout.SeesDataBrokers(), q.s.clientPath.Latest().Own
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	i.Claims = q.claims(i.Ports)
 	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
@@ -272,7 +275,10 @@ func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 		if i.Missed != nil && slices.Contains(own.Missed, i.Broker) && !slices.Contains(i.Missed, i.Broker) {
 			i.Missed = append(i.Missed, i.Broker)
 		}
-		byNode[m.Node] = quorum.Reach{HasBroker: i.HasBroker, Missed: i.Missed, IsStopping: staying != nil && !slices.Contains(staying, i.Broker)}
+		byNode[m.Node] = quorum.Reach{
+			HasBroker: i.HasBroker, Missed: i.Missed, IsStopping: staying != nil && !slices.Contains(staying, i.Broker),
+			IsFound: i.Address == clientpath.Found, IsLost: i.Address == clientpath.Lost, IsUnverified: i.Address == clientpath.Unverified,
+		}
 	}
 	return byNode
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/guard/featureguard"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
@@ -54,6 +55,7 @@ type server struct {
 	features    featureguard.Service
 	layout      sidecars.Layout // stays empty unless kcoord is a sidecar
 	isolation   *sidecars.Isolation
+	clientPath  clientpath.Watch
 	lags        lag.Cache
 	space       *diskspace.Disk
 	backend     *pebblelog.Backend // nil in a quorum
@@ -70,7 +72,9 @@ type server struct {
 	closers     []func(context.Context) error
 	coreClosers int // how many of the first closers belong to storage, the broker and the coordinator
 
-	isScopeNoted atomic.Bool // see noteFeaturesScope
+	isScopeNoted atomic.Bool               // see noteFeaturesScope
+	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
+	checkCommand string
 
 	clientListeners []*clientListener
 	stores          map[ssl.Settings]*ssl.Stores
@@ -90,6 +94,8 @@ type Options struct {
 	Config  config.Config
 	Load    func() (config.Config, error) // reads the settings again for a reload
 	Version string                        // the release of kcoord
+	// CheckCommand is kcoord check with the flags of this server.
+	CheckCommand string
 	// StartBroker is nil if the broker is another process.
 	StartBroker BrokerStarter
 }
@@ -109,7 +115,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: log.Logger,
 		metrics: registry{prometheus.NewRegistry()}, failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
 		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()), isolation: sidecars.NewIsolation(),
-		reloads: make(chan chan<- *adminpb.ReloadSettingsResponse),
+		reloads:      make(chan chan<- *adminpb.ReloadSettingsResponse),
+		checkCommand: o.CheckCommand,
 	}
 	splice.Limit(s.fileLimits.pipes)
 	s.brokerSettings = brokersettings.New(s.log, slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey})...)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
@@ -44,7 +45,7 @@ func (q *quorumNode) sidecars() (all []sidecars.Node) {
 	status := q.replica.Status()
 	for _, m := range slices.Concat(status.Observers, status.Voters) {
 		i := infoOf(m)
-		n := sidecars.Node{ID: m.Node, Broker: i.Broker}
+		n := sidecars.Node{ID: m.Node, Broker: i.Broker, IsLost: i.Address == clientpath.Lost}
 		if i.Port == 0 { // the node has shared nothing yet
 			n.Broker = -1
 		}

@@ -5,20 +5,42 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
-// maxUnfolded is the number of findings about groups and transactions that stay visible in a long list.
+// maxUnfolded is the number of findings that stay visible in a long list.
 const maxUnfolded = 3
 
-// Findings returns what needs attention, and what kcoord could not judge.
+// IsHealthy reports whether nothing needs attention.
+func (n *nowView) IsHealthy() bool { return health.IsHealthy(n.Status) }
+
+// Findings shows the status of the server: what needs attention, and what is unknown. The page has no rules of its own.
 func (n *nowView) Findings() []finding {
-	groups, leftOut := n.groupFindings()
-	return slices.Concat(n.nodeFindings(), fold(n.sharedAccidents()), fold(slices.Concat(groups, n.transactionFindings())), leftOut, n.unjudged())
+	var ofKcoord, shared, ofGroups, ofTxns []finding
+	for _, p := range n.Status.GetAttention() {
+		switch {
+		case p.Finding != nil:
+			ofGroups = append(ofGroups, n.groupFinding(p.GetGroup(), p.GetFinding()))
+		case p.SharedAccident != nil:
+			shared = append(shared, n.sharedAccident(p.GetSharedAccident()))
+		case p.TransactionalId != nil:
+			ofTxns = append(ofTxns, n.txnProblem(p))
+		default:
+			ofKcoord = append(ofKcoord, n.problem(p))
+		}
+	}
+	leftOut := n.leftOut("This list leaves out %s with findings", "more group", int(n.Status.GetGroupsWithFindings()), ofGroups)
+	if n.isNarrowed() { // the table has each group's part of a shared accident
+		shared, ofGroups = nil, n.findingsInTable()
+		leftOut = n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", "other group",
+			int(n.Survey.GetAttention().GetCount()), ofGroups)
+	}
+	return slices.Concat(ofKcoord, fold(shared), fold(slices.Concat(ofGroups, ofTxns)), leftOut, n.unknownParts())
 }
+
+func (n *nowView) isNarrowed() bool { return n.Search != "" || n.IsFiltered() }
 
 // fold hides the end of a long list behind one line, so that the table of groups stays in sight.
 func fold(all []finding) []finding {
@@ -32,149 +54,70 @@ func fold(all []finding) []finding {
 	return append(all[:maxUnfolded:maxUnfolded], rest)
 }
 
-func plainFinding(tone, command, format string, args ...any) finding {
-	return finding{Tone: tone, Text: sentence(fmt.Sprintf(format, args...)), Command: command}
+func (n *nowView) problem(p *adminpb.Problem) finding {
+	f := finding{Tone: "warn", Text: text(p.GetText()), Command: p.GetCommand()}
+	if p.GetSevere() {
+		f.Tone = "bad"
+	}
+	if strings.HasPrefix(f.Command, "kcoord ") && !health.IsCheck(f.Command) {
+		f.Command += n.adminFlags()
+	}
+	return f
 }
 
-// nodeFindings returns the problems of kcoord itself.
-func (n *nowView) nodeFindings() (all []finding) {
-	for _, p := range cli.CoordinatorProblems(n.Quorum, n.Quarantined, n.QuarantinedTxns, n.Versions) {
-		tone, command := "warn", text(p.Command)
-		if p.IsSevere() {
-			tone = "bad"
-		}
-		if strings.HasPrefix(command, "kcoord ") {
-			command += n.adminFlags()
-		}
-		all = append(all, plainFinding(tone, command, "%s", p.Text))
+// txnProblem turns the name at the start of the text into a link.
+func (n *nowView) txnProblem(p *adminpb.Problem) finding {
+	f, id := n.problem(p), p.GetTransactionalId()
+	if rest, ok := strings.CutPrefix(p.GetText(), "Transaction "+health.ShortName(id)+" "); ok {
+		f.Noun, f.Name, f.Link, f.Text = "Transaction", id, txnLink(id), text(rest)
 	}
-	return all
+	return f
 }
 
-// sharedAccidents returns one finding for each command that has changed several groups.
-func (n *nowView) sharedAccidents() (all []finding) {
-	for _, a := range n.Survey.GetSharedAccidents() {
-		f := finding{
-			Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
-			Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
-		}
-		if f.isUndo() {
-			f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."
-		}
-		all = append(all, f)
+// sharedAccident shows a command that has changed several groups.
+func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
+	f := finding{
+		Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
+		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
 	}
-	return all
+	if f.isUndo() {
+		f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."
+	}
+	return f
 }
 
-// groupFindings returns the findings of groupsWithFindings, and counts the other groups that have some.
-func (n *nowView) groupFindings() (all, leftOut []finding) {
-	listed := n.groupsWithFindings()
-	more := int(n.Survey.GetAttention().GetCount()) - len(listed)
-	all = n.findingsOf(listed)
-	if n.isNarrowed() {
-		slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" before "warn"
-		if more > 0 {
-			leftOut = append(leftOut, n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", count(more, "other group")))
-		}
-		return all, leftOut
-	}
-	// The groups that were only not judged come last, and unjudged counts them.
-	if more > 0 && (len(listed) == 0 || !isOnlyUnjudged(listed[len(listed)-1])) {
-		leftOut = append(leftOut, n.leftOut("This list leaves out %s with findings", count(more, "more group")))
-	}
-	return all, leftOut
-}
-
-// groupsWithFindings returns the most urgent groups. After a search or with a filter, it returns those in the table.
-func (n *nowView) groupsWithFindings() (groups []*adminpb.ListedGroup) {
-	if n.isNarrowed() {
-		return slices.DeleteFunc(slices.Clone(n.Survey.GetGroups()), func(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 })
-	}
-	for _, worst := range n.Survey.GetAttention().GetWorst() {
-		groups = append(groups, worst.GetGroup())
-	}
-	return groups
-}
-
-func (n *nowView) isNarrowed() bool { return n.Search != "" || n.IsFiltered() }
-
-func (n *nowView) findingsOf(groups []*adminpb.ListedGroup) (all []finding) {
-	for _, g := range groups {
+// findingsInTable replaces the findings of the most urgent groups after a search, or with a filter.
+func (n *nowView) findingsInTable() (all []finding) {
+	for _, g := range n.Survey.GetGroups() {
 		for _, f := range g.GetFindings() {
-			if f.GetKind() != notJudged {
-				all = append(all, n.groupFinding(g.GetGroup(), f))
-			}
+			all = append(all, n.groupFinding(g.GetGroup(), f))
 		}
+	}
+	slices.SortStableFunc(all, func(a, b finding) int { return cmp.Compare(a.Tone, b.Tone) }) // "bad" before "warn"
+	return all
+}
+
+// leftOut counts the groups with findings that are not shown.
+func (n *nowView) leftOut(format, noun string, total int, shown []finding) []finding {
+	isShown := map[string]bool{}
+	for _, f := range shown {
+		isShown[f.Name] = true
+	}
+	if total <= len(isShown) {
+		return nil
+	}
+	return []finding{{Tone: "warn", Text: sentence(fmt.Sprintf(format, count(total-len(isShown), noun))), Command: n.Command("kcoord groups list --only-with-findings")}}
+}
+
+func (n *nowView) unknownParts() (all []finding) {
+	for _, u := range n.Status.GetUnknown() {
+		all = append(all, finding{Tone: "warn", Text: sentence(fmt.Sprintf("Unknown (%s): %s", strings.Join(u.GetParts(), ", "), u.GetReason()))})
 	}
 	return all
 }
 
-func (n *nowView) leftOut(format, groups string) finding {
-	return plainFinding("warn", n.Command("kcoord groups list --only-with-findings"), format, groups)
-}
-
-func isOnlyUnjudged(g *adminpb.ListedGroup) bool {
-	return !slices.ContainsFunc(g.GetFindings(), func(f *adminpb.Finding) bool { return f.GetKind() != notJudged })
-}
-
-func (n *nowView) transactionFindings() (all []finding) {
-	for _, t := range oldestFirst(n.Open) {
-		text := cli.WaitingMarkers(t, n.Now)
-		if since := openSince(t); text == "" && since > 0 && n.Now.Sub(time.UnixMilli(since)) >= cli.LongOpen {
-			text = fmt.Sprintf("has been open for %s. Consumers with read_committed wait for it.", n.Ago(since))
-		}
-		if id := t.GetTransactionalId(); text != "" && len(all) < maxExamples {
-			all = append(all, finding{Tone: "warn", Noun: "Transaction", Name: id, Link: txnLink(id), Text: text})
-		}
-	}
-	return all
-}
-
-// unjudged says how many groups were not judged, and why.
-func (n *nowView) unjudged() (all []finding) {
-	s := n.Survey
-	add := func(isTrue bool, tone, format string, args ...any) {
-		if isTrue {
-			all = append(all, plainFinding(tone, "", format, args...))
-		}
-	}
-	switch groups := s.GetTotals().GetUnjudgedGroups(); {
-	case n.IsOlderRelease():
-		add(true, "warn", "kcoord has not judged %s: the quorum's leader runs an older release", count(s.GetTotals().GetGroups(), "group"))
-	case s.GetLagPending() && n.brokerProblem != nil:
-		add(true, "warn", "kcoord cannot judge the groups: %s", n.brokerProblem)
-	case s.GetLagPending():
-		add(true, "info", "kcoord has not judged the groups yet: it is still computing their lag")
-	case groups > 0:
-		f := plainFinding("warn", "", "kcoord could not judge %s", count(groups, "group"))
-		if f.Examples = n.unjudgedExamples(); len(f.Examples) < int(groups) {
-			f.Command = n.Command("kcoord groups list")
-		}
-		all = append(all, f)
-	}
-	reason := cmp.Or(s.GetEndsUnknown(), s.GetOffsetsUnknown())
-	add(reason != "", "warn", "The lag of some groups is unknown: %s", reason)
-	if n.brokerProblem != nil {
-		add(s.GetBrokerPending(), "warn", "kcoord cannot list the broker's groups: %s", n.brokerProblem)
-	} else {
-		add(s.GetBrokerPending(), "info", "kcoord has not judged the broker's groups yet: it is waiting for the broker to list them")
-	}
-	add(s.GetBrokerUnknown() != "", "warn", "Groups of the broker may be missing: %s", s.GetBrokerUnknown())
-	for _, warning := range n.Deleted.GetWarnings() {
-		add(s.GetSampled() == "" || !strings.Contains(warning, s.GetSampled()), "warn", "%s", warning) // Sampled has its own notice
-	}
-	return all
-}
-
-// unjudgedExamples returns one group for each reason.
-func (n *nowView) unjudgedExamples() (examples []finding) {
-	for _, g := range n.groupsWithFindings() {
-		for _, f := range g.GetFindings() {
-			example := n.groupFinding(g.GetGroup(), f)
-			if f.GetKind() == notJudged && len(examples) < maxExamples && !slices.ContainsFunc(examples, func(e finding) bool { return e.Text == example.Text }) {
-				examples = append(examples, example)
-			}
-		}
-	}
-	return examples
+// HistoryWarnings says what the list of deleted groups may lack.
+func (n *nowView) HistoryWarnings() []string {
+	sampled := n.Survey.GetSampled() // this has its own notice
+	return slices.DeleteFunc(slices.Clone(n.Deleted.GetWarnings()), func(w string) bool { return sampled != "" && strings.Contains(w, sampled) })
 }

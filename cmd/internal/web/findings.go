@@ -9,9 +9,6 @@ import (
 	"github.com/kcoord/kcoord/internal/table"
 )
 
-// notJudged is the kind of finding that says why the admin API could not judge a group.
-const notJudged = "not-judged"
-
 // finding is a sentence about a problem. If it has a noun, it reads: Noun Name Text.
 type finding struct {
 	Tone             string
@@ -25,8 +22,7 @@ type finding struct {
 	DismissCommand   string     // may be empty
 	Groups           []string   // some groups of a shared accident
 	Unnamed          int        // the number of its other groups
-	Examples         []finding
-	Folded           []finding // if there are any, the finding is only a line that opens them
+	Folded           []finding  // if there are any, the finding is only a line that opens them
 }
 
 // groupFinding converts a finding of the admin API. The page does not judge groups itself.

@@ -19,6 +19,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
 // answer is the fake of one method of the admin API.
@@ -44,8 +46,9 @@ type harness struct {
 	guard       grpc.ClientConnInterface
 	answers     map[string]answer // by the name of the method; other methods have empty responses
 	health      string
-	brokerError error
+	brokerError string
 	watchesOnly bool
+	condition   *adminpb.NodeCondition // is added to the node's condition
 }
 
 var onLoopback = Access{Address: netip.MustParseAddrPort("127.0.0.1:9094"), Host: "127.0.0.1"}
@@ -56,10 +59,23 @@ func newHarness(t *testing.T, a Access) *harness {
 		"DescribeQuorum": failure(codes.FailedPrecondition, "alone"),
 		"SurveyGroups":   with(&adminpb.SurveyGroupsResponse{Attention: &adminpb.GroupFindings{}}),
 	}}
-	page := New(Options{Admin: h, Access: a, Health: func() string { return h.health }, CheckBroker: func() error { return h.brokerError }})
+	page := New(Options{Admin: h, Access: a, Status: health.Reader{API: cli.NewAPI(trusted{h})}.Read, Health: func() string { return h.health }})
 	page.Register(h.mux)
 	t.Cleanup(func() { page.Close(); server.Drain(context.Background()) })
 	return h
+}
+
+// trusted is the connection of the server's own calls, which need no credentials.
+type trusted struct{ *harness }
+
+func (h trusted) Invoke(ctx context.Context, method string, req, resp any, _ ...grpc.CallOption) error {
+	if node, ok := resp.(*adminpb.DescribeNodeResponse); ok {
+		node.WatchesOnly = h.watchesOnly
+		node.Condition = &adminpb.NodeCondition{Problem: h.health, BrokersUnknown: h.brokerError, CheckCommand: "kcoord check --config a.yaml"}
+		proto.Merge(node.Condition, h.condition)
+		return nil
+	}
+	return h.answer(ctx, method, req, resp)
 }
 
 func (h *harness) Invoke(ctx context.Context, method string, req, resp any, _ ...grpc.CallOption) error {
@@ -71,6 +87,10 @@ func (h *harness) Invoke(ctx context.Context, method string, req, resp any, _ ..
 	if err := h.guard.Invoke(ctx, adminpb.Node_DescribeNode_FullMethodName, &adminpb.DescribeNodeRequest{}, &adminpb.DescribeNodeResponse{}); err != nil {
 		return err
 	}
+	return h.answer(ctx, method, req, resp)
+}
+
+func (h *harness) answer(ctx context.Context, method string, req, resp any) error {
 	if _, err := proto.Marshal(req.(proto.Message)); err != nil {
 		return err
 	}

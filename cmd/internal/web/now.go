@@ -7,14 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 )
-
-// maxExamples limits the long transactions, and the reasons why groups were not judged.
-const maxExamples = 5
 
 // nowView shows what needs attention, the groups and the quorum.
 type nowView struct {
@@ -27,14 +26,12 @@ type nowView struct {
 	Deleted             *adminpb.ListDeletedGroupsResponse
 	Open                *adminpb.ListOpenTransactionsResponse
 	Refused             *adminpb.ListMemberChecksResponse
-	Quarantined         *adminpb.ListQuarantinedResponse
-	QuarantinedTxns     *adminpb.ListQuarantinedTransactionsResponse
-	Versions            *adminpb.DescribeVersionsResponse
+	Status              *adminpb.DescribeStatusResponse
 	Quorum              *adminpb.DescribeQuorumResponse
 	IsAlone             bool
 }
 
-func loadNow(ctx context.Context, v *view) any {
+func (p *Page) loadNow(ctx context.Context, v *view) any {
 	v.Title = "Now"
 	n := &nowView{view: v, Search: cut(v.Param("q"), 1000), Sort: "finding"}
 	if sort := v.Param("sort"); sort == "name" || sort == "lag" || sort == "seconds" {
@@ -55,14 +52,15 @@ func loadNow(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the groups", &n.Survey, v.api.SurveyGroups, survey)
 	fetchMemberChecks(ctx, v, &n.Refused, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
 	fetch(ctx, v, "deleted groups", &n.Deleted, v.api.ListDeletedGroups, deleted)
-	fetch(ctx, v, "open transactions", &n.Open, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxExamples, Broker: true})
-	fetch(ctx, v, "unreadable records", &n.Quarantined, v.api.ListQuarantined, &adminpb.ListQuarantinedRequest{})
-	fetch(ctx, v, "unreadable records", &n.QuarantinedTxns, v.api.ListQuarantinedTransactions, &adminpb.ListQuarantinedTransactionsRequest{})
-	fetch(ctx, v, "the version", &n.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
+	fetch(ctx, v, "open transactions", &n.Open, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: 1, Broker: true})
+	fetch(ctx, v, "what needs attention", &n.Status, p.describeStatus(v), &adminpb.DescribeStatusRequest{})
 	var alone string
 	fetch(ctx, v, "the quorum", &n.Quorum, accept(codes.FailedPrecondition, &alone, v.api.DescribeQuorum), &adminpb.DescribeQuorumRequest{})
 	v.calls.Wait()
 	n.IsAlone = alone != ""
+	if n.Status != nil { // it has the node's health too
+		v.Health = ""
+	}
 
 	n.Pager = v.pager("page", int(n.Survey.GetMatches()), rowsPerPage)
 	if skip := int32(n.Pager.First - 1); n.Survey != nil && skip != survey.Skip { // the requested page does not exist
@@ -72,6 +70,16 @@ func loadNow(ctx context.Context, v *view) any {
 	}
 	n.Topics = pageOf(v, "topics", n.Survey.GetTopicTotals(), topicsPerPage)
 	return n
+}
+
+// describeStatus waits beyond the timeout of an update, because a late status says why the other parts are missing.
+func (p *Page) describeStatus(v *view) func(context.Context, *adminpb.DescribeStatusRequest, ...grpc.CallOption) (*adminpb.DescribeStatusResponse, error) {
+	return func(ctx context.Context, _ *adminpb.DescribeStatusRequest, _ ...grpc.CallOption) (*adminpb.DescribeStatusResponse, error) {
+		if v.canWait {
+			ctx = context.WithoutCancel(ctx)
+		}
+		return p.Status(ctx)
+	}
 }
 
 // States returns the values of the filter by state.
@@ -128,7 +136,7 @@ type quorumNode struct {
 func (n *nowView) Nodes() (nodes []quorumNode) {
 	leader := n.Quorum.GetLeaderId()
 	for i, m := range slices.Concat(n.Quorum.GetVoters(), n.Quorum.GetObservers()) {
-		node := quorumNode{m, "voter", cli.IsSilent(n.Quorum, m)}
+		node := quorumNode{m, "voter", health.IsSilent(n.Quorum, m)}
 		if i >= len(n.Quorum.GetVoters()) {
 			node.Role = "observer"
 		} else if m.GetNodeId() == leader {

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -50,7 +49,7 @@ func TestNowExplainsProblems(t *testing.T) {
 			"Node 3 does not respond", "!Node 1 does not", "!Node 2 does not", "Node 1 leads in term 4",
 			"Group billing is stuck in orders-3. Since Dec 31 23:57:00 UTC, 3 min ago. kcoord txns explain %2Dx --percent-encoded Copy",
 			"Group billing has a new problem.", "leaves out 7 more groups", "!Group search",
-			"Late groups 1 Total lag 12,354 Open transactions 7", "Transaction slow has been open for 1 h", "!quick", "The lag is 25 s old",
+			"Late groups 1 Total lag 12,354 Open transactions 7", "Transaction slow has been open for 1h00m", "!quick", "The lag is 25 s old",
 			"billing Stable stuck from the future broker 2 12,345 2 min 10 s +40/min", "search Stable kcoord 0 9 – +3/min",
 			"orders 2 1,200+ 2 min 10 s dark 1 – –")
 		if strings.Count(r.html, `class="alarm"`) != 1 || !strings.Contains(r.html, `class="alarm">+40`) || strings.Contains(r.html, `good">Stable`) {
@@ -68,14 +67,14 @@ func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
 		survey *pb.SurveyGroupsResponse
 		want   []string
 	}{
-		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"has not judged 14 groups: the quorum's leader runs an older release.", "Late groups –"}},
+		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"Unknown (findings): the server runs an older release", "Late groups –"}},
 		{&pb.SurveyGroupsResponse{Attention: none, LagPending: true}, []string{"still computing", "Late groups – Total lag –"}},
-		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"waiting for the broker", "Groups – With members –", "!no groups yet"}},
-		{&pb.SurveyGroupsResponse{Attention: none, BrokerUnknown: "no broker", Totals: &pb.GroupTotals{Groups: 2}}, []string{"may be missing: no broker.", "Groups 2+"}},
-		{&pb.SurveyGroupsResponse{Attention: none, EndsUnknown: "no leader"}, []string{"The lag of some groups is unknown: no leader.", "Total lag –"}},
+		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"the broker has not listed them yet", "Groups – With members –", "!no groups yet"}},
+		{&pb.SurveyGroupsResponse{Attention: none, BrokerUnknown: "no broker", Totals: &pb.GroupTotals{Groups: 2}}, []string{"Unknown (the broker's groups): no broker.", "Groups 2+"}},
+		{&pb.SurveyGroupsResponse{Attention: none, EndsUnknown: "no leader"}, []string{"Unknown (the lag of some groups): no leader.", "Total lag –"}},
 		{
 			&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{UnjudgedGroups: 30, LateGroups: 2}, Attention: attention(30, hidden("a", "is dark."), hidden("b", "is dark."), hidden("c", "is odd."))},
-			[]string{"kcoord could not judge 30 groups. Group a is dark. Group c is odd. kcoord groups list", "Late groups 2+", "!leaves out"},
+			[]string{"Group a is dark. Group b is dark. Group c is odd.", "leaves out 27 more groups", "Late groups 2+"},
 		},
 	} {
 		inBubble(t, func(h *harness) {
@@ -178,8 +177,21 @@ func TestFindingsFollowTheFilters(t *testing.T) {
 
 func TestNowSaysThatTheBrokerIsDown(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		h.brokerError = errors.New("the broker does not respond")
+		h.brokerError = "the broker does not respond"
 		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(0), LagPending: true, BrokerPending: true})
-		h.get("/").expect(200, "cannot judge the groups: the broker does not respond.", "cannot list the broker's groups: the broker does not respond.", "!still", "!waiting")
+		h.get("/").expect(200, "This node has no broker: the broker does not respond.", "the broker's groups, the broker's transactional ids, findings", "!still", "!yet")
+	})
+}
+
+func TestNowShowsTheClientsWay(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.condition = &pb.NodeCondition{NotVerified: []string{"The way to <b> is not verified"}}
+		h.get("/").expect(200, "Nothing needs attention", "The way to <b> is not verified.")
+		h.condition, h.health = &pb.NodeCondition{PathFaults: []*pb.PathFault{{Text: "Clients bypass <i>"}}}, "the disk is full"
+		r := h.get("/")
+		r.expect(200, "!Nothing needs attention", "Clients bypass <i>. kcoord check --config a.yaml Copy", "says: the disk is full")
+		if strings.Contains(r.html, `id="health"`) {
+			h.t.Errorf("the disk is reported twice: %s", r.text())
+		}
 	})
 }

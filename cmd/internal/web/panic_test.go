@@ -23,7 +23,7 @@ func TestPanicLeavesOutOnePart(t *testing.T) {
 func TestPanicFreesItsView(t *testing.T) {
 	panicstest.Expect(t, maxRenders+1, 0)
 	h := newHarness(t, onLoopback)
-	page := New(Options{Admin: h, Access: onLoopback, Health: func() string { return "" }, CheckBroker: func() error { return nil }})
+	page := New(Options{Admin: h, Access: onLoopback, Health: func() string { return "" }})
 	defer page.Close()
 	h.mux.Handle("GET /bug", page.view("now", func(context.Context, *view) any { panic("bug") }))
 	for range maxRenders + 1 {

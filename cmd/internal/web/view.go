@@ -32,8 +32,6 @@ type view struct {
 	Health      string
 	NeedsToken  bool // commands need KCOORD_TOKEN
 
-	brokerProblem error // nil while the broker responds
-
 	api     api
 	query   url.Values
 	canWait bool   // the script has sent the request, or the visitor has chosen to wait
@@ -49,7 +47,7 @@ type view struct {
 
 func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeResponse) *view {
 	return &view{
-		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil, brokerProblem: p.CheckBroker(),
+		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil,
 		api: p.api, query: r.URL.Query(), canWait: r.Header.Get("Kcoord-Update") != "" || r.URL.Query().Has("wait"),
 		admin: p.Access.addressFor(r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
 	}

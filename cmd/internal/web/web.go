@@ -28,10 +28,10 @@ var templates = sync.OnceValue(func() *template.Template {
 type Options struct {
 	Admin  grpc.ClientConnInterface // from admin.Server.InProcess
 	Access Access
+	// Status returns what needs attention. It must end by itself.
+	Status func(context.Context) (*adminpb.DescribeStatusResponse, error)
 	// Health returns what /readyz reports about this node, or "" if all is well.
 	Health func() string
-	// CheckBroker returns why this node cannot use the broker, or nil. It must not wait.
-	CheckBroker func() error
 }
 
 // Page serves the views and their files.
@@ -79,7 +79,7 @@ func (p *Page) Close() { p.plans.cancel() }
 
 // Register adds the routes of the page. All of them are in one folder, so that links can be relative.
 func (p *Page) Register(mux *http.ServeMux) {
-	mux.Handle("GET /{$}", p.view("now", loadNow))
+	mux.Handle("GET /{$}", p.view("now", p.loadNow))
 	mux.Handle("GET /group", p.view("group", loadGroup))
 	mux.Handle("GET /records", p.view("records", loadRecords))
 	mux.Handle("GET /events", p.view("events", loadFeed))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -45,6 +46,9 @@ func (describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		notes := []string{fmt.Sprintf("\nNode %d leads in term %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters())))}
 		for _, m := range slices.Concat(resp.GetVoters(), resp.GetObservers()) {
+			if health.IsSilent(resp, m) {
+				notes = append(notes, fmt.Sprintf("Node %d does not respond to the leader. Start it, or check the network to %s.", m.GetNodeId(), table.Plain(m.GetAddress())))
+			}
 			for _, warning := range m.GetWarnings() {
 				notes = append(notes, fmt.Sprintf("Warning for node %d: %s.", m.GetNodeId(), warning))
 			}

@@ -1,16 +1,10 @@
 package status
 
 import (
-	"cmp"
-	"slices"
-	"time"
+	"go.yaml.in/yaml/v3"
 
-	"google.golang.org/grpc/codes"
-	grpcstatus "google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -27,6 +21,8 @@ type report struct {
 	Findings  *findings `yaml:"findings"`
 	Attention []problem `yaml:"attention"`
 	Unknown   []gap     `yaml:"unknown"`
+	// NotVerified does not count for Healthy.
+	NotVerified []string `yaml:"not_verified"`
 }
 
 type setup struct {
@@ -34,6 +30,7 @@ type setup struct {
 	Advertised string `yaml:"advertised"`
 	Upstream   string `yaml:"upstream"`
 	NodeID     *int32 `yaml:"node_id"`
+	Page       string `yaml:"page,omitempty"`
 }
 
 type brokers struct {
@@ -57,18 +54,18 @@ type versions struct {
 
 // owners counts names by their owner.
 type owners struct {
-	Kcoord *int `yaml:"kcoord"`
-	Broker *int `yaml:"broker"`
+	Kcoord *int32 `yaml:"kcoord"`
+	Broker *int32 `yaml:"broker"`
 }
 
 type refusals struct {
-	Groups     *int `yaml:"groups"`      // whose transactional commits kcoord refuses
-	OldClients *int `yaml:"old_clients"` // that this node refuses
+	Groups     *int32 `yaml:"groups"`      // whose transactional commits kcoord refuses
+	OldClients *int32 `yaml:"old_clients"` // that this node refuses
 }
 
 // findings describes the findings of all groups, except shared accidents. Attention has only the most urgent ones.
 type findings struct {
-	Groups int   `yaml:"groups"`
+	Groups int32 `yaml:"groups"`
 	AgeMs  int64 `yaml:"age_ms"`
 }
 
@@ -78,46 +75,61 @@ type gap struct {
 	Reason string   `yaml:"reason"`
 }
 
-func newReport(a *answers, now time.Time) *report {
-	r := &report{Attention: problemsOf(a, now)}
-	r.addNode(a.node)
-	r.addQuorum(a)
-	r.addVersions(a)
-	r.addGroups(a)
-	r.addTxnIDs(a)
-	r.addRefusals(a)
-	r.addFindings(a)
-	r.noteUnknown("open transactions", cmp.Or(a.open.failure(), a.brokersUnknown(), a.open.resp.GetBrokerUnknown()))
-	r.noteUnknown("quarantine", cmp.Or(a.quarantined.failure(), a.quarantinedTxns.failure()))
-	r.Healthy = len(r.Attention)+len(r.Unknown) == 0
+// problem is something that needs attention.
+type problem struct {
+	Kind     string   `yaml:"kind"` // for a group, the kind of its finding
+	Group    *groupID `yaml:"group,omitempty"`
+	Text     string   `yaml:"text"`
+	Command  string   `yaml:"command"`
+	IsSevere bool     `yaml:"severe"`
+}
+
+// groupID may contain any characters.
+type groupID string
+
+// MarshalYAML always uses quotes. Otherwise some names, such as "<<", would not stay strings.
+func (id groupID) MarshalYAML() (any, error) {
+	return &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: string(id)}, nil
+}
+
+func newReport(s *adminpb.DescribeStatusResponse) *report {
+	node := s.GetNode()
+	r := &report{
+		Healthy:  health.IsHealthy(s),
+		Setup:    setup{Kind: setupKind(node), Advertised: node.GetAdvertised(), Upstream: node.GetUpstream(), Page: node.GetPage()},
+		Quorum:   quorumOf(s),
+		Versions: versions{IsDowngrading: s.GetDowngrading(), Kcoord: node.GetVersion(), Records: s.MetadataVersion},
+		Groups:   owners{Kcoord: s.Groups, Broker: s.BrokerGroups},
+		TxnIDs:   owners{Kcoord: s.TransactionalIds, Broker: s.BrokerTransactionalIds},
+		Refusals: refusals{Groups: s.RefusedGroups, OldClients: s.RefusedOldClients},
+	}
+	if c := node.GetCondition(); c != nil {
+		r.addCondition(c)
+	}
+	if s.GroupsWithFindings != nil {
+		r.Findings = &findings{Groups: s.GetGroupsWithFindings(), AgeMs: s.GetFindingsAgeMs()}
+	}
+	for _, p := range s.GetAttention() {
+		r.Attention = append(r.Attention, problem{
+			Kind: p.GetKind(), Group: (*groupID)(p.Group), Text: table.Plain(p.GetText()), Command: table.Plain(p.GetCommand()), IsSevere: p.GetSevere(),
+		})
+	}
+	for _, u := range s.GetUnknown() {
+		r.Unknown = append(r.Unknown, gap{Parts: u.GetParts(), Reason: table.Plain(u.GetReason())})
+	}
+	for _, text := range s.GetNotVerified() {
+		r.NotVerified = append(r.NotVerified, table.Plain(text))
+	}
 	return r
 }
 
-// noteUnknown does nothing if the reason is empty.
-func (r *report) noteUnknown(part, reason string) {
-	if reason == "" {
-		return
-	}
-	reason = table.Plain(reason)
-	if i := slices.IndexFunc(r.Unknown, func(g gap) bool { return g.Reason == reason }); i >= 0 {
-		r.Unknown[i].Parts = append(r.Unknown[i].Parts, part)
-		return
-	}
-	r.Unknown = append(r.Unknown, gap{Parts: []string{part}, Reason: reason})
-}
-
-func (r *report) addNode(node *adminpb.DescribeNodeResponse) {
-	r.Setup = setup{Kind: setupKind(node), Advertised: node.GetAdvertised(), Upstream: node.GetUpstream()}
-	c := node.GetCondition()
-	if c == nil {
-		r.noteUnknown("readiness", olderRelease)
-		r.noteUnknown("brokers", olderRelease)
-		return
-	}
+func (r *report) addCondition(c *adminpb.NodeCondition) {
 	r.Setup.NodeID = c.NodeId
-	r.noteUnknown("brokers", c.GetBrokersUnknown())
 	if c.GetBrokersUnknown() == "" {
 		r.Brokers = &brokers{Listed: c.GetBrokers(), Missing: c.GetMissingBrokers()}
+	}
+	if v := c.GetClusterMetadataVersion(); v != "" {
+		r.Versions.Cluster = &v
 	}
 }
 
@@ -133,120 +145,17 @@ func setupKind(node *adminpb.DescribeNodeResponse) string {
 	return "serve"
 }
 
-func (r *report) addQuorum(a *answers) {
-	switch q := a.quorum.resp; {
-	case grpcstatus.Code(a.quorum.err) == codes.FailedPrecondition:
-		r.Quorum = &quorum{IsAlone: true}
-	case q == nil:
-		r.noteUnknown("quorum", a.quorum.failure())
-	default:
-		r.Quorum = &quorum{Voters: len(q.GetVoters()), Observers: len(q.GetObservers())}
-		if q.GetLeaderId() >= 0 {
-			r.Quorum.LeaderID = new(q.GetLeaderId())
-		}
+func quorumOf(s *adminpb.DescribeStatusResponse) *quorum {
+	described := s.GetQuorum()
+	switch {
+	case s.GetAlone():
+		return &quorum{IsAlone: true}
+	case described == nil:
+		return nil
 	}
-}
-
-func (r *report) addVersions(a *answers) {
-	r.noteUnknown("versions", a.versions.failure())
-	r.Versions.IsDowngrading = a.versions.resp.GetRewrite().GetUnderWay()
-	r.Versions.Kcoord = a.node.GetVersion()
-	if v := a.versions.resp.GetMetadataVersion(); v != "" {
-		r.Versions.Records = &v
+	q := &quorum{Voters: len(described.GetVoters()), Observers: len(described.GetObservers())}
+	if described.GetLeaderId() >= 0 {
+		q.LeaderID = new(described.GetLeaderId())
 	}
-	if v := a.node.GetCondition().GetClusterMetadataVersion(); v != "" {
-		r.Versions.Cluster = &v
-	}
-}
-
-func (r *report) addGroups(a *answers) {
-	s := a.survey.resp
-	if s == nil {
-		r.noteUnknown("groups", a.survey.failure())
-		return
-	}
-	all, atBroker := int(s.GetTotals().GetGroups()), int(s.GetTotals().GetBrokerGroups())
-	r.Groups.Kcoord = new(all - atBroker)
-	reason := cmp.Or(a.brokersUnknown(), s.GetBrokerUnknown())
-	if reason == "" && s.GetBrokerPending() {
-		reason = "the broker has not listed them yet"
-	}
-	r.noteUnknown("the broker's groups", reason)
-	if reason == "" {
-		r.Groups.Broker = &atBroker
-	}
-}
-
-func (r *report) addTxnIDs(a *answers) {
-	list := a.txns.resp
-	if list == nil {
-		r.noteUnknown("transactional ids", a.txns.failure())
-		return
-	}
-	own := 0
-	for _, x := range list.GetTransactions() {
-		if x.GetOwner() != admin.OwnerBroker { // the list can have ids that were just given back
-			own++
-		}
-	}
-	r.TxnIDs.Kcoord = &own
-	if reason := cmp.Or(a.brokersUnknown(), list.GetBrokerUnknown()); reason != "" {
-		r.noteUnknown("the broker's transactional ids", reason)
-		return
-	}
-	r.TxnIDs.Broker = new(len(list.GetBrokerTransactions()))
-	r.noteUnknown("bypasses", list.GetBypassUnknown())
-}
-
-func (r *report) addRefusals(a *answers) {
-	r.noteUnknown("refusals", cmp.Or(a.memberChecks.failure(), a.memberChecks.resp.GetIncomplete(), a.oldClients.failure()))
-	if a.memberChecks.resp != nil {
-		r.Refusals.Groups = new(countRefused(a))
-	}
-	if a.oldClients.resp != nil {
-		r.Refusals.OldClients = new(countDenied(a.oldClients.resp))
-	}
-}
-
-// countRefused counts the groups without a member, and those whose stale members have caused a finding.
-func countRefused(a *answers) int {
-	isRefused := refusedInFindings(a.survey.resp)
-	for _, c := range a.memberChecks.resp.GetChecks() {
-		isRefused[c.GetGroup()] = true
-	}
-	return len(isRefused)
-}
-
-func refusedInFindings(survey *adminpb.SurveyGroupsResponse) map[string]bool {
-	isRefused := map[string]bool{}
-	for _, p := range groupProblems(survey) {
-		if p.Kind == string(diagnosis.CommitsRefused) {
-			isRefused[string(*p.Group)] = true
-		}
-	}
-	return isRefused
-}
-
-// countDenied counts each client once. The list has a row for each of its request versions.
-func countDenied(list *adminpb.ListOldClientsResponse) int {
-	type client struct{ id, host string }
-	isDenied := map[client]bool{}
-	for _, c := range list.GetClients() {
-		if c.GetOutcome() == "denied" {
-			isDenied[client{c.GetClientId(), c.GetHost()}] = true
-		}
-	}
-	return len(isDenied)
-}
-
-func (r *report) addFindings(a *answers) {
-	switch s := a.survey.resp; {
-	case s.GetAttention() == nil:
-		r.noteUnknown("findings", cmp.Or(a.survey.failure(), olderRelease))
-	case s.GetLagPending():
-		r.noteUnknown("findings", cmp.Or(a.brokersUnknown(), "kcoord is still computing the lag: try again"))
-	default:
-		r.Findings = &findings{Groups: int(s.GetAttention().GetCount()), AgeMs: s.GetLagAgeMs()}
-		r.noteUnknown("the lag of some groups", cmp.Or(a.brokersUnknown(), s.GetEndsUnknown(), s.GetOffsetsUnknown()))
-	}
+	return q
 }

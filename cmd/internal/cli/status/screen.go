@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -38,13 +39,16 @@ type screen struct {
 func (s screen) width() int { return max(cmp.Or(s.style.Width, defaultWidth), minWidth) }
 
 func (s screen) format(r *report) string {
-	top := slices.Concat(s.summaryLines(r), []string{""}, s.gapLines(r.Unknown))
+	top := slices.Concat(s.summaryLines(r), []string{""}, s.gapLines(r))
 	var notes []string
 	if f := r.Findings; f != nil && f.AgeMs >= oldFindings.Milliseconds() {
 		notes = append(notes, fmt.Sprintf("The findings of groups are %s old.", formatAge(f.AgeMs)))
 	}
 	if s.flags != "" {
 		notes = append(notes, "Add to these commands: "+s.flags)
+		if slices.ContainsFunc(r.Attention, func(p problem) bool { return health.IsCheck(p.Command) }) {
+			notes = append(notes, "kcoord check already has all its flags.")
+		}
 	}
 	attention := s.attentionLines(r, maxHeight-s.height(top)-s.height(notes))
 	return strings.Join(slices.Concat(top, attention, notes), "\n") + "\n"
@@ -63,9 +67,13 @@ func (s screen) summaryLines(r *report) (lines []string) {
 	return lines
 }
 
-func (s screen) gapLines(gaps []gap) (lines []string) {
-	for _, g := range gaps {
+// gapLines says what kcoord cannot tell.
+func (s screen) gapLines(r *report) (lines []string) {
+	for _, g := range r.Unknown {
 		lines = append(lines, s.wrap(fmt.Sprintf("Unknown (%s): %s.", strings.Join(g.Parts, ", "), g.Reason))...)
+	}
+	for _, text := range r.NotVerified {
+		lines = append(lines, s.wrap(text)...)
 	}
 	if len(lines) > maxGapLines && !s.isWide {
 		return append(lines[:maxGapLines-1], "  … "+wideCommand+" shows the rest.")
@@ -133,8 +141,8 @@ func leftOut(r *report, shown int) (lines []string) {
 			isShown[*p.Group] = true
 		}
 	}
-	if f := r.Findings; f != nil && f.Groups > len(isShown) {
-		lines = append(lines, fmt.Sprintf("Findings in %s: kcoord groups list --only-with-findings", count(f.Groups, "group")))
+	if f := r.Findings; f != nil && int(f.Groups) > len(isShown) {
+		lines = append(lines, fmt.Sprintf("Findings in %s: kcoord groups list --only-with-findings", count(int(f.Groups), "group")))
 	}
 	return lines
 }

@@ -1,40 +1,58 @@
-// Package status implements kcoord status. It asks the admin API, condenses the answers into a report, and prints that as
-// data or on one screen. A part that it cannot read counts as unknown, and never as healthy.
+// Package status implements kcoord status. It prints the server's status as data or on one screen.
 package status
 
 import (
 	"context"
 	"errors"
 	"os"
-	"time"
 
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
 // Command is kcoord status.
-type Command struct{ cli.AdminFlags }
+type Command struct {
+	cli.AdminFlags
+	FailIfUnhealthy bool `help:"Also exit with 1 if something needs attention."`
+}
 
 // Help returns the details for --help.
 func (*Command) Help() string {
-	return "The exit code is 1 if a part of the status cannot be read. Problems that the status reports do not change the exit code: for those, scripts can test the field healthy of -o json. " +
+	return "The exit code is 1 if a part of the status cannot be read. Problems that the status reports change the exit code only with --fail-if-unhealthy. " +
 		"With -o wide, the output may exceed one screen."
 }
 
 // Run prints the status. If a part is unknown, it prints the others and then fails.
 func (c *Command) Run(ctx context.Context) error {
 	return c.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		a, err := ask(ctx, api)
+		status, err := read(ctx, api)
 		if err != nil {
 			return err
 		}
-		r := newReport(a, time.Now())
+		r := newReport(status)
 		s := screen{style: cli.OutputStyle(c.Output), isWide: c.Output == "wide", flags: c.ConnectionFlags()}
 		if err := cli.PrintResult(os.Stdout, c.Output, r, s.format(r)); err != nil {
 			return err
 		}
-		if len(r.Unknown) > 0 {
+		switch {
+		case len(r.Unknown) > 0:
 			return errors.New("the status is incomplete, because some parts are unknown")
+		case c.FailIfUnhealthy && !r.Healthy:
+			return errors.New("something needs attention")
 		}
 		return nil
 	})
+}
+
+// read computes the status in place of a server up to 0.6.0.
+func read(ctx context.Context, api cli.API) (*adminpb.DescribeStatusResponse, error) {
+	status, err := api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
+	if grpcstatus.Code(err) == codes.Unimplemented {
+		return health.Reader{API: api, AwaitsFindings: true}.Read(ctx)
+	}
+	return status, err
 }

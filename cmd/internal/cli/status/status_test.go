@@ -19,6 +19,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
+const olderRelease = "the server runs an older release of kcoord"
+
 // server has the responses of each method in protobuf's text format. The last one repeats. "hang" and "old" are failures.
 type server struct {
 	grpc.ClientConnInterface
@@ -44,6 +46,9 @@ func (s server) with(method string, responses ...string) server {
 
 func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grpc.CallOption) error {
 	left := s.responses[path.Base(method)]
+	if left == nil { // DescribeStatus: the command then runs the server's code itself
+		return grpcstatus.Error(codes.Unimplemented, "unknown service")
+	}
 	text := (*left)[0]
 	if len(*left) > 1 {
 		*left = (*left)[1:]
@@ -60,11 +65,11 @@ func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grp
 
 func (s server) report(t *testing.T) (r *report) {
 	synctest.Test(t, func(t *testing.T) {
-		a, err := ask(t.Context(), cli.NewAPI(s))
+		status, err := read(t.Context(), cli.NewAPI(s))
 		if err != nil {
 			t.Fatal(err)
 		}
-		r = newReport(a, time.UnixMilli(1_000_000))
+		r = newReport(status)
 	})
 	return r
 }
@@ -88,12 +93,15 @@ func TestFailedCallIsNeverHealthy(t *testing.T) {
 }
 
 func TestEachFaultShows(t *testing.T) {
+	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // where fake time begins
 	for _, c := range []struct{ method, response, want string }{
 		{"DescribeNode", `upstream: "b:1"`, "Unknown (readiness, brokers): " + olderRelease},
 		{"DescribeNode", `condition {problem: "the disk is full"}`, "says: the disk is full"},
 		{"DescribeNode", `condition {brokers_unknown: "down"}`, "3 at kcoord, unknown at the broker"},
 		{"DescribeNode", `condition {missing_brokers: [2, 3]}`, "that are down: 2-3"},
 		{"DescribeNode", `condition {brokers_without_sidecar: 4}`, "without a sidecar: 4"},
+		{"DescribeNode", `condition {path_faults {text: "Clients fail"} check_command: "kcoord check -x"}`, "- Clients fail.\n    kcoord check -x\n"},
+		{"DescribeQuorum", `leading_ms: 5000 voters {node_id: 3 silent_ms: -1}`, "Node 3 does not respond"},
 		{"DescribeQuorum", `leader_id: -1`, "The quorum has no leader"},
 		{"DescribeQuorum", `voters {node_id: 3 silent_ms: 5000}`, "Node 3 does not respond"},
 		{"DescribeQuorum", `observers {node_id: 3 warnings: "slow"}`, "Node 3: slow"},
@@ -111,7 +119,7 @@ func TestEachFaultShows(t *testing.T) {
 		{"ListTransactions", `transactions {bypass: "open"}`, "directly at the broker"},
 		{"ListTransactions", `broker_transactions {move_problem: "no"}`, "1 transactional id could not move"},
 		{"ListOpenTransactions", `transactions {transactional_id: "a b" started_ms: 1}`, "kcoord txns describe 'a b'"},
-		{"ListOpenTransactions", `transactions {started_ms: 970000} transactions {state: "PrepareCommit" updated_ms: 980000 pending: "t-0"}`, "t-0."},
+		{"ListOpenTransactions", fmt.Sprintf(`transactions {started_ms: %d} transactions {state: "PrepareCommit" updated_ms: %d pending: "t-0"}`, now-30_000, now-20_000), "t-0."},
 		{"ListQuarantined", `groups {}`, "kcoord groups quarantined"},
 		{"ListQuarantinedTransactions", `transactions {}`, "kcoord txns quarantined"},
 		{"ListMemberChecks", `checks {group: "g"}`, `without a member in group "g"`},
@@ -120,6 +128,11 @@ func TestEachFaultShows(t *testing.T) {
 	} {
 		expect(t, healthyServer().with(c.method, c.response).report(t), false, c.want)
 	}
+}
+
+func TestSomeThingsRaiseNoAlarm(t *testing.T) {
+	expect(t, healthyServer().with("DescribeNode", `condition {not_verified: "It is not verified"}`).report(t), true, "It is not verified.")
+	expect(t, healthyServer().with("DescribeQuorum", `leading_ms: 4999 voters {node_id: 3 silent_ms: -1}`).report(t), true, "node 0 leads")
 }
 
 func TestWaitsForFindings(t *testing.T) {

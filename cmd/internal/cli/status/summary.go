@@ -14,12 +14,16 @@ const unknown = "unknown"
 type row struct{ label, text, command string }
 
 func (r *report) summary() []row {
-	return []row{
+	rows := []row{
 		r.setupRow(), r.brokersRow(), r.quorumRow(), r.versionsRow(),
 		{"Groups", r.formatOwners(r.Groups), "kcoord groups list"},
 		{"Txn ids", r.formatOwners(r.TxnIDs), "kcoord txns list"},
 		r.refusalsRow(),
 	}
+	if r.Setup.Page != "" {
+		rows = append(rows, row{"Page", r.Setup.Page, ""})
+	}
+	return rows
 }
 
 func (r *report) isWatch() bool { return r.Setup.Kind == "watch" }
@@ -88,7 +92,7 @@ func (r *report) refusalsRow() row {
 	case *n == 0:
 		text = "no group with refused commits"
 	default:
-		text = count(*n, "group") + " with refused commits"
+		text = count(int(*n), "group") + " with refused commits"
 	}
 	return row{"Refusals", text, "kcoord groups member-check"}
 }
@@ -113,7 +117,7 @@ func formatVersion(v *string) string {
 	return *v
 }
 
-func formatNumber(n *int) string {
+func formatNumber(n *int32) string {
 	if n == nil {
 		return unknown
 	}

@@ -1,8 +1,9 @@
-package status
+package health
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,8 +21,10 @@ const (
 	partTimeout = 8 * time.Second
 	// surveyInterval is the shortest pause between two surveys while kcoord computes the lag.
 	surveyInterval = 200 * time.Millisecond
-	// freshPatience is how long the command waits for findings that are newer than itself, if it has older ones.
+	// freshPatience is how long a Reader waits for findings that are newer than its call, if it has older ones.
 	freshPatience = time.Second
+	// nodeTimeout exceeds the time for which another node waits for its broker.
+	nodeTimeout = 3 * time.Second
 
 	olderRelease = "the server runs an older release of kcoord"
 )
@@ -52,7 +55,9 @@ func (a *answer[T]) failure() string {
 
 // answers has the results of all calls.
 type answers struct {
+	skipsGroups     bool
 	node            *adminpb.DescribeNodeResponse
+	others          []*otherNode
 	quorum          answer[adminpb.DescribeQuorumResponse]
 	versions        answer[adminpb.DescribeVersionsResponse]
 	survey          answer[adminpb.SurveyGroupsResponse]
@@ -64,29 +69,55 @@ type answers struct {
 	oldClients      answer[adminpb.ListOldClientsResponse]
 }
 
+// otherNode is the answer of another node of the quorum.
+type otherNode struct {
+	id        int32
+	condition *adminpb.NodeCondition
+	err       error
+}
+
 // brokersUnknown returns why the node has reached no broker, or "".
 func (a *answers) brokersUnknown() string { return a.node.GetCondition().GetBrokersUnknown() }
 
-// ask fails only if the node itself does not answer, or if ctx ends.
-func ask(ctx context.Context, api cli.API) (*answers, error) {
-	node, err := api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{Condition: true})
+// conditions returns the conditions of all nodes that have answered.
+func (a *answers) conditions() []*adminpb.NodeCondition {
+	all := []*adminpb.NodeCondition{a.node.GetCondition()}
+	for _, n := range a.others {
+		all = append(all, n.condition)
+	}
+	return all
+}
+
+// spansElection reports whether the quorum had a leader, but lost it during some of the calls.
+func (a *answers) spansElection() bool {
+	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
+	return a.quorum.resp.GetLeaderId() >= 0 && slices.ContainsFunc(errs, admin.IsLeaderChange)
+}
+
+func (r Reader) ask(ctx context.Context) (*answers, error) {
+	node, err := cli.Call(ctx, r.API.DescribeNode, &adminpb.DescribeNodeRequest{Condition: true})
 	if err != nil {
 		return nil, err
 	}
-	a := &answers{node: node}
-	a.askForParts(ctx, api)
+	a := &answers{node: node, skipsGroups: r.SkipsGroups}
+	r.askForParts(ctx, a)
 	return a, context.Cause(ctx)
 }
 
 // askForParts makes its calls concurrently. It does not wait for a broker that is known to be down.
-func (a *answers) askForParts(ctx context.Context, api cli.API) {
+func (r Reader) askForParts(ctx context.Context, a *answers) {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
-	hasBroker := a.brokersUnknown() == ""
+	api, hasBroker := r.API, a.brokersUnknown() == ""
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	calls.Go(func() { a.quorum.set(api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{})) })
-	calls.Go(func() { a.survey.set(survey(ctx, api, hasBroker)) })
+	calls.Go(func() {
+		a.quorum.set(api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{}))
+		a.others = r.askOthers(ctx, a.quorum.resp, a.node.GetCondition().GetNodeId())
+	})
+	if !r.SkipsGroups {
+		calls.Go(func() { a.survey.set(survey(ctx, api, hasBroker && r.AwaitsFindings)) })
+	}
 	calls.Go(func() {
 		a.txns.set(api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Broker: hasBroker, Bypasses: hasBroker}))
 	})
@@ -105,6 +136,25 @@ func (a *answers) askForParts(ctx context.Context, api cli.API) {
 		a.memberChecks.set(api.ListMemberChecks(ctx, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true}))
 	})
 	calls.Go(func() { a.oldClients.set(api.ListOldClients(ctx, &adminpb.ListOldClientsRequest{})) })
+}
+
+// askOthers asks the other nodes that respond to the leader.
+func (r Reader) askOthers(ctx context.Context, quorum *adminpb.DescribeQuorumResponse, self int32) (others []*otherNode) {
+	if r.AskNode == nil || quorum.GetLeaderId() < 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for _, m := range slices.Concat(quorum.GetVoters(), quorum.GetObservers()) {
+		if m.GetNodeId() != self && !IsSilent(quorum, m) {
+			n := &otherNode{id: m.GetNodeId()}
+			others = append(others, n)
+			calls.Go(func() { n.condition, n.err = r.AskNode(ctx, m.GetAddress()) })
+		}
+	}
+	return others
 }
 
 // survey repeats its call while kcoord computes the findings. If that takes too long, it returns the latest survey.

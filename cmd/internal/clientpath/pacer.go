@@ -1,0 +1,54 @@
+package clientpath
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+const (
+	attemptTimeout = 3 * time.Second
+	maxPause       = 10 * time.Minute
+)
+
+// pacer limits the attempts at addresses that accept the connection, but have never answered. They probably refuse kcoord's
+// certificate or its account, and log each attempt.
+type pacer struct{ byAddress sync.Map }
+
+// pace is the state of one address. Only one attempt runs at a time.
+type pace struct {
+	hasWorked bool
+	pause     time.Duration
+	retryAt   time.Time
+	err       error
+}
+
+func (p *pacer) of(address string) *pace {
+	state, _ := p.byAddress.LoadOrStore(address, &pace{})
+	return state.(*pace)
+}
+
+func (p *pacer) hasWorked(address string) bool { return p.of(address).hasWorked }
+
+// attempt calls try. During a pause, it returns the previous error instead.
+func (p *pacer) attempt(ctx context.Context, address string, try func(context.Context) error) error {
+	state := p.of(address)
+	if time.Now().Before(state.retryAt) {
+		return state.err
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	state.err = panics.Try(func() error { return try(ctx) })
+	state.hasWorked = state.hasWorked || state.err == nil
+	op, isOp := errors.AsType[*net.OpError](state.err)
+	hasConnected := !isOp || op.Op != "dial"
+	if !state.hasWorked && hasConnected {
+		state.retryAt = time.Now().Add(state.pause)
+		state.pause = min(max(2*state.pause, interval), maxPause)
+	}
+	return state.err
+}

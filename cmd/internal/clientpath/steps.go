@@ -1,0 +1,284 @@
+package clientpath
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+)
+
+// None stands for a node or a broker that is unknown, or that the set-up does not have.
+const None int32 = -1
+
+// View is what a node knows about its set-up.
+type View struct {
+	Instance string // of this process, or of its quorum
+	// Node and Leader are ids in the quorum. Both are None if kcoord runs alone, and Leader is None during an election.
+	Node, Leader int32
+	IsGateway    bool
+	// Broker is the broker behind a sidecar. Brokers has all that clients reach through kcoord, apart from that one.
+	Broker  int32
+	Brokers []int32
+	// HasDataBrokers means that clients send their coordinator's requests to all sidecars.
+	HasDataBrokers bool
+}
+
+func (v View) leads() bool { return v.Node == v.Leader }
+
+// Listener is a port of this node for clients.
+type Listener struct {
+	Name       string // empty if it is the only one
+	Advertised string // empty if each client gets the address to which it has connected
+	// Enter connects to the port, logs in, and asks for Metadata and for the coordinator.
+	Enter func(context.Context) (*kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse, error)
+	// Identify asks who responds on an address. The certificate is nil without TLS.
+	Identify func(ctx context.Context, address string) (upstream.Responder, *x509.Certificate, error)
+}
+
+// stepID identifies a step from one round to the next.
+type stepID struct {
+	goal    string // what the client wants to reach, such as "node 2 on listener A"
+	address string // empty for the connection to this node's own socket
+}
+
+// inMetadata replaces the address in a step that only checks whether the answers name one.
+const inMetadata = "metadata"
+
+// step is one attempt of a step.
+type step struct {
+	stepID
+	isOwn    bool // clients need it to find this node
+	isNeeded bool // clients need it now
+
+	failure  string // empty if it has worked
+	isWrong  bool   // there was an answer, and it was wrong
+	isBypass bool
+}
+
+// target is an address that clients get, with the node that must respond there.
+type target struct {
+	step
+	source string // who gives the address to clients
+	node   int32  // None: any node
+}
+
+// entrance is a listener, with the state of its attempts.
+type entrance struct {
+	Listener
+	pacer pacer
+}
+
+// try returns the steps of one round.
+func (e *entrance) try(ctx context.Context, v View) []step {
+	var metadata *kmsg.MetadataResponse
+	var found *kmsg.FindCoordinatorResponse
+	err := e.pacer.attempt(ctx, "", func(ctx context.Context) (err error) {
+		metadata, found, err = e.Enter(ctx)
+		return err
+	})
+	steps := []step{e.entering(v, err)}
+	if err != nil && e.pacer.hasWorked("") { // the other steps would fail for the same reason
+		return steps
+	}
+	var targets []target
+	if e.Advertised != "" {
+		targets = append(targets, e.toSelf(v, "it advertises", e.Advertised))
+	}
+	if err == nil {
+		brokers := map[int32]string{}
+		for _, b := range metadata.Brokers {
+			brokers[b.NodeID] = hostPort(b.Host, b.Port)
+		}
+		targets = slices.Concat(targets, e.toOwnBroker(v, brokers), e.toCoordinator(v, brokers, found), e.toBrokers(v, brokers))
+	}
+	return append(steps, e.visit(ctx, v, targets)...)
+}
+
+func (e *entrance) entering(v View, err error) step {
+	s := step{stepID: e.stepTo(nodeName(v.Node), ""), isNeeded: true}
+	if err != nil {
+		s.failure = "it gives kcoord's account no metadata (" + describe(err) + ")"
+	}
+	return s
+}
+
+func (e *entrance) stepTo(goal, address string) stepID {
+	if e.Name != "" {
+		goal += " on listener " + e.Name
+	}
+	return stepID{goal, address}
+}
+
+func (e *entrance) toSelf(v View, source, address string) target {
+	isNeeded := v.leads() || v.HasDataBrokers
+	return target{step{stepID: e.stepTo(nodeName(v.Node), address), isOwn: true, isNeeded: isNeeded}, source, v.Node}
+}
+
+// toOwnBroker returns the address of a sidecar's broker. Many clients look up the coordinator's address by that broker's id.
+func (e *entrance) toOwnBroker(v View, brokers map[int32]string) []target {
+	if v.IsGateway {
+		return nil
+	}
+	address, isListed := brokers[v.Broker]
+	t := e.toSelf(v, advertises(v.Broker), address)
+	if !isListed {
+		t.address = inMetadata
+		t.fail("no running broker advertises its address")
+		return []target{t}
+	}
+	listed := e.toSelf(v, "", inMetadata)
+	return []target{listed, t}
+}
+
+// toCoordinator returns the leader's addresses. Some clients take the one in FindCoordinator's answer, and others the one in Metadata.
+func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.FindCoordinatorResponse) []target {
+	isElection := v.Node != None && v.Leader == None
+	lacksBrokerID := v.leads() && !v.IsGateway && v.Broker == None // toOwnBroker reports that
+	if isElection || lacksBrokerID {
+		return nil
+	}
+	to := func(source, address string) target {
+		return target{step{stepID: e.stepTo(nodeName(v.Leader), address), isNeeded: true}, source, v.Leader}
+	}
+	named := target{step: step{stepID: e.stepTo("the coordinator", inMetadata), isNeeded: true}}
+	address, isListed := brokers[found.NodeID]
+	switch err := kerr.ErrorForCode(found.ErrorCode); {
+	case err != nil:
+		named.fail("%s answers FindCoordinator with %s", nodeName(v.Node), describe(err))
+		return []target{named}
+	case !isListed:
+		named.fail("%s names broker %d as the coordinator, but its Metadata lacks that broker", nodeName(v.Node), found.NodeID)
+		return []target{named}
+	}
+	source := advertises(found.NodeID)
+	if v.IsGateway {
+		source = "it advertises"
+	}
+	return []target{named, to(source, address), to("it advertises", hostPort(found.Host, found.Port))}
+}
+
+// toBrokers returns the addresses of all brokers that clients reach through kcoord, if this node leads.
+func (e *entrance) toBrokers(v View, brokers map[int32]string) (targets []target) {
+	for _, id := range slices.Sorted(maps.Keys(brokers)) {
+		if !v.leads() || !slices.Contains(v.Brokers, id) {
+			continue
+		}
+		source := advertises(id)
+		if v.IsGateway {
+			source = "the gateway advertises"
+		}
+		targets = append(targets, target{step{stepID: e.stepTo(fmt.Sprint("broker ", id), brokers[id]), isNeeded: true}, source, None})
+	}
+	return targets
+}
+
+// answer is who has responded on an address.
+type answer struct {
+	upstream.Responder
+	certificate *x509.Certificate
+	err         error
+}
+
+// visit connects once to each address of the targets.
+func (e *entrance) visit(ctx context.Context, v View, targets []target) (steps []step) {
+	answers := map[string]*answer{}
+	var running sync.WaitGroup
+	for _, t := range targets {
+		if t.address == inMetadata || answers[t.address] != nil {
+			continue
+		}
+		a := &answer{}
+		answers[t.address] = a
+		running.Go(func() {
+			a.err = e.pacer.attempt(ctx, t.address, func(ctx context.Context) (err error) {
+				a.Responder, a.certificate, err = e.Identify(ctx, t.address)
+				return err
+			})
+		})
+	}
+	running.Wait()
+	for _, t := range targets {
+		if a := answers[t.address]; a != nil {
+			t.check(v, a)
+		}
+		steps = append(steps, t.step)
+	}
+	return steps
+}
+
+// check sets the target's failure.
+func (t *target) check(v View, a *answer) {
+	at := t.source + " " + t.address + ", "
+	host, _, _ := net.SplitHostPort(t.address)
+	isOtherNode := t.node != None && a.HasNode && a.Node != t.node
+	isOlderNode := t.isOwn && v.Node != None && !a.HasNode
+	switch {
+	case a.err != nil:
+		t.failure = at + "where kcoord gets no answer (" + describe(a.err) + ")"
+	case a.Instance == "":
+		t.fail("%swhich leads directly to a broker", at)
+		t.isBypass = true
+	case a.Instance != v.Instance:
+		t.fail("%swhich leads to another kcoord with its own groups", at)
+	case isOtherNode:
+		t.fail("%swhich leads to node %d", at, a.Node)
+	case isOlderNode:
+		t.fail("%swhich leads to another node", at)
+	case a.certificate != nil && time.Now().After(a.certificate.NotAfter):
+		t.fail("%swhose certificate has expired", at)
+	case a.certificate != nil && a.certificate.VerifyHostname(host) != nil: // some clients do not check the name
+		t.failure = at + "whose certificate does not name that host"
+	case a.LacksLeader && v.Leader != None:
+		t.failure = at + "whose node reaches no leader"
+	}
+}
+
+// fail notes a wrong answer.
+func (s *step) fail(format string, args ...any) {
+	s.failure, s.isWrong = fmt.Sprintf(format, args...), true
+}
+
+func nodeName(id int32) string {
+	if id == None {
+		return "kcoord"
+	}
+	return fmt.Sprint("node ", id)
+}
+
+func advertises(broker int32) string { return fmt.Sprintf("broker %d advertises", broker) }
+
+func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
+
+// describe leaves out the parts of an error that change with each attempt, such as the local port.
+func describe(err error) string {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return code.Message
+	}
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
+		return dns.Err
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
+		return "no response in time"
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		return "the connection was closed"
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Err.Error()
+	}
+	return err.Error()
+}

@@ -1,0 +1,155 @@
+package clientpath
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+)
+
+// world has the sidecars 1 and 2 in front of the brokers 11 and 12. Node 1 watches, and node 2 leads.
+type world struct {
+	Watch
+	mu          sync.Mutex
+	view        View
+	hasBroker   bool
+	brokers     map[int32]string // hosts
+	found       kmsg.FindCoordinatorResponse
+	responders  map[string]upstream.Responder // by host
+	certificate *x509.Certificate
+	refusal     error
+	entries     int
+}
+
+func node(id int32) upstream.Responder {
+	return upstream.Responder{Instance: "q", HasNode: true, Node: id, HasLeader: true}
+}
+
+func inWorld(t *testing.T, before func(*world), test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			view: View{Instance: "q", Node: 1, Leader: 2, Broker: 11, Brokers: []int32{12}}, hasBroker: true,
+			brokers: map[int32]string{11: "a", 12: "b"}, found: kmsg.FindCoordinatorResponse{NodeID: 12, Host: "b", Port: 1},
+			responders: map[string]upstream.Responder{"a": node(1), "b": node(2), "kafka": {}, "alone": {Instance: "x"}, "old": {Instance: "q"}},
+		}
+		before(w)
+		go w.Run(t.Context(), []Listener{{Advertised: "a:1", Enter: w.enter, Identify: w.identify}}, func() (View, bool) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return w.view, w.hasBroker
+		})
+		time.Sleep(time.Second)
+		test(t, w)
+	})
+}
+
+func (w *world) change(f func(*world)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f(w)
+}
+
+func (w *world) enter(context.Context) (*kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entries++
+	m := &kmsg.MetadataResponse{}
+	for id, host := range w.brokers {
+		m.Brokers = append(m.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: host, Port: 1})
+	}
+	return m, new(w.found), w.refusal
+}
+
+func (w *world) identify(_ context.Context, address string) (upstream.Responder, *x509.Certificate, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r, exists := w.responders[strings.TrimSuffix(address, ":1")]
+	if !exists {
+		return r, nil, &net.OpError{Op: "dial", Err: errors.New("refused")}
+	}
+	return r, w.certificate, nil
+}
+
+func (w *world) expect(t *testing.T, want string) {
+	t.Helper()
+	if got := fmt.Sprint(w.Latest()); got != want {
+		t.Errorf("\n got %s\nwant %s", got, want)
+	}
+}
+
+const healthy = "{[] [] found}"
+
+func TestFaultsFromTheStart(t *testing.T) {
+	names := []string{"a", "b"}
+	for want, breakIt := range map[string]func(*world){
+		healthy: func(w *world) { w.brokers[12], w.found.Host = "old", "old" },
+		"{[{Clients bypass kcoord: broker 11 advertises kafka:1, which leads directly to a broker false}] [] lost}":                 func(w *world) { w.brokers[11] = "kafka" },
+		"{[{Clients bypass kcoord: broker 12 advertises kafka:1, which leads directly to a broker true}] [] found}":                 func(w *world) { w.brokers[12] = "kafka" },
+		"{[{Clients cannot reach node 1: broker 11 advertises b:1, which leads to node 2 false}] [] lost}":                          func(w *world) { w.brokers[11] = "b" },
+		"{[{Clients cannot reach node 1: broker 11 advertises old:1, which leads to another node true}] [] lost}":                   func(w *world) { w.brokers[11], w.view.HasDataBrokers = "old", true },
+		"{[{Clients cannot reach node 1: no running broker advertises its address false}] [] lost}":                                 func(w *world) { w.view.Broker = None },
+		"{[{Clients cannot reach node 2: it advertises alone:1, which leads to another kcoord with its own groups true}] [] found}": func(w *world) { w.found.Host = "alone" },
+		"{[{Clients cannot reach the coordinator: node 1 answers FindCoordinator with COORDINATOR_NOT_AVAILABLE true}] [] found}": func(w *world) {
+			w.found.ErrorCode = kerr.CoordinatorNotAvailable.Code
+		},
+		"{[{Clients cannot reach the coordinator: node 1 names broker 12 as the coordinator, but its Metadata lacks that broker true}] [] found}": func(w *world) {
+			delete(w.brokers, 12)
+		},
+		"{[] [The clients' way to node 1 is not verified: broker 11 advertises c:1, where kcoord gets no answer (refused)] unverified}": func(w *world) {
+			w.brokers[11] = "c"
+		},
+		"{[] [The clients' way to node 1 is not verified: it gives kcoord's account no metadata (no)] found}": func(w *world) { w.refusal = errors.New("no") },
+		"{[{Clients cannot reach node 1: it advertises a:1, whose certificate has expired false}] [] lost}": func(w *world) {
+			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names}
+		},
+		"{[] [The clients' way to node 1 is not verified: it advertises a:1, whose certificate does not name that host] unverified}": func(w *world) {
+			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names[1:], NotAfter: time.Now().Add(time.Hour)}
+		},
+	} {
+		inWorld(t, breakIt, func(t *testing.T, w *world) { w.expect(t, want) })
+	}
+}
+
+func TestStepThatHasWorkedGetsPatience(t *testing.T) {
+	stop := func(w *world) { delete(w.responders, "b") }
+	inWorld(t, func(*world) {}, func(t *testing.T, w *world) {
+		for range 3 {
+			w.change(stop)
+			time.Sleep(Patience)
+			w.expect(t, healthy)
+			w.change(func(w *world) { w.responders["b"] = node(2) })
+			time.Sleep(interval)
+		}
+		w.change(stop)
+		time.Sleep(20 * time.Second)
+		w.expect(t, "{[{Clients cannot reach node 2: broker 12 advertises b:1, where kcoord gets no answer (refused) true}] [] found}")
+		w.change(func(w *world) { w.hasBroker = false })
+		time.Sleep(interval)
+		w.expect(t, "{[] [] }")
+	})
+}
+
+func TestRefusedLoginsBecomeRare(t *testing.T) {
+	inWorld(t, func(w *world) { w.refusal = errors.New("no") }, func(t *testing.T, w *world) {
+		time.Sleep(time.Hour)
+		w.change(func(w *world) {
+			if w.entries > 15 {
+				t.Errorf("%d logins in an hour", w.entries)
+			}
+			w.refusal = nil
+		})
+		time.Sleep(maxPause + interval)
+		w.expect(t, healthy)
+	})
+}

@@ -1,0 +1,42 @@
+// Package health decides what needs attention. It is the only place with such rules: kcoord status, kcoord check, the page and
+// the metrics show its result.
+//
+// It runs in the server, and reads the admin API like any client. So a follower gets the leader's answers, also from an older
+// release. A part that it cannot read counts as unknown, and never as healthy.
+package health
+
+import (
+	"context"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+// Reader computes the status of a kcoord.
+type Reader struct {
+	API cli.API
+	// AskNode returns the condition of the node with a quorum port. If it is nil, the status lacks the faults that only other nodes see.
+	AskNode func(ctx context.Context, address string) (*adminpb.NodeCondition, error)
+	// AwaitsFindings waits while kcoord computes the findings of groups.
+	AwaitsFindings bool
+	// SkipsGroups leaves out the numbers of groups, and their findings.
+	SkipsGroups bool
+}
+
+// Read fails only if the node itself does not answer, or if ctx ends.
+func (r Reader) Read(ctx context.Context) (*adminpb.DescribeStatusResponse, error) {
+	a, err := r.ask(ctx)
+	if err == nil && a.spansElection() {
+		a, err = r.ask(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return statusOf(a, time.Now()), nil
+}
+
+// IsHealthy reports whether a status has neither problems nor unknown parts.
+func IsHealthy(s *adminpb.DescribeStatusResponse) bool {
+	return s != nil && len(s.GetAttention())+len(s.GetUnknown()) == 0
+}

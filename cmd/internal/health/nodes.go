@@ -1,0 +1,115 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
+)
+
+// longSilent is the time without a response from which a node of the quorum needs attention.
+const longSilent = 5 * time.Second
+
+// IsSilent reports whether a quorum has a leader to which another node does not respond.
+func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember) bool {
+	if leader := quorum.GetLeaderId(); leader < 0 || leader == node.GetNodeId() {
+		return false
+	}
+	if node.GetSilentMs() < 0 { // it has not responded to this leader yet
+		return quorum.LeadingMs == nil || quorum.GetLeadingMs() >= longSilent.Milliseconds()
+	}
+	return node.GetSilentMs() >= longSilent.Milliseconds()
+}
+
+// checkCommand returns the next command for a problem of a node. Releases up to 0.6.0 name none.
+func checkCommand(c *adminpb.NodeCondition) string {
+	return cmp.Or(c.GetCheckCommand(), "kcoord check")
+}
+
+// IsCheck reports whether a problem's command is kcoord check. It has the node's settings, and needs no flags for the admin API.
+func IsCheck(command string) bool { return strings.HasPrefix(command, "kcoord check") }
+
+// pathProblems lists each fault once, although several nodes may see it.
+func pathProblems(a *answers) (all []*adminpb.Problem) {
+	for _, c := range a.conditions() {
+		for _, f := range c.GetPathFaults() {
+			p := newProblem("client-path", checkCommand(c), "%s", f.GetText())
+			i := slices.IndexFunc(all, func(other *adminpb.Problem) bool { return other.GetText() == p.GetText() })
+			if i < 0 {
+				i, all = len(all), append(all, p)
+			}
+			all[i].Severe = all[i].GetSevere() || f.GetSevere()
+		}
+	}
+	return all
+}
+
+func notVerified(a *answers) (all []string) {
+	for _, c := range a.conditions() {
+		for _, text := range c.GetNotVerified() {
+			if text = sentence(text); !slices.Contains(all, text) {
+				all = append(all, text)
+			}
+		}
+	}
+	for _, n := range a.others {
+		if n.err != nil {
+			all = append(all, fmt.Sprintf("The clients' way to node %d is not verified: that node has not answered.", n.id))
+		}
+	}
+	return all
+}
+
+// ownProblems returns the problems that the node which was asked has now.
+func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
+	check := checkCommand(c)
+	if reason := c.GetBrokersUnknown(); reason != "" {
+		all = append(all, severe(newProblem("brokers", check, "This node has no broker: %s", reason)))
+	}
+	if text := c.GetProblem(); text != "" && text != c.GetBrokersUnknown() {
+		all = append(all, severe(newProblem("readiness", check, "The readiness check says: %s", text)))
+	}
+	if ids := c.GetMissingBrokers(); len(ids) > 0 {
+		all = append(all, newProblem("brokers", check, "The internal topics have replicas on brokers that are down: %s", cli.FormatRanges(ids)))
+	}
+	if ids := c.GetBrokersWithoutSidecar(); len(ids) > 0 {
+		all = append(all, newProblem("brokers", check, "Clients can bypass kcoord, because the internal topics have replicas on brokers without a sidecar: %s",
+			cli.FormatRanges(ids)))
+	}
+	return all
+}
+
+// othersProblems returns the problems of other nodes that have lasted longer than a restart.
+func othersProblems(a *answers) (all []*adminpb.Problem) {
+	for _, n := range a.others {
+		c := n.condition
+		isNew := c.GetProblem() != "" && c.GetProblem() != a.node.GetCondition().GetProblem()
+		if isNew && c.GetProblemMs() >= clientpath.Patience.Milliseconds() {
+			all = append(all, severe(newProblem("readiness", checkCommand(c), "The readiness check of node %d says: %s", n.id, c.GetProblem())))
+		}
+	}
+	return all
+}
+
+func quorumProblems(quorum *adminpb.DescribeQuorumResponse) (all []*adminpb.Problem) {
+	const command = "kcoord quorum describe"
+	if quorum.GetLeaderId() < 0 {
+		all = append(all, severe(newProblem("no-leader", command, "The quorum has no leader: check that a majority of the voters is running")))
+	}
+	for _, node := range quorum.GetVoters() {
+		if IsSilent(quorum, node) {
+			all = append(all, severe(newProblem("silent-voter", command, "Node %d does not respond to the leader", node.GetNodeId())))
+		}
+	}
+	for _, node := range slices.Concat(quorum.GetVoters(), quorum.GetObservers()) {
+		for _, warning := range node.GetWarnings() {
+			all = append(all, newProblem("node-warning", command, "Node %d: %s", node.GetNodeId(), warning))
+		}
+	}
+	return all
+}

@@ -1,0 +1,168 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+const (
+	// longOpen is the age from which a transaction needs attention.
+	longOpen = time.Minute
+	// longMarkerWait exceeds the time in which Kafka replaces a dead leader of a partition.
+	longMarkerWait = 10 * time.Second
+	// maxName limits the columns of a name in a sentence.
+	maxName = 60
+)
+
+// ShortName returns a name as it stands in the text of a problem.
+func ShortName(name string) string { return table.Fit(strconv.Quote(name), maxName) }
+
+func count(n int, noun string) string { return table.Count(int64(n), noun) }
+
+func sentence(text string) string { return table.Plain(strings.TrimSuffix(text, ".") + ".") }
+
+func newProblem(kind, command, format string, args ...any) *adminpb.Problem {
+	return &adminpb.Problem{Kind: kind, Text: sentence(fmt.Sprintf(format, args...)), Command: table.Plain(command)}
+}
+
+func severe(p *adminpb.Problem) *adminpb.Problem {
+	p.Severe = true
+	return p
+}
+
+// problemsOf puts the problems of kcoord itself first, because they can cause the others.
+func problemsOf(a *answers, now time.Time) []*adminpb.Problem {
+	return slices.Concat(
+		pathProblems(a), ownProblems(a.node.GetCondition()), othersProblems(a), quorumProblems(a.quorum.resp),
+		recordProblems(a), refusalProblems(a), txnIDProblems(a.txns.resp), waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
+		sharedAccidents(a.survey.resp), groupProblems(a.survey.resp))
+}
+
+// recordProblems returns the problems of the stored records and their versions.
+func recordProblems(a *answers) (all []*adminpb.Problem) {
+	if n := len(a.quarantined.resp.GetGroups()); n > 0 {
+		all = append(all, severe(newProblem("quarantine", "kcoord groups quarantined", "kcoord cannot read the records of %s", count(n, "group"))))
+	}
+	if n := len(a.quarantinedTxns.resp.GetTransactions()); n > 0 {
+		all = append(all, severe(newProblem("quarantine", "kcoord txns quarantined", "kcoord cannot read the records of %s", count(n, "transactional id"))))
+	}
+	for _, low := range a.versions.resp.GetClusterFeatures().GetTooLow() {
+		all = append(all, newProblem("low-feature", low.GetCommand(), "%s", low.GetText()))
+	}
+	if r := a.versions.resp.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
+		all = append(all, newProblem("downgrade", "kcoord downgrade status", "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem()))
+	}
+	return all
+}
+
+// refusalProblems leaves refused groups to their findings, if each has one.
+func refusalProblems(a *answers) (all []*adminpb.Problem) {
+	if countRefused(a) > len(refusedInFindings(a.survey.resp)) {
+		checks := a.memberChecks.resp.GetChecks()
+		names := table.List(checks, len(checks), 1, func(c *adminpb.MemberCheck) string { return ShortName(c.GetGroup()) })
+		all = append(all, newProblem("member-check", "kcoord groups member-check", "kcoord has refused commits without a member in group %s", names))
+	}
+	if n := countDenied(a.oldClients.resp); n > 0 {
+		all = append(all, newProblem("old-clients", "kcoord clients list --old", "This node has refused %s since its start", count(n, "old client")))
+	}
+	return all
+}
+
+func txnIDProblems(list *adminpb.ListTransactionsResponse) (all []*adminpb.Problem) {
+	var bypassed, unmoved int
+	for _, x := range slices.Concat(list.GetTransactions(), list.GetBrokerTransactions()) {
+		if x.GetBypass() != "" {
+			bypassed++
+		}
+		if x.GetMoveProblem() != "" {
+			unmoved++
+		}
+	}
+	if bypassed > 0 {
+		all = append(all, newProblem("bypass", "kcoord txns list --owner kcoord", "Producers use %s of kcoord directly at the broker", count(bypassed, "transactional id")))
+	}
+	if unmoved > 0 {
+		all = append(all, newProblem("move", "kcoord txns list", "%s could not move", count(unmoved, "transactional id")))
+	}
+	return all
+}
+
+// waitingMarkers names one transaction, because the others usually wait for the same reason.
+func waitingMarkers(open *adminpb.ListOpenTransactionsResponse, now time.Time) []*adminpb.Problem {
+	for _, t := range open.GetTransactions() {
+		if waited, isLong := markerWait(t, now); isLong {
+			return []*adminpb.Problem{txnProblem("waiting-markers", t, "ended %s ago, but consumers with read_committed wait for %s", formatAge(waited), t.GetPending())}
+		}
+	}
+	return nil
+}
+
+// markerWait returns for how long a transaction has been decided, and whether its markers need attention.
+func markerWait(t *adminpb.DescribedTransaction, now time.Time) (_ time.Duration, isLong bool) {
+	isDecided := t.GetState() == "PrepareCommit" || t.GetState() == "PrepareAbort"
+	waited := now.Sub(time.UnixMilli(t.GetUpdatedMs()))
+	return waited, isDecided && !t.GetAtBroker() && t.GetPending() != "" && waited >= longMarkerWait
+}
+
+// longTransactions names the oldest transaction of each owner.
+func longTransactions(open *adminpb.ListOpenTransactionsResponse, now time.Time) (all []*adminpb.Problem) {
+	own, atBroker := open.GetTransactions(), open.GetBrokerTransactions()
+	for _, t := range slices.Concat(own[:min(len(own), 1)], atBroker[:min(len(atBroker), 1)]) {
+		since := cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())
+		age := now.Sub(time.UnixMilli(since))
+		if _, waitsForMarkers := markerWait(t, now); since > 0 && age >= longOpen && !waitsForMarkers {
+			all = append(all, txnProblem("long-transaction", t, "has been open for %s, and consumers with read_committed wait for it", formatAge(age)))
+		}
+	}
+	return all
+}
+
+// txnProblem takes the rest of a sentence that begins with the transaction's name.
+func txnProblem(kind string, t *adminpb.DescribedTransaction, format string, args ...any) *adminpb.Problem {
+	id := t.GetTransactionalId()
+	command := shell.Command("kcoord txns describe %s", id)
+	if t.GetAtBroker() {
+		command = shell.Command("kcoord txns list --longer-than %s", longOpen)
+	}
+	p := newProblem(kind, command, "Transaction %s %s", ShortName(id), fmt.Sprintf(format, args...))
+	p.TransactionalId = &id
+	return p
+}
+
+func formatAge(d time.Duration) string { return cli.FormatLagTime(new(d.Seconds())) }
+
+// sharedAccidents returns one problem for each command that has changed several groups.
+func sharedAccidents(survey *adminpb.SurveyGroupsResponse) (all []*adminpb.Problem) {
+	for _, a := range survey.GetSharedAccidents() {
+		p := newProblem("shared-accident", a.GetCommand(), "%s", a.GetText())
+		p.SharedAccident = a
+		all = append(all, p)
+	}
+	return all
+}
+
+func groupProblems(survey *adminpb.SurveyGroupsResponse) (all []*adminpb.Problem) {
+	for _, worst := range survey.GetAttention().GetWorst() {
+		id := worst.GetGroup().GetGroup()
+		for _, f := range worst.GetGroup().GetFindings() {
+			if survey.GetLagPending() && f.GetKind() == string(diagnosis.NotJudged) { // the status says that once for all groups
+				continue
+			}
+			command := cmp.Or(f.GetCommand(), shell.Command("kcoord groups describe %s", id))
+			p := newProblem(f.GetKind(), command, "Group %s %s", ShortName(id), f.GetText())
+			p.Group, p.Finding, p.Severe = &id, f, f.GetSevere()
+			all = append(all, p)
+		}
+	}
+	return all
+}

@@ -1,0 +1,87 @@
+package health
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// A status is reused for reuseFactor times as long as it took, within Recent.MinReuse and maxReuse.
+const (
+	reuseFactor = 10
+	maxReuse    = 10 * time.Second
+)
+
+// Recent shares a status between callers that ask again and again.
+type Recent struct {
+	Reader   Reader
+	MinReuse time.Duration
+
+	mu       sync.Mutex
+	latest   *reading
+	previous *adminpb.DescribeStatusResponse // of the reading before the latest
+}
+
+// reading is one call of Reader.Read. The other fields are set when done is closed.
+type reading struct {
+	done    chan struct{}
+	status  *adminpb.DescribeStatusResponse
+	err     error
+	expires time.Time
+}
+
+// Get returns a status that the caller must not change. If ctx ends first, the reading goes on for the next caller.
+func (r *Recent) Get(ctx context.Context) (*adminpb.DescribeStatusResponse, error) {
+	current := r.current()
+	select {
+	case <-current.done:
+		return current.status, current.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// GetOrPrevious is like Get, but falls back to the status before. It returns nil if there is none.
+func (r *Recent) GetOrPrevious(ctx context.Context) *adminpb.DescribeStatusResponse {
+	if status, err := r.Get(ctx); err == nil || ctx.Err() == nil {
+		return status
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.previous
+}
+
+func (r *Recent) current() *reading {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.latest != nil && r.latest.hasExpired() {
+		r.previous, r.latest = r.latest.status, nil
+	}
+	if r.latest == nil {
+		r.latest = &reading{done: make(chan struct{})}
+		go r.read(r.latest)
+	}
+	return r.latest
+}
+
+func (r *Recent) read(into *reading) {
+	defer close(into.done)
+	began := time.Now()
+	into.err = panics.Try(func() (err error) {
+		into.status, err = r.Reader.Read(context.Background()) // each of its calls has a time limit
+		return err
+	})
+	into.expires = time.Now().Add(max(r.MinReuse, min(reuseFactor*time.Since(began), maxReuse)))
+}
+
+func (r *reading) hasExpired() bool {
+	select {
+	case <-r.done:
+		return !time.Now().Before(r.expires)
+	default:
+		return false
+	}
+}

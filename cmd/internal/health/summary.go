@@ -1,0 +1,159 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/table"
+)
+
+// summary adds the numbers to a status, and names those that are unknown.
+type summary struct {
+	*adminpb.DescribeStatusResponse
+}
+
+func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
+	s := summary{&adminpb.DescribeStatusResponse{Attention: problemsOf(a, now), NotVerified: notVerified(a), Node: a.node}}
+	if a.node.GetCondition() == nil {
+		s.noteUnknown("readiness", olderRelease)
+		s.noteUnknown("brokers", olderRelease)
+	}
+	s.noteUnknown("brokers", a.brokersUnknown())
+	s.addQuorum(a)
+	s.addVersions(a)
+	s.addGroups(a)
+	s.addTxnIDs(a)
+	s.addRefusals(a)
+	s.addFindings(a)
+	s.noteUnknown("open transactions", cmp.Or(a.open.failure(), a.brokersUnknown(), a.open.resp.GetBrokerUnknown()))
+	s.noteUnknown("quarantine", cmp.Or(a.quarantined.failure(), a.quarantinedTxns.failure()))
+	return s.DescribeStatusResponse
+}
+
+// noteUnknown does nothing if the reason is empty.
+func (s summary) noteUnknown(part, reason string) {
+	if reason == "" {
+		return
+	}
+	reason = table.Plain(reason)
+	if i := slices.IndexFunc(s.Unknown, func(u *adminpb.UnknownParts) bool { return u.GetReason() == reason }); i >= 0 {
+		s.Unknown[i].Parts = append(s.Unknown[i].Parts, part)
+		return
+	}
+	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})
+}
+
+func (s summary) addQuorum(a *answers) {
+	s.Quorum, s.Alone = a.quorum.resp, grpcstatus.Code(a.quorum.err) == codes.FailedPrecondition
+	if !s.Alone {
+		s.noteUnknown("quorum", a.quorum.failure())
+	}
+}
+
+func (s summary) addVersions(a *answers) {
+	s.noteUnknown("versions", a.versions.failure())
+	s.Downgrading = a.versions.resp.GetRewrite().GetUnderWay()
+	if v := a.versions.resp.GetMetadataVersion(); v != "" {
+		s.MetadataVersion = &v
+	}
+}
+
+func (s summary) addGroups(a *answers) {
+	survey := a.survey.resp
+	if survey == nil {
+		s.noteUnknown("groups", a.survey.failure())
+		return
+	}
+	all, atBroker := survey.GetTotals().GetGroups(), survey.GetTotals().GetBrokerGroups()
+	s.Groups = new(all - atBroker)
+	reason := cmp.Or(a.brokersUnknown(), survey.GetBrokerUnknown())
+	if reason == "" && survey.GetBrokerPending() {
+		reason = "the broker has not listed them yet"
+	}
+	s.noteUnknown("the broker's groups", reason)
+	if reason == "" {
+		s.BrokerGroups = &atBroker
+	}
+}
+
+func (s summary) addTxnIDs(a *answers) {
+	list := a.txns.resp
+	if list == nil {
+		s.noteUnknown("transactional ids", a.txns.failure())
+		return
+	}
+	var own int32
+	for _, x := range list.GetTransactions() {
+		if x.GetOwner() != admin.OwnerBroker { // the list can have ids that were just given back
+			own++
+		}
+	}
+	s.TransactionalIds = &own
+	if reason := cmp.Or(a.brokersUnknown(), list.GetBrokerUnknown()); reason != "" {
+		s.noteUnknown("the broker's transactional ids", reason)
+		return
+	}
+	s.BrokerTransactionalIds = new(int32(len(list.GetBrokerTransactions())))
+	s.noteUnknown("bypasses", list.GetBypassUnknown())
+}
+
+func (s summary) addRefusals(a *answers) {
+	s.noteUnknown("refusals", cmp.Or(a.memberChecks.failure(), a.memberChecks.resp.GetIncomplete(), a.oldClients.failure()))
+	if a.memberChecks.resp != nil {
+		s.RefusedGroups = new(int32(countRefused(a)))
+	}
+	if a.oldClients.resp != nil {
+		s.RefusedOldClients = new(int32(countDenied(a.oldClients.resp)))
+	}
+}
+
+// countRefused counts the groups without a member, and those whose stale members have caused a finding.
+func countRefused(a *answers) int {
+	isRefused := refusedInFindings(a.survey.resp)
+	for _, c := range a.memberChecks.resp.GetChecks() {
+		isRefused[c.GetGroup()] = true
+	}
+	return len(isRefused)
+}
+
+func refusedInFindings(survey *adminpb.SurveyGroupsResponse) map[string]bool {
+	isRefused := map[string]bool{}
+	for _, p := range groupProblems(survey) {
+		if p.GetKind() == string(diagnosis.CommitsRefused) {
+			isRefused[p.GetGroup()] = true
+		}
+	}
+	return isRefused
+}
+
+// countDenied counts each client once. The list has a row for each of its request versions.
+func countDenied(list *adminpb.ListOldClientsResponse) int {
+	type client struct{ id, host string }
+	isDenied := map[client]bool{}
+	for _, c := range list.GetClients() {
+		if c.GetOutcome() == "denied" {
+			isDenied[client{c.GetClientId(), c.GetHost()}] = true
+		}
+	}
+	return len(isDenied)
+}
+
+func (s summary) addFindings(a *answers) {
+	switch survey := a.survey.resp; {
+	case a.skipsGroups:
+	case survey.GetAttention() == nil:
+		s.noteUnknown("findings", cmp.Or(a.survey.failure(), olderRelease))
+	case survey.GetLagPending():
+		s.noteUnknown("findings", cmp.Or(a.brokersUnknown(), "kcoord is still computing the lag: try again"))
+	default:
+		s.GroupsWithFindings, s.FindingsAgeMs = new(survey.GetAttention().GetCount()), survey.GetLagAgeMs()
+		s.noteUnknown("the lag of some groups", cmp.Or(a.brokersUnknown(), survey.GetEndsUnknown(), survey.GetOffsetsUnknown()))
+	}
+}

@@ -1,0 +1,115 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/login"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/account"
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
+)
+
+// watchClientPath tries the way of a client until the shutdown.
+func (s *server) watchClientPath() {
+	var listeners []clientpath.Listener
+	for _, l := range s.clientListeners {
+		listeners = append(listeners, s.pathListener(l))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { s.clientPath.Run(ctx, listeners, s.pathView) })
+	go s.timeProblems(ctx) // the shutdown does not wait for it, because it hangs with a shard
+	s.onClose(func(context.Context) error { cancel(); running.Wait(); return nil })
+}
+
+func (s *server) pathView() (v clientpath.View, hasBroker bool) {
+	c, _ := s.upstream.Cluster()
+	v = clientpath.View{
+		Instance: s.instance, Node: clientpath.None, Leader: clientpath.None, IsGateway: s.isGateway(), Broker: c.NodeID,
+		HasDataBrokers: s.layout.HasDataBrokers(),
+	}
+	if q := s.quorum; q != nil {
+		v.Node = q.NodeID()
+		if leader, isKnown := q.Leader(); isKnown && q.roles.hasLeader() {
+			v.Leader = leader.Node
+		}
+	}
+	if v.IsGateway {
+		v.Brokers = s.upstream.Live()
+	} else if f := s.layout.Facts(); f != nil {
+		v.Brokers = slices.DeleteFunc(slices.Collect(maps.Keys(f.Sidecars)), func(id int32) bool { return id == v.Broker })
+	}
+	return v, s.listening.Load() && s.checkBroker(s.upstream) == nil
+}
+
+// pathListener connects with kcoord's account. It does not verify certificates, because the account need not trust what clients
+// trust. Its secrets go only to this process.
+func (s *server) pathListener(l *clientListener) clientpath.Listener {
+	p := clientpath.Listener{Advertised: l.Advertised}
+	if len(s.clientListeners) > 1 {
+		p.Name = l.Name
+	}
+	if s.quorum != nil {
+		p.Advertised = s.quorum.addresses[l.Name].String()
+	}
+	var a upstream.Account
+	var tlsErr, saslErr error // settings that do not suit this listener are no reason not to start
+	settings := account.ThroughSidecar(l.config.Upstream, l.config)
+	if settings.Protocol.HasTLS() {
+		a.TLS, tlsErr = account.Unverified(settings.SSL, s.openStores)
+	}
+	if settings.Protocol.HasSASL() {
+		a.SASL, saslErr = login.Mechanism(settings.SASL)
+	}
+	p.Enter = func(ctx context.Context) (*kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse, error) {
+		if err := cmp.Or(tlsErr, saslErr); err != nil {
+			return nil, nil, err
+		}
+		socket := l.socket.Addr().String()
+		return askForCoordinator(ctx, socket, cmp.Or(p.Advertised, socket), a)
+	}
+	p.Identify = func(ctx context.Context, address string) (upstream.Responder, *x509.Certificate, error) {
+		if tlsErr != nil {
+			return upstream.Responder{}, nil, tlsErr
+		}
+		return identify(ctx, address, a)
+	}
+	return p
+}
+
+func askForCoordinator(ctx context.Context, socket, advertised string, a upstream.Account) (*kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse, error) {
+	conn, err := upstream.ConnectToSelf(ctx, socket, advertised, a)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer conn.Close()
+	found, err := conn.Ask(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: upstream.ProbeID})
+	if err != nil {
+		return nil, nil, err
+	}
+	return conn.Metadata, found.(*kmsg.FindCoordinatorResponse), nil
+}
+
+func identify(ctx context.Context, address string, a upstream.Account) (_ upstream.Responder, certificate *x509.Certificate, _ error) {
+	nc, err := a.Dial(ctx, address)
+	if err != nil {
+		return upstream.Responder{}, nil, err
+	}
+	defer nc.Close()
+	if secured, ok := nc.(*tls.Conn); ok {
+		certificate = secured.ConnectionState().PeerCertificates[0]
+	}
+	r, err := upstream.Identify(ctx, nc)
+	return r, certificate, err
+}
+
+// NodeID tells package kafka the id of this node.
+func (q *quorumNode) NodeID() int32 { return q.membership.NodeID }

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kcoord/kcoord/api/admin"
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/controller"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
+)
+
+// statusReader returns the reader of all that needs attention, on this node and on the others.
+func (s *server) statusReader(a *admin.Server) health.Reader {
+	r := health.Reader{API: cli.NewAPI(a.Reader())}
+	if s.quorum != nil {
+		r.AskNode = s.quorum.askNode
+	}
+	return r
+}
+
+// askNode returns the condition of another node.
+func (q *quorumNode) askNode(ctx context.Context, address string) (*adminpb.NodeCondition, error) {
+	conn, err := admin.DialLeader(func(ctx context.Context) (net.Conn, error) { return q.dial(ctx, address, controller.Admin) }) // followers serve this too
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	node, err := adminpb.NewNodeClient(conn).DescribeNode(ctx, &adminpb.DescribeNodeRequest{Condition: true})
+	return node.GetCondition(), err
+}
+
+const (
+	// attentionReuse is how long scrapes share a status, and attentionTimeout how long they wait for the next one.
+	attentionReuse   = 10 * time.Second
+	attentionTimeout = 500 * time.Millisecond
+)
+
+var descNeedsAttention = desc("kcoord_needs_attention",
+	"Problems in `kcoord status`, by their kind. The kind `unknown` counts the reasons why parts are unknown. It leaves out the findings of groups, and faults that only other nodes see.", "kind", "severe")
+
+// attentionMetrics shows the status. The findings of groups have their own metric, and each node is scraped itself.
+type attentionMetrics struct{ recent *health.Recent }
+
+func newAttentionMetrics(a *admin.Server) attentionMetrics {
+	return attentionMetrics{&health.Recent{Reader: health.Reader{API: cli.NewAPI(a.Reader()), SkipsGroups: true}, MinReuse: attentionReuse}}
+}
+
+// Describe implements prometheus.Collector.
+func (attentionMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- descNeedsAttention }
+
+// Collect implements prometheus.Collector.
+func (m attentionMetrics) Collect(ch chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), attentionTimeout)
+	defer cancel()
+	type series struct {
+		kind     string
+		isSevere bool
+	}
+	status := m.recent.GetOrPrevious(ctx)
+	counts := map[series]int{{kind: "unknown"}: len(status.GetUnknown())}
+	if status == nil {
+		counts[series{kind: "unknown"}] = 1
+	}
+	for _, p := range status.GetAttention() {
+		counts[series{p.GetKind(), p.GetSevere()}]++
+	}
+	for s, n := range counts {
+		ch <- prometheus.MustNewConstMetric(descNeedsAttention, prometheus.GaugeValue, float64(n), s.kind, strconv.FormatBool(s.isSevere))
+	}
+}

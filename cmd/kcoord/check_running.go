@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/health"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// runningProblems returns the problems for which the running kcoord sends operators to this check. They are warnings, because the
+// exit code is about the planned settings. The result is empty if no kcoord with these settings answers.
+func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
+	var status *adminpb.DescribeStatusResponse
+	_ = cli.AdminOf(planned).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		status, err = api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
+		return err
+	})
+	if status.GetNode().GetUpstream() != planned.Upstream {
+		return nil
+	}
+	for _, p := range status.GetAttention() {
+		if health.IsCheck(p.GetCommand()) {
+			found = append(found, check.Finding{Level: check.Warn, Text: "The running kcoord reports this. " + p.GetText()})
+		}
+	}
+	return found
+}
+
+// checkCommandFor returns kcoord check with the flags of a server, for any working folder. It hides secrets.
+func checkCommandFor(command string, f *cli.ServerFlags, upstream *string, commandConfig string) string {
+	var values []any
+	add := func(flag string, value *string) {
+		if value != nil {
+			command, values = command+" "+flag+" %s", append(values, *value)
+		}
+	}
+	addPath := func(flag, path string) {
+		if absolute, err := filepath.Abs(path); path != "" && err == nil {
+			add(flag, &absolute)
+		}
+	}
+	addPath("--config", f.Config)
+	addPath("--properties", f.Properties)
+	addPath("--command-config", commandConfig)
+	add("--upstream", upstream)
+	add("--listen", f.Listen)
+	add("--advertise", f.Advertise)
+	add("--admin", f.Admin)
+	if f.Data != nil {
+		addPath("--data", *f.Data)
+	}
+	for _, s := range f.Set {
+		add("--set", new(config.ShownSetting(s)))
+	}
+	return shell.Command(command, values...)
+}
