@@ -80,6 +80,9 @@ func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 		Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
 		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
 	}
+	if a.DismissCommand != nil {
+		f.DismissCommand = text(a.GetDismissCommand()) + n.adminFlags()
+	}
 	if f.isUndo() {
 		f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."
 	}

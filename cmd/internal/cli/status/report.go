@@ -1,6 +1,8 @@
 package status
 
 import (
+	"cmp"
+
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -82,6 +84,8 @@ type problem struct {
 	Text     string   `yaml:"text"`
 	Command  string   `yaml:"command"`
 	IsSevere bool     `yaml:"severe"`
+	// DismissCommand ends a finding about an accident.
+	DismissCommand string `yaml:"dismiss_command,omitempty"`
 }
 
 // groupID may contain any characters.
@@ -112,6 +116,7 @@ func newReport(s *adminpb.DescribeStatusResponse) *report {
 	for _, p := range s.GetAttention() {
 		r.Attention = append(r.Attention, problem{
 			Kind: p.GetKind(), Group: (*groupID)(p.Group), Text: table.Plain(p.GetText()), Command: table.Plain(p.GetCommand()), IsSevere: p.GetSevere(),
+			DismissCommand: table.Plain(cmp.Or(p.GetFinding().GetDismissCommand(), p.GetSharedAccident().GetDismissCommand())),
 		})
 	}
 	for _, u := range s.GetUnknown() {

@@ -44,6 +44,9 @@ func (s screen) format(r *report) string {
 	if f := r.Findings; f != nil && f.AgeMs >= oldFindings.Milliseconds() {
 		notes = append(notes, fmt.Sprintf("The findings of groups are %s old.", formatAge(f.AgeMs)))
 	}
+	if slices.ContainsFunc(r.Attention, func(p problem) bool { return p.DismissCommand != "" }) {
+		notes = append(notes, "To accept a group's changed offsets instead: kcoord groups dismiss GROUP")
+	}
 	if s.flags != "" {
 		notes = append(notes, "Add to these commands: "+s.flags)
 		if slices.ContainsFunc(r.Attention, func(p problem) bool { return health.IsCheck(p.Command) }) {

@@ -115,6 +115,7 @@ func TestEachFaultShows(t *testing.T) {
 		{"SurveyGroups", `attention {} ends_unknown: "offline"`, "groups): offline"},
 		{"SurveyGroups", `attention {count: 1 worst {group {group: "g" findings {kind: "commits-refused"}}}}`, "1 group with refused commits"},
 		{"SurveyGroups", `attention {} shared_accidents {text: "Reset." command: "undo"}`, "- Reset.\n    undo\n"},
+		{"SurveyGroups", `attention {} shared_accidents {dismiss_command: "dismiss"}`, "instead: kcoord groups dismiss"},
 		{"ListTransactions", `broker_unknown: "denied"`, "0 at kcoord, unknown at the broker"},
 		{"ListTransactions", `transactions {bypass: "open"}`, "directly at the broker"},
 		{"ListTransactions", `broker_transactions {move_problem: "no"}`, "1 transactional id could not move"},
