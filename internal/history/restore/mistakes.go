@@ -140,9 +140,6 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 		return false
 	}
 	o.included = append(o.included, m.Before.Offset)
-	if !slices.Contains(o.ids, c.ids[0]) { // another partition may have added them
-		o.ids = append(o.ids, c.ids...)
-	}
 	if !c.Origin().IsRepair() {
 		o.latest = c.first()
 	}
@@ -152,6 +149,9 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 	}
 	o.moves[p] = own
 	delete(c.moves, p)
+	if len(c.moves) == 0 { // otherwise the reset stays a mistake of its own, which a dismissal of this one must not end
+		o.ids = append(o.ids, c.ids...)
+	}
 	return true
 }
 

@@ -130,3 +130,17 @@ func TestDismissalHidesNoLaterMistake(t *testing.T) {
 		}
 	}
 }
+
+// The reset continues the skip in one partition, and is a mistake of its own in the other.
+func TestDismissalEndsOnlyItsMistake(t *testing.T) {
+	events := parse("100 reset@op a:90>500; 200 reset@op a:500>900 b:90>10")
+	for i := range events {
+		events[i].SetPlace(events[i].At, uint64(i))
+	}
+	both := Mistakes(events, time.Unix(10, 0), nil)
+	skip := slices.IndexFunc(both, func(m Mistake) bool { return slices.Contains(m.Events, events[0].ID()) })
+	events = applyDismissals(append(events, history.Event{Kind: history.Dismissal, Dismisses: both[skip].Events}))
+	if left := Mistakes(events, time.Unix(10, 0), nil); len(both) != 2 || len(left) != 1 {
+		t.Errorf("the mistakes were %v, and are %v", both, left)
+	}
+}
