@@ -23,8 +23,8 @@ const keepAliveDelay = time.Second
 // unknownSoftware is what brokers record for a client that does not name its software.
 var unknownSoftware = upstream.Software{Name: "unknown", Version: "unknown"}
 
-// ConnectToBroker opens this client's connection to the broker, unless it has one. It also replaces a connection that the
-// client has outlived.
+// ConnectToBroker opens this client's connection to the broker, unless it has one. It also replaces a connection that has ended
+// while the client's stayed open.
 func (c *conn) ConnectToBroker() error {
 	lost := c.broker
 	if lost != nil && !c.mayReplaceBroker() {

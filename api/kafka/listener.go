@@ -48,4 +48,6 @@ type port struct {
 	reachedAt time.Time                                // when followBroker last connected to the broker
 
 	lacksCoordinator atomic.Bool // the broker's own group coordinator did not start in time, so nobody waits for it again
+
+	describedBroker atomic.Int32 // the latest result of describeOwnBroker
 }

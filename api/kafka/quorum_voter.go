@@ -127,7 +127,10 @@ func isVoter(r kmsg.DescribeConfigsRequestResource) bool {
 // describeOwnBroker describes the broker behind the client's connection in the place of a voter. Many programs read the cluster's
 // defaults from the first broker in a list. The connection does not know its broker's id, but a broker refuses all other ids.
 func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.DescribeConfigsRequestResource) (kmsg.DescribeConfigsResponseResource, error) {
-	for _, id := range k.Conn.(*conn).srv.o.Upstream.Live() {
+	c := k.Conn.(*conn)
+	ids := c.srv.o.Upstream.Live()
+	first := max(slices.Index(ids, c.port.describedBroker.Load()), 0) // brokers log each refusal, and most clients share one broker
+	for _, id := range slices.Concat(ids[first:], ids[:first]) {
 		r.ResourceName = strconv.Itoa(int(id))
 		req.Resources = []kmsg.DescribeConfigsRequestResource{r}
 		found, err := describeAtBroker(k, &req)
@@ -135,6 +138,7 @@ func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.Des
 			return kmsg.DescribeConfigsResponseResource{}, err
 		}
 		if len(found) == 1 && found[0].ErrorCode != kerr.InvalidRequest.Code {
+			c.port.describedBroker.Store(id)
 			return found[0], nil
 		}
 	}
