@@ -73,7 +73,7 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 	} else {
 		fmt.Printf("Formatted %s.\n", c.Data)
 	}
-	fmt.Println("These are the ids of kcoord's quorum (--cluster-id) and of this node (quorum.node.id), not Kafka's:")
+	fmt.Fprintln(os.Stderr, "These are the ids of kcoord's quorum (--cluster-id) and of this node (quorum.node.id), not Kafka's:")
 	return printMembership(m)
 }
 
