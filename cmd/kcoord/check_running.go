@@ -4,6 +4,9 @@ import (
 	"context"
 	"path/filepath"
 
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/check"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -16,10 +19,15 @@ import (
 // exit code is about the planned settings. The result is empty if no kcoord with these settings answers.
 func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
 	var status *adminpb.DescribeStatusResponse
+	var code codes.Code
 	_ = cli.AdminOf(planned).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		status, err = api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
+		code = grpcstatus.Code(err)
 		return err
 	})
+	if code == codes.Unauthenticated {
+		return []check.Finding{{Level: check.Warn, Text: "The running kcoord does not tell this check its problems. Put a token of its admin API into KCOORD_TOKEN."}}
+	}
 	if status.GetNode().GetUpstream() != planned.Upstream {
 		return nil
 	}

@@ -183,8 +183,17 @@ func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
 func TestRestartedSidecarKeepsItsBroker(t *testing.T) {
 	brokerOf := map[int32]int32{}
 	addressesByBroker([]Node{{ID: 1, Broker: 5}}, brokerOf)
-	got := addressesByBroker([]Node{{1, -1, []string{"a:1"}}, {2, -1, []string{"b:1"}}}, brokerOf)
+	got := addressesByBroker([]Node{{ID: 1, Broker: -1, Addresses: []string{"a:1"}}, {ID: 2, Broker: -1, Addresses: []string{"b:1"}}}, brokerOf)
 	if fmt.Sprint(got) != "map[5:[a:1]]" {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestSecondSidecarDoesNotCount(t *testing.T) {
+	first, second := Node{ID: 1, Broker: 5, Addresses: []string{"a:1"}}, Node{ID: 2, Broker: 5, Addresses: []string{"b:1"}, IsLost: true}
+	for _, nodes := range [][]Node{{first, second}, {second, first}} {
+		if got := addressesByBroker(nodes, map[int32]int32{}); fmt.Sprint(got) != "map[5:[a:1]]" {
+			t.Errorf("got %v", got)
+		}
 	}
 }

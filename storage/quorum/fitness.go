@@ -71,7 +71,7 @@ var (
 	wrongClock        = &defect{reason: "its clock differs from the majority's"}
 	stoppingBroker    = &defect{reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
 	noBroker          = &defect{reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
-	lostAddress       = &defect{reason: "clients cannot find it", mayFinishWrites: true}
+	lostAddress       = &defect{reason: "clients cannot find it", patience: 2 * time.Second, mayFinishWrites: true}
 	missedBrokers     = &defect{reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
 	unverifiedAddress = &defect{reason: "it cannot connect to its own advertised address", patience: maxPatience, mayFinishWrites: true}
 	slowDisk          = &defect{reason: "its disk is slow", patience: maxPatience}
@@ -92,13 +92,13 @@ func (f fitness) defectBeside(other fitness) *defect {
 		return nil
 	case f.hasWrongClock != other.hasWrongClock:
 		return wrongClock.onlyIf(f.hasWrongClock)
-	case f.IsStopping && other.HasBroker && !other.IsStopping:
+	case f.IsStopping && other.HasBroker && !other.IsStopping && (f.IsLost || !other.IsLost):
 		return stoppingBroker
 	case f.HasBroker != other.HasBroker:
 		return noBroker.onlyIf(other.HasBroker)
 	case other.IsStopping:
 		return nil
-	case knowsAddresses && f.IsLost != other.IsLost:
+	case f.IsLost != other.IsLost:
 		return lostAddress.onlyIf(f.IsLost)
 	case knowsMissed && len(f.Missed) != len(other.Missed):
 		return missedBrokers.onlyIf(len(f.Missed) > len(other.Missed))

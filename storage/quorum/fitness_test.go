@@ -35,18 +35,20 @@ func TestReachDecidesTheLeader(t *testing.T) {
 		phases   []phase
 		movesToB bool
 	}{
-		"the fittest takes over":      {[]phase{{missing(1, 2), missing(1), all, 25}}, true},
-		"each misses another broker":  {[]phase{{missing(1), missing(2), missing(3), 12}}, false},
-		"no broker":                   {[]phase{{none, none, older, 3}}, true},
-		"older releases may miss it":  {[]phase{{missing(1), older, older, 12}}, false},
-		"its broker stops":            {[]phase{{stopping, stopping, all, 1}}, true},
-		"clients cannot find it":      {[]phase{{lost, lost, unverified, 1}}, true},
-		"clients find nobody":         {[]phase{{lost, lost, lost, 12}}, false},
-		"only it is unverified":       {[]phase{{unverified, lost, found, 12}}, true},
-		"the others have not tried":   {[]phase{{lost, older, older, 12}}, false},
-		"the defect changes":          {[]phase{{missing(1), none, all, 6}, {none, none, all, 1}, {missing(1), none, all, 4}}, true},
-		"the only broker restarts":    {[]phase{{none, all, all, 1}, {none, none, none, 5}, {none, all, all, 4}, {all, all, all, 3}}, false},
-		"one of the brokers restarts": {[]phase{{missing(1), all, all, 7}, {missing(1), missing(1), missing(1), 3}, {missing(1), all, all, 4}}, false},
+		"the fittest takes over":        {[]phase{{missing(1, 2), missing(1), all, 25}}, true},
+		"each misses another broker":    {[]phase{{missing(1), missing(2), missing(3), 12}}, false},
+		"no broker":                     {[]phase{{none, none, older, 3}}, true},
+		"older releases may miss it":    {[]phase{{missing(1), older, older, 12}}, false},
+		"its broker stops":              {[]phase{{stopping, stopping, all, 1}}, true},
+		"clients cannot find it":        {[]phase{{lost, lost, unverified, 3}}, true},
+		"clients find nobody":           {[]phase{{lost, lost, lost, 12}}, false},
+		"only it is unverified":         {[]phase{{unverified, lost, found, 12}}, true},
+		"an older release may be found": {[]phase{{lost, lost, older, 3}}, true},
+		"another node has just started": {[]phase{{lost, lost, older, 1}, {lost, lost, lost, 3}}, false},
+		"only its broker is advertised": {[]phase{{stopping, lost, lost, 3}}, false},
+		"the defect changes":            {[]phase{{missing(1), none, all, 6}, {none, none, all, 1}, {missing(1), none, all, 4}}, true},
+		"the only broker restarts":      {[]phase{{none, all, all, 1}, {none, none, none, 5}, {none, all, all, 4}, {all, all, all, 3}}, false},
+		"one of the brokers restarts":   {[]phase{{missing(1), all, all, 7}, {missing(1), missing(1), missing(1), 3}, {missing(1), all, all, 4}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFitness(t, func(c *cluster, l, a, b *node) {

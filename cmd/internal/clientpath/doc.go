@@ -1,14 +1,14 @@
-// Package clientpath tries the way that a client takes to the coordinator, so that faults show before anyone thought of them.
+// Package clientpath tries the way that a client takes to the coordinator. That also finds faults for which kcoord has no rule.
 //
 // In each round, a node connects to its own listeners, and asks for Metadata and for the coordinator. Then it connects to the
 // addresses in these answers, and asks who responds there. That last question needs no login, and no request needs a right or
-// writes anything. Each node tries its own address and the coordinator's. Only the leader also tries those of all brokers.
+// writes anything. Each node tries its own address and the coordinator's. Gateways and the leader also try those of all brokers.
 //
 // A step can fail in two ways: it gets a wrong answer, or none. One rule decides what that means:
 //
 //	                     wrong answer       no answer
 //	has never worked     a fault at once    not verified
-//	has worked before    a fault after the time of patience
+//	has worked before    a fault once it has failed for [Patience]
 //
 // An address that never works from here may work for clients, for example outside a container. And a step that has worked may
 // fail briefly during a restart or an election.

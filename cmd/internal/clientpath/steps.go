@@ -58,7 +58,7 @@ type stepID struct {
 // inMetadata replaces the address in a step that only checks whether the answers name one.
 const inMetadata = "metadata"
 
-// step is one attempt of a step.
+// step is the outcome of a step in one round.
 type step struct {
 	stepID
 	isOwn    bool // clients need it to find this node
@@ -74,6 +74,8 @@ type target struct {
 	step
 	source string // who gives the address to clients
 	node   int32  // None: any node
+	// hasRecords means that clients also need the address for a broker's records, whoever leads.
+	hasRecords bool
 }
 
 // entrance is a listener, with the state of its attempts.
@@ -111,7 +113,7 @@ func (e *entrance) try(ctx context.Context, v View) []step {
 func (e *entrance) entering(v View, err error) step {
 	s := step{stepID: e.stepTo(nodeName(v.Node), ""), isNeeded: true}
 	if err != nil {
-		s.failure = "it gives kcoord's account no metadata (" + describe(err) + ")"
+		s.failure = "a connection with kcoord's account gets no answer there (" + describe(err) + ")"
 	}
 	return s
 }
@@ -125,7 +127,7 @@ func (e *entrance) stepTo(goal, address string) stepID {
 
 func (e *entrance) toSelf(v View, source, address string) target {
 	isNeeded := v.leads() || v.HasDataBrokers
-	return target{step{stepID: e.stepTo(nodeName(v.Node), address), isOwn: true, isNeeded: isNeeded}, source, v.Node}
+	return target{step: step{stepID: e.stepTo(nodeName(v.Node), address), isOwn: true, isNeeded: isNeeded}, source: source, node: v.Node}
 }
 
 // toOwnBroker returns the address of a sidecar's broker. Many clients look up the coordinator's address by that broker's id.
@@ -135,6 +137,7 @@ func (e *entrance) toOwnBroker(v View, brokers map[int32]string) []target {
 	}
 	address, isListed := brokers[v.Broker]
 	t := e.toSelf(v, advertises(v.Broker), address)
+	t.hasRecords = true
 	if !isListed {
 		t.address = inMetadata
 		t.fail("no running broker advertises its address")
@@ -152,7 +155,7 @@ func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.F
 		return nil
 	}
 	to := func(source, address string) target {
-		return target{step{stepID: e.stepTo(nodeName(v.Leader), address), isNeeded: true}, source, v.Leader}
+		return target{step: step{stepID: e.stepTo(nodeName(v.Leader), address), isNeeded: true}, source: source, node: v.Leader}
 	}
 	named := target{step: step{stepID: e.stepTo("the coordinator", inMetadata), isNeeded: true}}
 	address, isListed := brokers[found.NodeID]
@@ -171,17 +174,21 @@ func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.F
 	return []target{named, to(source, address), to("it advertises", hostPort(found.Host, found.Port))}
 }
 
-// toBrokers returns the addresses of all brokers that clients reach through kcoord, if this node leads.
+// toBrokers returns the addresses of all brokers that clients reach through kcoord. There can be many sidecars, so those that do
+// not lead try only their own broker.
 func (e *entrance) toBrokers(v View, brokers map[int32]string) (targets []target) {
+	if !v.IsGateway && !v.leads() {
+		return nil
+	}
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
-		if !v.leads() || !slices.Contains(v.Brokers, id) {
+		if !slices.Contains(v.Brokers, id) {
 			continue
 		}
 		source := advertises(id)
 		if v.IsGateway {
 			source = "the gateway advertises"
 		}
-		targets = append(targets, target{step{stepID: e.stepTo(fmt.Sprint("broker ", id), brokers[id]), isNeeded: true}, source, None})
+		targets = append(targets, target{step: step{stepID: e.stepTo(fmt.Sprint("broker ", id), brokers[id]), isNeeded: true}, source: source, node: None})
 	}
 	return targets
 }
@@ -226,6 +233,9 @@ func (t *target) check(v View, a *answer) {
 	host, _, _ := net.SplitHostPort(t.address)
 	isOtherNode := t.node != None && a.HasNode && a.Node != t.node
 	isOlderNode := t.isOwn && v.Node != None && !a.HasNode
+	// In a container, a loopback address that clients use for another node leads back to this one.
+	mayBeOutside := isOtherNode && a.Node == v.Node && (host == "localhost" || net.ParseIP(host).IsLoopback())
+	t.isNeeded = t.isNeeded || t.hasRecords && a.Instance != v.Instance
 	switch {
 	case a.err != nil:
 		t.failure = at + "where kcoord gets no answer (" + describe(a.err) + ")"
@@ -234,6 +244,8 @@ func (t *target) check(v View, a *answer) {
 		t.isBypass = true
 	case a.Instance != v.Instance:
 		t.fail("%swhich leads to another kcoord with its own groups", at)
+	case mayBeOutside:
+		t.failure = at + "which leads to " + nodeName(v.Node) + " on that node's machine"
 	case isOtherNode:
 		t.fail("%swhich leads to node %d", at, a.Node)
 	case isOlderNode:

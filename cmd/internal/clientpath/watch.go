@@ -1,6 +1,7 @@
 package clientpath
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -131,6 +132,7 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 		}
 	}
 	w.failingSince = failingSince
+	r.Own = cmp.Or(r.Own, w.Latest().Own) // a full listener keeps the node from trying, and is no reason to hand over
 	return r
 }
 
@@ -161,5 +163,5 @@ func (r *Result) addNotVerified(s step) {
 	if s.isOwn && r.Own == Found {
 		r.Own = Unverified
 	}
-	r.NotVerified = append(r.NotVerified, "The clients' way to "+s.goal+" is not verified: "+s.failure)
+	r.NotVerified = append(r.NotVerified, "The path of clients to "+s.goal+" is not verified: "+s.failure)
 }

@@ -93,8 +93,11 @@ const healthy = "{[] [] found}"
 func TestFaultsFromTheStart(t *testing.T) {
 	names := []string{"a", "b"}
 	for want, breakIt := range map[string]func(*world){
+		"{[] [The path of clients to node 2 is not verified: it advertises localhost:1, which leads to node 1 on that node's machine] found}": func(w *world) {
+			w.found.Host, w.responders["localhost"] = "localhost", node(1)
+		},
 		healthy: func(w *world) { w.brokers[12], w.found.Host = "old", "old" },
-		"{[{Clients bypass kcoord: broker 11 advertises kafka:1, which leads directly to a broker false}] [] lost}":                 func(w *world) { w.brokers[11] = "kafka" },
+		"{[{Clients bypass kcoord: broker 11 advertises kafka:1, which leads directly to a broker true}] [] lost}":                  func(w *world) { w.brokers[11] = "kafka" },
 		"{[{Clients bypass kcoord: broker 12 advertises kafka:1, which leads directly to a broker true}] [] found}":                 func(w *world) { w.brokers[12] = "kafka" },
 		"{[{Clients cannot reach node 1: broker 11 advertises b:1, which leads to node 2 false}] [] lost}":                          func(w *world) { w.brokers[11] = "b" },
 		"{[{Clients cannot reach node 1: broker 11 advertises old:1, which leads to another node true}] [] lost}":                   func(w *world) { w.brokers[11], w.view.HasDataBrokers = "old", true },
@@ -106,14 +109,14 @@ func TestFaultsFromTheStart(t *testing.T) {
 		"{[{Clients cannot reach the coordinator: node 1 names broker 12 as the coordinator, but its Metadata lacks that broker true}] [] found}": func(w *world) {
 			delete(w.brokers, 12)
 		},
-		"{[] [The clients' way to node 1 is not verified: broker 11 advertises c:1, where kcoord gets no answer (refused)] unverified}": func(w *world) {
+		"{[] [The path of clients to node 1 is not verified: broker 11 advertises c:1, where kcoord gets no answer (refused)] unverified}": func(w *world) {
 			w.brokers[11] = "c"
 		},
-		"{[] [The clients' way to node 1 is not verified: it gives kcoord's account no metadata (no)] found}": func(w *world) { w.refusal = errors.New("no") },
+		"{[] [The path of clients to node 1 is not verified: a connection with kcoord's account gets no answer there (no)] found}": func(w *world) { w.refusal = errors.New("no") },
 		"{[{Clients cannot reach node 1: it advertises a:1, whose certificate has expired false}] [] lost}": func(w *world) {
 			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names}
 		},
-		"{[] [The clients' way to node 1 is not verified: it advertises a:1, whose certificate does not name that host] unverified}": func(w *world) {
+		"{[] [The path of clients to node 1 is not verified: it advertises a:1, whose certificate does not name that host] unverified}": func(w *world) {
 			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names[1:], NotAfter: time.Now().Add(time.Hour)}
 		},
 	} {
@@ -138,6 +141,34 @@ func TestStepThatHasWorkedGetsPatience(t *testing.T) {
 		time.Sleep(interval)
 		w.expect(t, "{[] [] }")
 	})
+}
+
+// A leader whose address fails hands over, but its broker's clients still need that address.
+func TestAlarmOutlastsTheHandover(t *testing.T) {
+	for want, isGateway := range map[string]bool{
+		"Clients cannot reach node 1: it advertises a:1, where kcoord gets no answer (refused) true":             false,
+		"Clients cannot reach broker 11: the gateway advertises a:1, where kcoord gets no answer (refused) true": true,
+	} {
+		inWorld(t, func(w *world) {
+			w.view.Leader, w.view.IsGateway, w.found = 1, isGateway, kmsg.FindCoordinatorResponse{NodeID: 11, Host: "a", Port: 1}
+			w.view.Brokers = map[bool][]int32{true: {11, 12}, false: {12}}[isGateway]
+		}, func(t *testing.T, w *world) {
+			w.change(func(w *world) { delete(w.responders, "a") })
+			time.Sleep(Patience + interval)
+			w.change(func(w *world) {
+				w.view.Leader, w.found = 2, kmsg.FindCoordinatorResponse{NodeID: 12, Host: "b", Port: 1}
+			})
+			time.Sleep(time.Minute)
+			if got := fmt.Sprint(w.Latest()); !strings.Contains(got, want) {
+				t.Errorf("want %s in %s", want, got)
+			}
+			w.change(func(w *world) { w.refusal = errors.New("full") })
+			time.Sleep(interval)
+			if own := w.Latest().Own; own != Lost {
+				t.Errorf("a round without an answer has changed the verdict to %q", own)
+			}
+		})
+	}
 }
 
 func TestRefusedLoginsBecomeRare(t *testing.T) {

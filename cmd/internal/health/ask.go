@@ -24,7 +24,7 @@ const (
 	// freshPatience is how long a Reader waits for findings that are newer than its call, if it has older ones.
 	freshPatience = time.Second
 	// nodeTimeout exceeds the time for which another node waits for its broker.
-	nodeTimeout = 3 * time.Second
+	nodeTimeout = 4 * time.Second
 
 	olderRelease = "the server runs an older release of kcoord"
 )
@@ -55,7 +55,7 @@ func (a *answer[T]) failure() string {
 
 // answers has the results of all calls.
 type answers struct {
-	skipsGroups     bool
+	skipsLists      bool
 	node            *adminpb.DescribeNodeResponse
 	others          []*otherNode
 	quorum          answer[adminpb.DescribeQuorumResponse]
@@ -75,6 +75,8 @@ type otherNode struct {
 	condition *adminpb.NodeCondition
 	err       error
 }
+
+func (n *otherNode) hangs() bool { return grpcstatus.Code(n.err) == codes.DeadlineExceeded }
 
 // brokersUnknown returns why the node has reached no broker, or "".
 func (a *answers) brokersUnknown() string { return a.node.GetCondition().GetBrokersUnknown() }
@@ -99,7 +101,7 @@ func (r Reader) ask(ctx context.Context) (*answers, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &answers{node: node, skipsGroups: r.SkipsGroups}
+	a := &answers{node: node, skipsLists: r.SkipsLists}
 	r.askForParts(ctx, a)
 	return a, context.Cause(ctx)
 }
@@ -115,15 +117,15 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 		a.quorum.set(api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{}))
 		a.others = r.askOthers(ctx, a.quorum.resp, a.node.GetCondition().GetNodeId())
 	})
-	if !r.SkipsGroups {
+	if !r.SkipsLists {
 		calls.Go(func() { a.survey.set(survey(ctx, api, hasBroker && r.AwaitsFindings)) })
+		calls.Go(func() {
+			a.txns.set(api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Broker: hasBroker, Bypasses: hasBroker}))
+		})
+		calls.Go(func() {
+			a.open.set(api.ListOpenTransactions(ctx, &adminpb.ListOpenTransactionsRequest{Broker: hasBroker}))
+		})
 	}
-	calls.Go(func() {
-		a.txns.set(api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{Broker: hasBroker, Bypasses: hasBroker}))
-	})
-	calls.Go(func() {
-		a.open.set(api.ListOpenTransactions(ctx, &adminpb.ListOpenTransactionsRequest{Broker: hasBroker}))
-	})
 	if a.node.GetWatchesOnly() {
 		return
 	}
@@ -132,9 +134,11 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 	calls.Go(func() {
 		a.quarantinedTxns.set(api.ListQuarantinedTransactions(ctx, &adminpb.ListQuarantinedTransactionsRequest{}))
 	})
-	calls.Go(func() {
-		a.memberChecks.set(api.ListMemberChecks(ctx, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true}))
-	})
+	if !r.SkipsLists {
+		calls.Go(func() {
+			a.memberChecks.set(api.ListMemberChecks(ctx, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true}))
+		})
+	}
 	calls.Go(func() { a.oldClients.set(api.ListOldClients(ctx, &adminpb.ListOldClientsRequest{})) })
 }
 

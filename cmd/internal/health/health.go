@@ -20,8 +20,8 @@ type Reader struct {
 	AskNode func(ctx context.Context, address string) (*adminpb.NodeCondition, error)
 	// AwaitsFindings waits while kcoord computes the findings of groups.
 	AwaitsFindings bool
-	// SkipsGroups leaves out the numbers of groups, and their findings.
-	SkipsGroups bool
+	// SkipsLists leaves out the parts that need a list of all groups or transactional ids.
+	SkipsLists bool
 }
 
 // Read fails only if the node itself does not answer, or if ctx ends.

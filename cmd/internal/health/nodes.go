@@ -58,8 +58,8 @@ func notVerified(a *answers) (all []string) {
 		}
 	}
 	for _, n := range a.others {
-		if n.err != nil {
-			all = append(all, fmt.Sprintf("The clients' way to node %d is not verified: that node has not answered.", n.id))
+		if n.err != nil && !n.hangs() { // it probably restarts, and counts as silent if it does not return
+			all = append(all, fmt.Sprintf("The path of clients to node %d is not verified: that node has not answered.", n.id))
 		}
 	}
 	return all

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -54,6 +55,11 @@ func (s summary) addQuorum(a *answers) {
 	s.Quorum, s.Alone = a.quorum.resp, grpcstatus.Code(a.quorum.err) == codes.FailedPrecondition
 	if !s.Alone {
 		s.noteUnknown("quorum", a.quorum.failure())
+	}
+	for _, n := range a.others {
+		if n.hangs() {
+			s.noteUnknown(fmt.Sprint("node ", n.id), fmt.Sprintf("no answer within %s", nodeTimeout))
+		}
 	}
 }
 
@@ -147,7 +153,7 @@ func countDenied(list *adminpb.ListOldClientsResponse) int {
 
 func (s summary) addFindings(a *answers) {
 	switch survey := a.survey.resp; {
-	case a.skipsGroups:
+	case a.skipsLists:
 	case survey.GetAttention() == nil:
 		s.noteUnknown("findings", cmp.Or(a.survey.failure(), olderRelease))
 	case survey.GetLagPending():

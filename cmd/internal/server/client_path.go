@@ -51,7 +51,7 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 }
 
 // pathListener connects with kcoord's account. It does not verify certificates, because the account need not trust what clients
-// trust. Its secrets go only to this process.
+// trust. It logs in only at its own socket, which leads to its own broker.
 func (s *server) pathListener(l *clientListener) clientpath.Listener {
 	p := clientpath.Listener{Advertised: l.Advertised}
 	if len(s.clientListeners) > 1 {

@@ -54,7 +54,7 @@ func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 	result, hasTried := s.clientPath.Await(ctx)
 	c.NotVerified = slices.Clone(result.NotVerified)
 	if !hasTried {
-		c.NotVerified = []string{"The clients' way is not verified: kcoord has not tried it yet"}
+		c.NotVerified = []string{"The path of clients is not verified: kcoord has not tried it yet"}
 	}
 	for _, f := range result.Faults {
 		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})

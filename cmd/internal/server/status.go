@@ -42,13 +42,13 @@ const (
 )
 
 var descNeedsAttention = desc("kcoord_needs_attention",
-	"Problems in `kcoord status`, by their kind. The kind `unknown` counts the reasons why parts are unknown. It leaves out the findings of groups, and faults that only other nodes see.", "kind", "severe")
+	"The problems of kcoord itself that this node finds, by their kind in `kcoord status`. The kind `unknown` counts the reasons why it cannot tell.", "kind", "severe")
 
-// attentionMetrics shows the status. The findings of groups have their own metric, and each node is scraped itself.
+// attentionMetrics shows the status. Groups and transactions have their own metrics, and each node is scraped itself.
 type attentionMetrics struct{ recent *health.Recent }
 
 func newAttentionMetrics(a *admin.Server) attentionMetrics {
-	return attentionMetrics{&health.Recent{Reader: health.Reader{API: cli.NewAPI(a.Reader()), SkipsGroups: true}, MinReuse: attentionReuse}}
+	return attentionMetrics{&health.Recent{Reader: health.Reader{API: cli.NewAPI(a.Reader()), SkipsLists: true}, MinReuse: attentionReuse}}
 }
 
 // Describe implements prometheus.Collector.

@@ -1,0 +1,83 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+// follower is node 2 of a healthy quorum of two. The tests of kcoord status cover the rules for the other calls.
+type follower struct {
+	grpc.ClientConnInterface
+	calls *int
+}
+
+func (f follower) Invoke(_ context.Context, _ string, _, resp any, _ ...grpc.CallOption) error {
+	switch resp := resp.(type) {
+	case *adminpb.DescribeNodeResponse:
+		*f.calls++
+		return prototext.Unmarshal([]byte(`condition {node_id: 2}`), resp)
+	case *adminpb.DescribeQuorumResponse:
+		return prototext.Unmarshal([]byte(`leader_id: 1 voters {node_id: 1} voters {node_id: 2}`), resp)
+	}
+	return nil
+}
+
+func TestOtherNodes(t *testing.T) {
+	for answer, want := range map[string]string{
+		``:                                  "true []",
+		`problem: "full" problem_ms: 14000`: "true []",
+		`problem: "full" problem_ms: 15000`: "false [The readiness check of node 1 says: full.]",
+		`path_faults {text: "Lost"}`:        "false [Lost.]",
+		`not_verified: "Far"`:               "true [Far.]",
+		`refuses`:                           "true [The path of clients to node 1 is not verified: that node has not answered.]",
+		`hangs`:                             "false [node 1]",
+	} {
+		r := Reader{API: cli.NewAPI(follower{calls: new(int)}), SkipsLists: true}
+		r.AskNode = func(context.Context, string) (*adminpb.NodeCondition, error) {
+			if code, fails := map[string]codes.Code{"refuses": codes.Unavailable, "hangs": codes.DeadlineExceeded}[answer]; fails {
+				return nil, grpcstatus.Error(code, answer)
+			}
+			c := &adminpb.NodeCondition{}
+			return c, prototext.Unmarshal([]byte(answer), c)
+		}
+		s, err := r.Read(t.Context())
+		texts := s.GetNotVerified()
+		for _, p := range s.GetAttention() {
+			texts = append(texts, p.GetText())
+		}
+		for _, u := range s.GetUnknown() {
+			texts = append(texts, strings.Join(u.GetParts(), ","))
+		}
+		if got := fmt.Sprint(IsHealthy(s), texts); got != want || err != nil {
+			t.Errorf("%s: got %s, want %s (%v)", answer, got, want, err)
+		}
+	}
+}
+
+func TestRecentSharesAStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls int
+		r := Recent{Reader: Reader{API: cli.NewAPI(follower{calls: &calls}), SkipsLists: true}, MinReuse: 10 * time.Second}
+		for range 25 {
+			if r.GetOrPrevious(t.Context()) == nil {
+				t.Fatal("there is no status")
+			}
+			time.Sleep(time.Second)
+		}
+		if calls != 3 {
+			t.Errorf("%d readings in 25 seconds", calls)
+		}
+	})
+}
