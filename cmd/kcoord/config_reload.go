@@ -34,7 +34,7 @@ func (r *configReloadCommand) Run(ctx context.Context) error {
 			}
 			t.Row(c.GetKey(), c.GetOldValue(), c.GetNewValue(), inEffect)
 		}
-		if err := r.Print(resp, t, "No setting has changed."); err != nil || len(resp.GetErrors()) == 0 {
+		if err := r.Print(resp, t, "No setting has changed in the files with which kcoord was started."); err != nil || len(resp.GetErrors()) == 0 {
 			return err
 		}
 		return usererror.Errorf("%s", strings.Join(resp.GetErrors(), "; "))

@@ -168,7 +168,7 @@ func runInShell(ts *testscript.TestScript, command string) string {
 // their columns. A page may replace such values with more typical ones, such as a producer id from 47000 to 47009.
 var changing = regexp.MustCompile(strings.Join([]string{
 	`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`, `\b(\d+m)?\d+(\.\d+)?(ms|µs|s)\b`, `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`,
-	`\b(\d{12,19}|4700\d)\b`, `127\.0\.0\.1:\d+`, `/\d+\.0\.\d+\.\d+\b`, ` {2,}`,
+	`\b(\d{12,19}|4700\d)\b`, `(http://)?127\.0\.0\.1:\d+`, `/\d+\.0\.\d+\.\d+\b`, ` {2,}`,
 	`\b[0-9a-f]{64}\b`, `(new quorum|--cluster-id) [\w-]{22}`, `Size +\S+ \w+`, `term \d+, index \d+`, `Unconfirmed +\d+`,
 	`\b\d+d\d\dh\b`, `<1s`, `kcoord \d+\.\d+\.\d+\S*,`,
 	`/\S*/tmp\.\w+`, `\d{8}T\d{6}\.\d+Z`, `Checkpoint, \S+ \w+`,

@@ -30,7 +30,7 @@ func TestQuorumOfGateways(t *testing.T) {
 	followers[0].Kill()
 	s.expect(silent(followers[0], false))
 	followers[1].Kill()
-	s.expect(noLeader)
+	s.expect(fault{kind: "no-leader", text: "The quorum has no leader", inCommand: "cannot reach a leader", stopsClient: true})
 	c.Start()
 	s.awaitHealth()
 }

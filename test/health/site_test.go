@@ -224,5 +224,3 @@ func (s *site) restartNodes() {
 func silent(n *rig.Node, stopsClient bool) fault {
 	return fault{kind: "silent-voter", text: fmt.Sprintf("Node %d does not respond", n.ID), stopsClient: stopsClient}
 }
-
-var noLeader = fault{kind: "no-leader", text: "The quorum has no leader", inCommand: "cannot reach a leader", stopsClient: true}

@@ -199,7 +199,7 @@ type NodeCondition struct {
 	ProblemMs int64 `protobuf:"varint,9,opt,name=problem_ms,json=problemMs,proto3" json:"problem_ms,omitempty"`
 	// The node regularly tries the way that a client takes to the coordinator. These are the steps that fail.
 	PathFaults []*PathFault `protobuf:"bytes,10,rep,name=path_faults,json=pathFaults,proto3" json:"path_faults,omitempty"`
-	// One sentence for each step that the node cannot try from where it runs.
+	// One entry for each step that the node cannot try from where it runs.
 	NotVerified []string `protobuf:"bytes,11,rep,name=not_verified,json=notVerified,proto3" json:"not_verified,omitempty"`
 	// The command that checks this node's settings and its brokers. Run it on the node's machine.
 	CheckCommand  string `protobuf:"bytes,12,opt,name=check_command,json=checkCommand,proto3" json:"check_command,omitempty"`

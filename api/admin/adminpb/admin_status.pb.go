@@ -64,7 +64,7 @@ type DescribeStatusResponse struct {
 	// groups are listed.
 	Attention []*Problem      `protobuf:"bytes,1,rep,name=attention,proto3" json:"attention,omitempty"`
 	Unknown   []*UnknownParts `protobuf:"bytes,2,rep,name=unknown,proto3" json:"unknown,omitempty"`
-	// One sentence for each step of a client's way that kcoord cannot try from where it runs. Clients may still succeed.
+	// One entry for each step of a client's way that kcoord cannot try from where it runs. Clients may still succeed.
 	NotVerified []string `protobuf:"bytes,3,rep,name=not_verified,json=notVerified,proto3" json:"not_verified,omitempty"`
 	// The node that was called, with its condition.
 	Node *DescribeNodeResponse `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`

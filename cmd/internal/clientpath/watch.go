@@ -39,7 +39,7 @@ type Fault struct {
 // Result is the result of a round.
 type Result struct {
 	Faults      []Fault
-	NotVerified []string // sentences without their periods
+	NotVerified []string // without their last periods
 	Own         Verdict
 }
 
@@ -163,5 +163,5 @@ func (r *Result) addNotVerified(s step) {
 	if s.isOwn && r.Own == Found {
 		r.Own = Unverified
 	}
-	r.NotVerified = append(r.NotVerified, "The path of clients to "+s.goal+" is not verified: "+s.failure)
+	r.NotVerified = append(r.NotVerified, "The path of clients to "+s.goal+" is not verified: "+s.failure+". If clients fail, check this first")
 }

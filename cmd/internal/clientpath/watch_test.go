@@ -93,7 +93,7 @@ const healthy = "{[] [] found}"
 func TestFaultsFromTheStart(t *testing.T) {
 	names := []string{"a", "b"}
 	for want, breakIt := range map[string]func(*world){
-		"{[] [The path of clients to node 2 is not verified: it advertises localhost:1, which leads to node 1 on that node's machine] found}": func(w *world) {
+		"{[] [The path of clients to node 2 is not verified: it advertises localhost:1, which leads to node 1 on that node's machine. If clients fail, check this first] found}": func(w *world) {
 			w.found.Host, w.responders["localhost"] = "localhost", node(1)
 		},
 		healthy: func(w *world) { w.brokers[12], w.found.Host = "old", "old" },
@@ -109,14 +109,14 @@ func TestFaultsFromTheStart(t *testing.T) {
 		"{[{Clients cannot reach the coordinator: node 1 names broker 12 as the coordinator, but its Metadata lacks that broker true}] [] found}": func(w *world) {
 			delete(w.brokers, 12)
 		},
-		"{[] [The path of clients to node 1 is not verified: broker 11 advertises c:1, where kcoord gets no answer (refused)] unverified}": func(w *world) {
+		"{[] [The path of clients to node 1 is not verified: broker 11 advertises c:1, where kcoord gets no answer (refused). If clients fail, check this first] unverified}": func(w *world) {
 			w.brokers[11] = "c"
 		},
-		"{[] [The path of clients to node 1 is not verified: a connection with kcoord's account gets no answer there (no)] found}": func(w *world) { w.refusal = errors.New("no") },
+		"{[] [The path of clients to node 1 is not verified: a connection with kcoord's account gets no answer there (no). If clients fail, check this first] found}": func(w *world) { w.refusal = errors.New("no") },
 		"{[{Clients cannot reach node 1: it advertises a:1, whose certificate has expired false}] [] lost}": func(w *world) {
 			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names}
 		},
-		"{[] [The path of clients to node 1 is not verified: it advertises a:1, whose certificate does not name that host] unverified}": func(w *world) {
+		"{[] [The path of clients to node 1 is not verified: it advertises a:1, whose certificate does not name that host. If clients fail, check this first] unverified}": func(w *world) {
 			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names[1:], NotAfter: time.Now().Add(time.Hour)}
 		},
 	} {
