@@ -26,6 +26,7 @@ const (
 	versionTool = "org.apache.kafka.tools.BrokerApiVersionsCommand"
 	consoleTool = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 	clusterTool = "org.apache.kafka.tools.ClusterTool"
+	logDirsTool = "org.apache.kafka.tools.LogDirsCommand"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

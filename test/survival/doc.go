@@ -35,6 +35,11 @@
 // kcoord's leader coordinates all applications. For a fair comparison one broker does too, because each of the two
 // internal topics has a single partition.
 //
+// # Duplicates
+//
+// TestDuplicates runs a busy producer of librdkafka without idempotence while gateways stop and return. In the control,
+// brokers do so. The gateways may duplicate two more batches than the control, because two controls differ too.
+//
 // # Tolerances
 //
 // These tolerances apply to the control too. Add a row only after you have seen the failure with Kafka alone.
