@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,8 +21,11 @@ import (
 func pipedGateway(t *testing.T, test func(t *testing.T, s saslServer, brokers chan net.Conn)) {
 	runWithSASL(t, 0, func(t *testing.T, s saslServer) {
 		brokers := make(chan net.Conn, 9)
+		running, end := context.WithCancel(t.Context())
+		defer end() // after a failure, the shutdown would wait for the brokers
 		s.port.listener = &Listener{Gateway: &proxy.Gateway{}, Dial: func(context.Context, int32, *x509.Certificate) (net.Conn, error) {
 			near, far := net.Pipe()
+			context.AfterFunc(running, func() { far.Close() })
 			brokers <- far
 			return near, nil
 		}}
@@ -68,6 +72,7 @@ func TestHandover(t *testing.T) {
 		}
 
 		gate.Set(handover.Moved)
+		broker.SetReadDeadline(time.Now().Add(patience))
 		if _, err := readFrame(broker); err == nil {
 			t.Error("the held request has reached the broker")
 		}
