@@ -280,3 +280,29 @@ func TestSettingsOfAVoter(t *testing.T) {
 		t.Errorf("without the right: %+v", r)
 	}
 }
+
+func TestVoterOnlyDeletesSettings(t *testing.T) {
+	refusal := kerr.InvalidRequest.Code
+	c := newVoter(t, func(kmsg.Request) kmsg.Response {
+		return &kmsg.IncrementalAlterConfigsResponse{Resources: []kmsg.IncrementalAlterConfigsResponseResource{{ErrorCode: refusal}}}
+	}).client(-1)
+	for _, tc := range []struct {
+		kind kmsg.ConfigResourceType
+		id   int32
+		op   kmsg.IncrementalAlterConfigOp
+		want int16
+	}{
+		{kmsg.ConfigResourceTypeBroker, voterID, kmsg.IncrementalAlterConfigOpDelete, 0},
+		{kmsg.ConfigResourceTypeBroker, voterID, kmsg.IncrementalAlterConfigOpSet, refusal},
+		{kmsg.ConfigResourceTypeBroker, 2, kmsg.IncrementalAlterConfigOpDelete, refusal},
+		{kmsg.ConfigResourceTypeTopic, voterID, kmsg.IncrementalAlterConfigOpDelete, refusal},
+	} {
+		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: tc.kind, ResourceName: fmt.Sprint(tc.id),
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "a", Op: kmsg.IncrementalAlterConfigOpDelete}, {Name: "b", Op: tc.op}},
+		}}}
+		if code := do[*kmsg.IncrementalAlterConfigsResponse](c, 1, req).Resources[0].ErrorCode; code != tc.want {
+			t.Errorf("%+v: error %d", tc, code)
+		}
+	}
+}

@@ -15,14 +15,15 @@ import (
 // that visits all brokers would count that one twice, or change it by mistake. Therefore the port itself answers the requests
 // about one broker, as a broker without replicas.
 //
-// AlterConfigs and IncrementalAlterConfigs are forwarded, because a broker refuses to change the settings of another node id.
+// A change of a voter's settings is forwarded, because a broker refuses to change those of another node id.
 
 // voterAPIs override their entries in the dispatch table at such a port.
 var voterAPIs = map[kmsg.Key]call.Handler{
-	kmsg.DescribeLogDirs:     call.Decoded(describeNoLogDirs),
-	kmsg.AlterReplicaLogDirs: call.Decoded(refuseReplicaMoves),
-	kmsg.DescribeProducers:   call.Decoded(describeNoProducers),
-	kmsg.DescribeConfigs:     call.Decoded(describeVoterConfigs),
+	kmsg.DescribeLogDirs:         call.Decoded(describeNoLogDirs),
+	kmsg.AlterReplicaLogDirs:     call.Decoded(refuseReplicaMoves),
+	kmsg.DescribeProducers:       call.Decoded(describeNoProducers),
+	kmsg.DescribeConfigs:         call.Decoded(describeVoterConfigs),
+	kmsg.IncrementalAlterConfigs: call.Decoded(deleteNoConfigs),
 }
 
 // asVoter returns the line of the dispatch table with which a voter answers a request of n bytes itself, or nil.
@@ -30,22 +31,53 @@ func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
 	if c.srv.o.Quorum == nil || !c.isAtOwnPort() || voterAPIs[a.Key] == nil {
 		return nil
 	}
-	if a.Key == kmsg.DescribeConfigs && !c.namesVoter(a, h, n) { // the settings of topics can be large, so they are streamed
-		return nil
+	switch req := a.Key.Request().(type) {
+	case *kmsg.DescribeConfigsRequest: // the settings of topics can be large, so they are streamed
+		if !c.peek(a, h, n, req) || !slices.ContainsFunc(req.Resources, describesVoter) {
+			return nil
+		}
+	case *kmsg.IncrementalAlterConfigsRequest:
+		if !c.peek(a, h, n, req) || slices.ContainsFunc(req.Resources, isRealChange) {
+			return nil
+		}
 	}
 	own := *a
 	own.Handle = voterAPIs[a.Key]
 	return &own
 }
 
-// namesVoter reports whether a DescribeConfigs request is about a voter. It does not consume the request.
-func (c *conn) namesVoter(a *call.API, h wire.Header, n int) bool {
+// peek decodes a request of n bytes without consuming it. It returns false if the request is large or malformed.
+func (c *conn) peek(a *call.API, h wire.Header, n int, req kmsg.Request) bool {
 	if n > maxSearchedBytes {
 		return false
 	}
 	b, err := c.gather(a, &h, n)
-	req := &kmsg.DescribeConfigsRequest{Version: h.Version}
-	return err == nil && wire.DecodeRequest(req, b[h.Size:]) == nil && slices.ContainsFunc(req.Resources, isVoter)
+	req.SetVersion(h.Version)
+	return err == nil && wire.DecodeRequest(req, b[h.Size:]) == nil
+}
+
+func isVoterID(name string) bool {
+	id, err := strconv.Atoi(name)
+	return err == nil && id >= firstGatewayID
+}
+
+// isRealChange returns false if r only deletes settings of a voter, which has none of its own.
+func isRealChange(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+	keepsKey := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+		return c.Op != kmsg.IncrementalAlterConfigOpDelete
+	}
+	return r.ResourceType != kmsg.ConfigResourceTypeBroker || !isVoterID(r.ResourceName) || slices.ContainsFunc(r.Configs, keepsKey)
+}
+
+// deleteNoConfigs succeeds, as deleting an unset key does at a broker. kafka-reassign-partitions removes its throttles from all
+// listed brokers.
+func deleteNoConfigs(k *call.Call, req *kmsg.IncrementalAlterConfigsRequest) error {
+	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
+	for _, r := range req.Resources {
+		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName})
+	}
+	k.CompleteWith(resp)
+	return nil
 }
 
 func describeNoLogDirs(k *call.Call, _ *kmsg.DescribeLogDirsRequest) error {
@@ -92,7 +124,7 @@ func describeNoProducers(k *call.Call, req *kmsg.DescribeProducersRequest) error
 func describeVoterConfigs(k *call.Call, req *kmsg.DescribeConfigsRequest) error {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	others := *req
-	others.Resources = slices.DeleteFunc(slices.Clone(req.Resources), isVoter)
+	others.Resources = slices.DeleteFunc(slices.Clone(req.Resources), describesVoter)
 	if len(others.Resources) > 0 {
 		var err error
 		if resp.Resources, err = describeAtBroker(k, &others); err != nil {
@@ -100,7 +132,7 @@ func describeVoterConfigs(k *call.Call, req *kmsg.DescribeConfigsRequest) error 
 		}
 	}
 	for i, r := range req.Resources {
-		if !isVoter(r) {
+		if !describesVoter(r) {
 			continue
 		}
 		var voter kmsg.DescribeConfigsResponseResource // it has no loggers
@@ -118,10 +150,9 @@ func describeVoterConfigs(k *call.Call, req *kmsg.DescribeConfigsRequest) error 
 	return nil
 }
 
-func isVoter(r kmsg.DescribeConfigsRequestResource) bool {
-	id, err := strconv.Atoi(r.ResourceName)
+func describesVoter(r kmsg.DescribeConfigsRequestResource) bool {
 	isNode := r.ResourceType == kmsg.ConfigResourceTypeBroker || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger
-	return isNode && err == nil && id >= firstGatewayID
+	return isNode && isVoterID(r.ResourceName)
 }
 
 // describeOwnBroker describes the broker behind the client's connection in the place of a voter. Many programs read the cluster's

@@ -19,14 +19,15 @@ import (
 )
 
 const (
-	groupTool   = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
-	groupsTool  = "org.apache.kafka.tools.GroupsCommand"
-	configTool  = "org.apache.kafka.tools.ConfigCommand"
-	offsetTool  = "org.apache.kafka.tools.GetOffsetShell"
-	versionTool = "org.apache.kafka.tools.BrokerApiVersionsCommand"
-	consoleTool = "org.apache.kafka.tools.consumer.ConsoleConsumer"
-	clusterTool = "org.apache.kafka.tools.ClusterTool"
-	logDirsTool = "org.apache.kafka.tools.LogDirsCommand"
+	groupTool    = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
+	groupsTool   = "org.apache.kafka.tools.GroupsCommand"
+	configTool   = "org.apache.kafka.tools.ConfigCommand"
+	offsetTool   = "org.apache.kafka.tools.GetOffsetShell"
+	versionTool  = "org.apache.kafka.tools.BrokerApiVersionsCommand"
+	consoleTool  = "org.apache.kafka.tools.consumer.ConsoleConsumer"
+	clusterTool  = "org.apache.kafka.tools.ClusterTool"
+	reassignTool = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
+	logDirsTool  = "org.apache.kafka.tools.LogDirsCommand"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }

@@ -5,6 +5,8 @@ package gatewaytest
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -30,6 +32,12 @@ func TestToolsVisitVoters(t *testing.T) {
 	if strings.Count(out, `"visited-0"`) != 3 || !strings.Contains(out, fmt.Sprint(`"broker":`, voter)) {
 		t.Errorf("the tool must show the leader, and three replicas:\n%s", out)
 	}
+
+	plan := filepath.Join(t.TempDir(), "plan.json")
+	rig.Check(t, os.WriteFile(plan, []byte(`{"version":1,"partitions":[{"topic":"visited","partition":0,"replicas":[1,2,3]}]}`), 0o600))
+	out, err = rig.Tool(t, reassignTool, "--bootstrap-server", string(c.Leader().Address), "--verify", "--reassignment-json-file", plan)
+	rig.Check(t, err)
+	rig.Expect(t, out, fmt.Sprint("Clearing broker-level throttles on brokers .*", voter), "Clearing topic-level throttles")
 
 	settings, err := admin.DescribeBrokerConfigs(t.Context(), voter)
 	rig.Check(t, err)

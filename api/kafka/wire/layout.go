@@ -79,10 +79,11 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.UpdateRaftVoter: layout("s i i u [s s h] h h t"),
 
 	// A voter of a quorum of gateways answers these requests.
-	kmsg.DescribeConfigs:     layout("[z s [s]?] z@1 z@3"),
-	kmsg.AlterReplicaLogDirs: layout("[s [s [i]]]"),
-	kmsg.DescribeLogDirs:     layout("[s [i]]?"),
-	kmsg.DescribeProducers:   layout("[s [i]]"),
+	kmsg.DescribeConfigs:         layout("[z s [s]?] z@1 z@3"),
+	kmsg.AlterReplicaLogDirs:     layout("[s [s [i]]]"),
+	kmsg.DescribeLogDirs:         layout("[s [i]]?"),
+	kmsg.IncrementalAlterConfigs: layout("[z s [s z s]] z"),
+	kmsg.DescribeProducers:       layout("[s [i]]"),
 
 	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later ones.
 	kmsg.Fetch:                   layout("i i i i@3 [s [i l i]]"),
