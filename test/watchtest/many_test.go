@@ -53,7 +53,7 @@ func TestDismissalSurvivesRestart(t *testing.T) {
 		})
 	}
 	run(t, n, "offsets", "reset", planned.id, "--all-topics", "--to-earliest", "--yes")
-	planned.expectChanges(n, "reset 100>0")
+	planned.expectChanges(n, "reset 100>0 by kcoord")
 	reset.reset(50)
 	deleted.delete()
 	awaitAccidents(2)
