@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -154,3 +155,9 @@ func (e *Event) HasSameCause(other *Event) bool { return e.By == other.By && e.D
 
 // IsConfirmed reports whether an operator has confirmed the event: in the plan of one of kcoord's own commands, or with a Dismissal.
 func (e *Event) IsConfirmed() bool { return e.By.Command.ID != 0 || e.IsDismissed }
+
+// IsConfirmedDeletion reports whether a confirmed event only deletes offsets or a group, and is no repair.
+func (e *Event) IsConfirmedDeletion() bool {
+	keepsOffset := func(c Change) bool { return c.After.Offset >= 0 }
+	return e.IsConfirmed() && !e.Origin().IsRepair() && !slices.ContainsFunc(e.Changes, keepsOffset)
+}

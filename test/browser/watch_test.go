@@ -67,6 +67,6 @@ func TestWatch(t *testing.T) {
 
 	broker.Dev.Kill()
 	b.open("/")
-	b.see("#health", "^The broker does not respond")
+	b.see("#attention", "has no broker: the broker does not respond")
 	b.expect(`/still listing|waiting for the broker|Nothing needs attention/.test(document.body.innerText)`, "false")
 }

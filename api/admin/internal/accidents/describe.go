@@ -118,9 +118,8 @@ func (p *past) clearedAt() time.Time {
 	if len(p.offsets) > 0 {
 		return time.Time{}
 	}
-	keepsOffset := func(c history.Change) bool { return c.After.Offset >= 0 }
 	for _, e := range slices.Backward(p.events) {
-		if e.IsConfirmed() && !slices.ContainsFunc(e.Changes, keepsOffset) {
+		if e.IsConfirmedDeletion() {
 			return e.At
 		}
 		if len(e.Changes) > 0 {
