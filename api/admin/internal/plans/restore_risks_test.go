@@ -65,6 +65,8 @@ func TestRisks(t *testing.T) {
 		"a changelog seen too late":    {events: events{reset}, internal: internal{"g-new-changelog": {SeenAt: second(70)}}, plan: "300/", risk: "cannot tell whether changelog"},
 		"no changelog at that time":    {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, topicsSince: 50_000, plan: "300/AgAAAYAAAAAA", warning: "without state"},
 		"no changelog later":           {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, topicsSince: 70_000, plan: "300/AgAAAYAAAAAA", risk: "cannot tell whether changelog"},
+		"a member id of franz-go":      {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAAAAAAAAAAAA==")}, plan: "300/AgAAAYAAAAAAAAAAAAAAAA=="},
+		"metadata with a map":          {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAAAAAAAQAAAAFhAAAAAAAAAAE=")}, plan: "300/AgAAAYAAAAAAAAAAAQAAAAFhAAAAAAAAAAE=", risk: "cannot tell whether"},
 		"only the metadata of Streams": {events: events{change(60, "t", 1, 300, 30, "AgAAAYAAAAAA")}, plan: "300/AgAAAYAAAAAA", risk: "cannot tell whether changelog"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -127,7 +127,16 @@ func (p *restorePlanner) hasStreamsMetadata() bool {
 }
 
 // isStreamsMetadata recognizes the metadata that Kafka Streams commits: the version 1 or 2 and the partition's time, in Base64.
+// Version 2 may add a map. The length matters, because franz-go commits its member id, which can be 16 random bytes in Base64.
 func isStreamsMetadata(metadata string) bool {
+	const withTime, withMap = 9, 9 + 16
 	b, err := base64.StdEncoding.DecodeString(metadata)
-	return err == nil && len(b) >= 9 && (b[0] == 1 || b[0] == 2)
+	if err != nil || len(b) < withTime {
+		return false
+	}
+	version := b[0]
+	if len(b) == withTime {
+		return version == 1 || version == 2
+	}
+	return version == 2 && len(b) >= withMap
 }
