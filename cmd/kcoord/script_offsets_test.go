@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -214,6 +215,9 @@ func consumersOf(ts *testscript.TestScript) []*kgo.Client {
 func startBroker(ts *testscript.TestScript, _ bool, args []string) {
 	front, err := net.ResolveTCPAddr("tcp", freeport.Address())
 	ts.Check(err)
+	for free := netip.MustParseAddrPort(ts.Getenv("FREE")); front.Port > int(free.Port()) && front.Port < int(free.Port())+100; {
+		front.Port = freeport.Number() // a gateway may take the 100 ports from $FREE on
+	}
 	ts.Setenv("FRONT", front.String())
 	b, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(strings.Join(append(args, "kfake")[:1], "")), kfake.SeedTopics(2, "orders"), kfake.ListenFn(func(network, _ string) (net.Listener, error) {
 		l, err := net.Listen(network, "127.0.0.1:0")
