@@ -16,7 +16,7 @@ type settings struct {
 	log    zerolog.Logger
 }
 
-// ReloadSettings reloads the settings of this node, and logs who has asked for that.
+// ReloadSettings reloads the settings of this node, and logs the caller.
 func (s *settings) ReloadSettings(ctx context.Context, req *adminpb.ReloadSettingsRequest) (*adminpb.ReloadSettingsResponse, error) {
 	if s.reload == nil {
 		return s.UnimplementedSettingsServer.ReloadSettings(ctx, req)

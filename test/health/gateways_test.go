@@ -25,6 +25,11 @@ func TestQuorumOfGateways(t *testing.T) {
 	s := siteOf(t, b, c)
 	s.awaitHealth()
 	s.restartNodes()
+	s.expectQuiet(c.Nodes[0], func(problem) bool { return false }, func() {
+		for range 10 {
+			c.Admin("quorum", "transfer")
+		}
+	})
 
 	followers := c.Others(c.Leader())
 	followers[0].Kill()

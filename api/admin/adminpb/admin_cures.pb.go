@@ -281,7 +281,7 @@ func (x *ApplyCureResponse) GetMirrorProblem() string {
 type PlanDismissalRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Groups []string               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Regular expressions (RE2), of which one must match the whole id.
+	// Regular expressions (RE2). One of them must match the whole id.
 	Patterns []string `protobuf:"bytes,2,rep,name=patterns,proto3" json:"patterns,omitempty"`
 	// Select only the accident at this time, and those that the same command has caused in other selected groups. 0: all.
 	EventMs       int64 `protobuf:"varint,3,opt,name=event_ms,json=eventMs,proto3" json:"event_ms,omitempty"`

@@ -44,7 +44,7 @@ type CuresClient interface {
 	//	INVALID_ARGUMENT     the plan has "needs_choice"
 	//	FAILED_PRECONDITION  the group has members, or has got another offset or refusal since the plan was made
 	ApplyCure(ctx context.Context, in *CurePlan, opts ...grpc.CallOption) (*ApplyCureResponse, error)
-	// PlanDismissal returns the accidents of the last day that nobody has reversed or confirmed. It leaves out "went-past-refused",
+	// PlanDismissal returns the accidents of the last day that are neither reversed nor confirmed. It leaves out "went-past-refused",
 	// which needs a cure. INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
 	PlanDismissal(ctx context.Context, in *PlanDismissalRequest, opts ...grpc.CallOption) (*DismissalPlan, error)
 	// ApplyDismissal ends the findings about exactly these accidents. It changes no offset, and an undo remains possible. After an
@@ -119,7 +119,7 @@ type CuresServer interface {
 	//	INVALID_ARGUMENT     the plan has "needs_choice"
 	//	FAILED_PRECONDITION  the group has members, or has got another offset or refusal since the plan was made
 	ApplyCure(context.Context, *CurePlan) (*ApplyCureResponse, error)
-	// PlanDismissal returns the accidents of the last day that nobody has reversed or confirmed. It leaves out "went-past-refused",
+	// PlanDismissal returns the accidents of the last day that are neither reversed nor confirmed. It leaves out "went-past-refused",
 	// which needs a cure. INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
 	PlanDismissal(context.Context, *PlanDismissalRequest) (*DismissalPlan, error)
 	// ApplyDismissal ends the findings about exactly these accidents. It changes no offset, and an undo remains possible. After an

@@ -74,7 +74,7 @@ type target struct {
 	step
 	source string // who gives the address to clients
 	node   int32  // None: any node
-	// hasRecords means that clients also need the address for a broker's records, whoever leads.
+	// hasRecords means that clients also need the address for a broker's records, even if this node does not lead.
 	hasRecords bool
 }
 
@@ -193,7 +193,7 @@ func (e *entrance) toBrokers(v View, brokers map[int32]string) (targets []target
 	return targets
 }
 
-// answer is who has responded on an address.
+// answer identifies the process that responds on an address.
 type answer struct {
 	upstream.Responder
 	certificate *x509.Certificate

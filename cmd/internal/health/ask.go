@@ -93,7 +93,10 @@ func (a *answers) conditions() []*adminpb.NodeCondition {
 // spansElection reports whether the quorum had a leader, but lost it during some of the calls.
 func (a *answers) spansElection() bool {
 	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
-	return a.quorum.resp.GetLeaderId() >= 0 && slices.ContainsFunc(errs, admin.IsLeaderChange)
+	if a.quorum.resp.GetLeaderId() < 0 {
+		return a.node.GetCondition() != nil && a.node.GetCondition().GetProblem() == "" // the node had a leader just before
+	}
+	return slices.ContainsFunc(errs, admin.IsLeaderChange)
 }
 
 func (r Reader) ask(ctx context.Context) (*answers, error) {

@@ -11,7 +11,11 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/internal/wait"
 )
+
+// handoverTime lets all nodes notice that a leader has resigned. A second attempt then waits for the next leader.
+const handoverTime = 250 * time.Millisecond
 
 // Reader computes the status of a kcoord.
 type Reader struct {
@@ -27,7 +31,7 @@ type Reader struct {
 // Read fails only if the node itself does not answer, or if ctx ends.
 func (r Reader) Read(ctx context.Context) (*adminpb.DescribeStatusResponse, error) {
 	a, err := r.ask(ctx)
-	if err == nil && a.spansElection() {
+	if err == nil && a.spansElection() && wait.Sleep(ctx, handoverTime) == nil {
 		a, err = r.ask(ctx)
 	}
 	if err != nil {

@@ -21,6 +21,8 @@ import (
 type follower struct {
 	grpc.ClientConnInterface
 	calls *int
+	// handsOver means that the leader resigns during the first reading.
+	handsOver bool
 }
 
 func (f follower) Invoke(_ context.Context, _ string, _, resp any, _ ...grpc.CallOption) error {
@@ -29,6 +31,10 @@ func (f follower) Invoke(_ context.Context, _ string, _, resp any, _ ...grpc.Cal
 		*f.calls++
 		return prototext.Unmarshal([]byte(`condition {node_id: 2}`), resp)
 	case *adminpb.DescribeQuorumResponse:
+		if f.handsOver && *f.calls == 1 {
+			resp.LeaderId = -1
+			return nil
+		}
 		return prototext.Unmarshal([]byte(`leader_id: 1 voters {node_id: 1} voters {node_id: 2}`), resp)
 	}
 	return nil
@@ -64,6 +70,15 @@ func TestOtherNodes(t *testing.T) {
 			t.Errorf("%s: got %s, want %s (%v)", answer, got, want, err)
 		}
 	}
+}
+
+func TestHandoverRaisesNoAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Reader{API: cli.NewAPI(follower{calls: new(int), handsOver: true}), SkipsLists: true}.Read(t.Context())
+		if !IsHealthy(s) {
+			t.Errorf("%v, %v", s, err)
+		}
+	})
 }
 
 func TestRecentSharesAStatus(t *testing.T) {

@@ -20,7 +20,7 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 	sender, disconnect := s.upstream.Sender()
 	s.onClose(func(context.Context) error { disconnect(); return nil })
 	return func(ctx context.Context) *adminpb.NodeCondition {
-		c := &adminpb.NodeCondition{Setup: s.setup(), Problem: s.problem(), CheckCommand: s.checkCommand}
+		c := &adminpb.NodeCondition{Setup: s.setup(), Problem: s.lastingProblem(ctx), CheckCommand: s.checkCommand}
 		if since := s.problemSince.Load(); since != nil {
 			c.ProblemMs = time.Since(*since).Milliseconds()
 		}
@@ -34,6 +34,15 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		}
 		return c
 	}
+}
+
+// lastingProblem is like problem, but lets a handover end first.
+func (s *server) lastingProblem(ctx context.Context) string {
+	if problem := s.problem(); problem == "" || s.quorum == nil {
+		return problem
+	}
+	s.quorum.AwaitLeader(ctx)
+	return s.problem()
 }
 
 // timeProblems notes when the readiness check begins to report a problem, until ctx ends.
