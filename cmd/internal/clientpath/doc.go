@@ -2,7 +2,8 @@
 //
 // In each round, a node connects to its own listeners, and asks for Metadata and for the coordinator. Then it connects to the
 // addresses in these answers, and asks who responds there. That last question needs no login, and no request needs a right or
-// writes anything. Each node tries its own address and the coordinator's. Gateways and the leader also try those of all brokers.
+// writes anything. Each node tries its own address and the coordinator's. Gateways, the sidecars of coordinator brokers and the
+// leader also try those of all brokers.
 //
 // A step can fail in two ways: it gets a wrong answer, or none. One rule decides what that means:
 //

@@ -174,10 +174,10 @@ func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.F
 	return []target{named, to(source, address), to("it advertises", hostPort(found.Host, found.Port))}
 }
 
-// toBrokers returns the addresses of all brokers that clients reach through kcoord. There can be many sidecars, so those that do
-// not lead try only their own broker.
+// toBrokers returns the addresses of all brokers that clients reach through kcoord. If each broker has a sidecar, there can be
+// many, so those that do not lead try only their own broker.
 func (e *entrance) toBrokers(v View, brokers map[int32]string) (targets []target) {
-	if !v.IsGateway && !v.leads() {
+	if !v.IsGateway && !v.HasDataBrokers && !v.leads() {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {

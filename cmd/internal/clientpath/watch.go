@@ -3,6 +3,7 @@ package clientpath
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,8 +14,10 @@ import (
 
 const (
 	interval = 5 * time.Second
-	// startInterval replaces interval while the node has no broker.
-	startInterval = 100 * time.Millisecond
+	// viewInterval is how often a node looks for a change of its View, which starts a round at once.
+	viewInterval = 100 * time.Millisecond
+	// followUp replaces interval after such a round, because other nodes may notice the change later.
+	followUp = time.Second
 	// Patience is how long a step that has worked may fail. Kafka needs nine seconds to replace a dead broker.
 	Patience = 15 * time.Second
 )
@@ -79,20 +82,28 @@ func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View
 	for _, l := range listeners {
 		entrances = append(entrances, &entrance{Listener: l})
 	}
-	for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; {
+	var tried View
+	var nextAt time.Time
+	for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = viewInterval {
 		v, hasBroker := view()
 		if !hasBroker {
 			w.latest.Store(nil)
-			w.failingSince, pause = nil, startInterval
+			w.failingSince, nextAt = nil, time.Time{}
+			continue
+		}
+		hasChanged := !reflect.DeepEqual(v, tried)
+		if !hasChanged && time.Now().Before(nextAt) {
 			continue
 		}
 		steps := tryAll(ctx, entrances, v)
-		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // the answers may be from both sides of a change
-			pause = startInterval
+		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // the answers may be from both sides of the change
 			continue
 		}
 		w.latest.Store(w.judge(steps, time.Now()))
-		pause = interval
+		tried, nextAt = v, time.Now().Add(interval)
+		if hasChanged {
+			nextAt = time.Now().Add(followUp)
+		}
 	}
 }
 

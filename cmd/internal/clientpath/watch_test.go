@@ -49,7 +49,7 @@ func inWorld(t *testing.T, before func(*world), test func(*testing.T, *world)) {
 			defer w.mu.Unlock()
 			return w.view, w.hasBroker
 		})
-		time.Sleep(time.Second)
+		time.Sleep(2 * followUp)
 		test(t, w)
 	})
 }
@@ -169,6 +169,17 @@ func TestAlarmOutlastsTheHandover(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A step must have worked before its failure is an alarm, so a node must not wait with new steps.
+func TestNewStepsAreTriedAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) { w.brokers[13], w.responders["c"] = "c", node(3) }, func(t *testing.T, w *world) {
+		w.change(func(w *world) { w.view.Brokers, w.view.HasDataBrokers = []int32{12, 13}, true })
+		time.Sleep(time.Second)
+		w.change(func(w *world) { delete(w.responders, "c") })
+		time.Sleep(Patience + interval)
+		w.expect(t, "{[{Clients cannot reach broker 13: broker 13 advertises c:1, where kcoord gets no answer (refused) true}] [] found}")
+	})
 }
 
 func TestRefusedLoginsBecomeRare(t *testing.T) {

@@ -23,6 +23,8 @@ const (
 	surveyInterval = 200 * time.Millisecond
 	// freshPatience is how long a Reader waits for findings that are newer than its call, if it has older ones.
 	freshPatience = time.Second
+	// restartPatience is how long it waits for complete findings. A broker's partitions are out of reach while it or its sidecar restarts.
+	restartPatience = 3 * time.Second
 	// nodeTimeout exceeds the time for which another node waits for its broker.
 	nodeTimeout = 4 * time.Second
 
@@ -182,5 +184,7 @@ func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGrou
 
 func isWorthRepeating(s *adminpb.SurveyGroupsResponse, waited time.Duration) bool {
 	isOld := s.GetLagAgeMs() > waited.Milliseconds()
-	return s.GetLagPending() || s.GetBrokerPending() || isOld && waited < freshPatience
+	awaitsFresh := isOld && waited < freshPatience
+	awaitsRestart := s.GetEndsUnknown()+s.GetOffsetsUnknown() != "" && waited < restartPatience
+	return s.GetLagPending() || s.GetBrokerPending() || awaitsFresh || awaitsRestart
 }

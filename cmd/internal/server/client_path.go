@@ -45,7 +45,7 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 	if v.IsGateway {
 		v.Brokers = s.upstream.Live()
 	} else if f := s.layout.Facts(); f != nil {
-		v.Brokers = slices.DeleteFunc(slices.Collect(maps.Keys(f.Sidecars)), func(id int32) bool { return id == v.Broker })
+		v.Brokers = slices.DeleteFunc(slices.Sorted(maps.Keys(f.Sidecars)), func(id int32) bool { return id == v.Broker })
 	}
 	return v, s.listening.Load() && s.checkBroker(s.upstream) == nil
 }

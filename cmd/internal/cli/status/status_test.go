@@ -139,6 +139,7 @@ func TestSomeThingsRaiseNoAlarm(t *testing.T) {
 func TestWaitsForFindings(t *testing.T) {
 	const old, fresh = `attention {} lag_age_ms: 40000`, `attention {} totals {groups: 7}`
 	expect(t, healthyServer().with("SurveyGroups", `lag_pending: true`, old, fresh).report(t), true, "7 at kcoord")
+	expect(t, healthyServer().with("SurveyGroups", `attention {} ends_unknown: "restarts"`, fresh).report(t), true, "7 at kcoord")
 	expect(t, healthyServer().with("SurveyGroups", old).report(t), true, "are 40s old")
 }
 
