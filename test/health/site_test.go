@@ -124,7 +124,7 @@ func (s *site) expect(f fault) {
 			_ = wait.Sleep(ctx, time.Second)
 		}
 	})
-	var commands []string
+	var next string
 	for i, n := range s.running() {
 		var command string
 		rig.Retry(s.t, fmt.Sprintf("%s to report %q", n, f.text), func() (err error) {
@@ -134,12 +134,12 @@ func (s *site) expect(f fault) {
 		if took := time.Since(began); i == 0 && s.limit > 0 && took > s.limit {
 			s.t.Errorf("%s has reported %q only after %s", n, f.text, took)
 		}
-		if command != "" && commands == nil {
-			commands = []string{command + " --admin " + n.Settings["admin"]}
+		if i == 0 {
+			next = command
 		}
 	}
-	for _, command := range commands {
-		s.expectInOutput(command, f)
+	if next != "" {
+		s.expectInOutput(next, f)
 	}
 	if !f.stopsClient {
 		rig.Retry(s.t, "a commit despite "+f.text, s.commit)
@@ -174,8 +174,12 @@ func (f fault) shownBy(n *rig.Node) (command string, _ error) {
 	return all[i].Command, nil
 }
 
+// expectInOutput runs a next command with the flags that kcoord status asks for.
 func (s *site) expectInOutput(command string, f fault) {
 	s.t.Helper()
+	if !strings.HasPrefix(command, "kcoord check") {
+		command += " --admin " + s.running()[0].Settings["admin"]
+	}
 	script := `kcoord() { "$0" "$@"; }; ` + command
 	out, _ := exec.CommandContext(s.t.Context(), "sh", "-c", script, rig.Executable(s.t)).CombinedOutput() // a check may fail
 	if f.inCommand == "" {
