@@ -32,7 +32,7 @@ func cutOff(t *testing.T, leader *testNode, id int32, settings string) string {
 	}
 	settings += " data=" + dir + " quorum.bootstrap.servers=" + leader.quorumAddress()
 	n := startNode(t, settings)
-	eventually(t, func() error { return errors.Join(n.serves("/readyz", "ok\n"), n.serves("/livez", "ok\n")) })
+	eventually(t, func() error { return errors.Join(n.checkReady(), n.serves("/livez", "ok\n")) })
 	n.Kill()
 	ca := ssltest.NewCA(t, "ca")
 	return settings + " quorum.ssl.keystore.location=" + ca.Issue(t, "node").Keystore + " quorum.ssl.truststore.location=" + ca.Truststore

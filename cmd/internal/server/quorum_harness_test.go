@@ -90,14 +90,17 @@ func startQuorum(t *testing.T, settings ...string) (all []*testNode) {
 		eventually(t, func() error {
 			return n.serves("/metrics", fmt.Sprintf(`kcoord_quorum_members{kind="voter"} %d`, len(all)))
 		})
-		eventually(t, func() error {
-			if n.serves("/readyz", "ok, but clients bypass kcoord") == nil { // the only warning: a fake broker advertises no sidecar
-				return nil
-			}
-			return n.serves("/readyz", "ok\n")
-		})
+		eventually(t, n.checkReady)
 	}
 	return all
+}
+
+// checkReady accepts one warning, because a fake broker advertises no sidecar. Any other warning would take its place.
+func (n *testNode) checkReady() error {
+	if n.serves("/readyz", "ok, but clients bypass kcoord") == nil {
+		return nil
+	}
+	return n.serves("/readyz", "ok\n")
 }
 
 // addNode starts a node that joins the given ones.
