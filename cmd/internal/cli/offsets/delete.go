@@ -39,7 +39,16 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if plans == nil {
 		return usererror.Errorf("no group that matches --pattern has offsets for these topics: check their names")
 	}
+	for _, t := range partitions {
+		if !slices.ContainsFunc(plans, func(p *adminpb.OffsetsPlan) bool { return changesTopic(p, t.Topic) }) {
+			return usererror.Errorf("no group that matches --pattern has these offsets of topic %q: check its name", t.Topic)
+		}
+	}
 	return cli.ConfirmAndApply(ctx, a, &d.ChangeFlags, plans...)
+}
+
+func changesTopic(plan *adminpb.OffsetsPlan, topic string) bool {
+	return slices.ContainsFunc(plan.GetChanges(), func(c *adminpb.OffsetChange) bool { return c.GetTopic() == topic })
 }
 
 var deletion = &adminpb.PlanOffsetsRequest_Delete{Delete: true}
@@ -47,7 +56,7 @@ var deletion = &adminpb.PlanOffsetsRequest_Delete{Delete: true}
 // planMatching returns a plan for each matching group that has offsets in the partitions. It asks for plans of all
 // topics, because kcoord refuses to plan for a topic that the group lacks.
 func (d *deleteCommand) planMatching(ctx context.Context, api cli.API, partitions []*adminpb.TopicPartitions) (plans []*adminpb.OffsetsPlan, _ error) {
-	groups, err := groupsWithOffsets(ctx, api, d.Pattern)
+	groups, err := groupsWithOffsets(ctx, api, d.Pattern, false)
 	if err != nil {
 		return nil, err
 	}

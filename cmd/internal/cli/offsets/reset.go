@@ -43,6 +43,8 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	switch {
 	case len(r.Groups) > 0 && r.lists(), len(r.Groups) == 0 && !r.lists() && r.FromFile == "":
 		return usererror.Errorf("name groups, or reset all with --all-groups, or some with --pattern")
+	case r.AllGroups && len(r.Pattern) > 0 && r.FromFile == "":
+		return usererror.Errorf("use either --all-groups or --pattern: a pattern also selects the broker's groups")
 	case r.Export && a.IsData():
 		return usererror.Errorf("--export prints CSV: remove -o %s", a.Output)
 	}
@@ -108,7 +110,7 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 	}
 	groups := r.Groups
 	if r.lists() {
-		if groups, err = groupsWithOffsets(ctx, api, r.Pattern); err != nil {
+		if groups, err = groupsWithOffsets(ctx, api, r.Pattern, true); err != nil {
 			return nil, err
 		}
 	}
@@ -184,9 +186,9 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 	return fmt.Sprintf("%s:%s of group %q", topic, cli.FormatRanges(partitions), plan.GetGroup())
 }
 
-// groupsWithOffsets returns the groups that have offsets in partitions that may exist. Without patterns, those of the broker
-// count only for kcoord watch, because scripts rely on kcoord serve to leave them alone.
-func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string) (groups []string, _ error) {
+// groupsWithOffsets returns the groups that have offsets. With needsLog, only partitions that may exist count. Without patterns, the
+// broker's groups count only for kcoord watch, because scripts rely on kcoord serve to leave them alone.
+func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string, needsLog bool) (groups []string, _ error) {
 	node, err := cli.Call(ctx, api.DescribeNode, &adminpb.DescribeNodeRequest{})
 	if err != nil {
 		return nil, err
@@ -207,7 +209,7 @@ func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string) (gro
 				return nil, err
 			}
 			hasOffsets = slices.ContainsFunc(listed.GetOffsets(), func(o *adminpb.PartitionOffset) bool {
-				return o.GetOffset() >= 0 && (o.EndOffset != nil || listed.GetEndsUnknown() != "")
+				return o.GetOffset() >= 0 && (!needsLog || o.EndOffset != nil || listed.GetEndsUnknown() != "")
 			})
 		}
 		if hasOffsets {
