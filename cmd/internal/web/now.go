@@ -115,6 +115,11 @@ func (n *nowView) LacksLag() bool {
 	return n.LacksGroups() || s.GetLagPending() || s.GetTotals().GetUnjudgedGroups() > 0 || s.GetEndsUnknown()+s.GetOffsetsUnknown() != ""
 }
 
+// RefusedGroups returns the number in the status, which also counts groups with stale members. The status may arrive later.
+func (n *nowView) RefusedGroups() int {
+	return max(int(n.Status.GetRefusedGroups()), len(n.Refused.GetChecks()))
+}
+
 // CatchUp says when a group will have caught up.
 func (*nowView) CatchUp(g *adminpb.ListedGroup) string {
 	return "catches up in " + cli.FormatEstimate(g.GetCatchUpSeconds())

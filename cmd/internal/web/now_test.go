@@ -183,6 +183,14 @@ func TestNowSaysThatTheBrokerIsDown(t *testing.T) {
 	})
 }
 
+func TestNowCountsGroupsWithStaleMembersAsRefused(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		stale := &pb.ListedGroup{Group: "g", Findings: []*pb.Finding{{Kind: "commits-refused"}}}
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(1, stale)})
+		h.get("/").expect(200, "Refused groups 1 ")
+	})
+}
+
 func TestNowShowsTheClientsWay(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.condition = &pb.NodeCondition{NotVerified: []string{"The way to <b> is not verified"}}
