@@ -34,7 +34,11 @@ func (r *configReloadCommand) Run(ctx context.Context) error {
 			}
 			t.Row(c.GetKey(), c.GetOldValue(), c.GetNewValue(), inEffect)
 		}
-		if err := r.Print(resp, t, "No setting has changed in the files with which kcoord was started."); err != nil || len(resp.GetErrors()) == 0 {
+		unchanged := "No setting has changed in the files with which kcoord was started."
+		if len(resp.GetErrors()) > 0 {
+			unchanged = "kcoord keeps its current settings."
+		}
+		if err := r.Print(resp, t, unchanged); err != nil || len(resp.GetErrors()) == 0 {
 			return err
 		}
 		return usererror.Errorf("%s", strings.Join(resp.GetErrors(), "; "))
