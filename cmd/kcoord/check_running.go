@@ -16,7 +16,7 @@ import (
 )
 
 // runningProblems returns the problems for which the running kcoord sends operators to this check. They are warnings, because the
-// exit code is about the planned settings. The result is empty if no kcoord with these settings answers.
+// exit code is about the planned settings. It ignores a kcoord with another upstream, unless that asks for a token.
 func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
 	var status *adminpb.DescribeStatusResponse
 	var code codes.Code
@@ -26,7 +26,7 @@ func runningProblems(ctx context.Context, planned config.Config) (found []check.
 		return err
 	})
 	if code == codes.Unauthenticated {
-		return []check.Finding{{Level: check.Warn, Text: "The running kcoord does not tell this check its problems. Put a token of its admin API into KCOORD_TOKEN."}}
+		return []check.Finding{{Level: check.Warn, Text: "The kcoord on " + planned.Admin + " needs a token before it reports its problems. Put one into KCOORD_TOKEN."}}
 	}
 	if status.GetNode().GetUpstream() != planned.Upstream {
 		return nil

@@ -24,7 +24,7 @@ type configCommand struct {
 type configExplainCommand struct {
 	Upstream *string `placeholder:"HOST:PORT" help:"Address of the broker."`
 	cli.OutputFlag
-	Key string `arg:"" optional:"" help:"Key of a setting. Without a key, the settings are listed. The table leaves out a few rare ones unless they are set, or with -o wide."`
+	Key string `arg:"" optional:"" help:"Key of a setting. Without a key, the settings are listed. The table leaves out a few rare ones unless they are set; -o wide shows all."`
 	cli.ServerFlags
 }
 

@@ -245,7 +245,7 @@ func (t *target) check(v View, a *answer) {
 	case a.Instance != v.Instance:
 		t.fail("%swhich leads to another kcoord with its own groups", at)
 	case mayBeOutside:
-		t.failure = at + "which leads to " + nodeName(v.Node) + " on that node's machine"
+		t.failure = at + fmt.Sprintf("which leads from the machine of node %d back to node %[1]d", v.Node)
 	case isOtherNode:
 		t.fail("%swhich leads to node %d", at, a.Node)
 	case isOlderNode:

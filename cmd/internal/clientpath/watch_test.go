@@ -93,7 +93,7 @@ const healthy = "{[] [] found}"
 func TestFaultsFromTheStart(t *testing.T) {
 	names := []string{"a", "b"}
 	for want, breakIt := range map[string]func(*world){
-		"{[] [The path of clients to node 2 is not verified: it advertises localhost:1, which leads to node 1 on that node's machine. If clients fail, check this first] found}": func(w *world) {
+		"{[] [The path of clients to node 2 is not verified: it advertises localhost:1, which leads from the machine of node 1 back to node 1. If clients fail, check this first] found}": func(w *world) {
 			w.found.Host, w.responders["localhost"] = "localhost", node(1)
 		},
 		healthy: func(w *world) { w.brokers[12], w.found.Host = "old", "old" },

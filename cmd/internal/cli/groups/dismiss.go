@@ -56,7 +56,7 @@ func (d *dismissCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	}
 	for _, id := range d.Groups {
 		if !slices.ContainsFunc(plan.GetAccidents(), func(accident *adminpb.Accident) bool { return accident.GetGroup() == id }) {
-			return usererror.Errorf("group %q has no such accident to dismiss: kcoord groups describe shows its findings and their next commands", id)
+			return usererror.Errorf("group %q has no such accident to dismiss, so nothing was dismissed: kcoord groups describe shows its findings and their next commands", id)
 		}
 	}
 	if t.Len() == 0 {

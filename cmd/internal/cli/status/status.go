@@ -48,7 +48,7 @@ func (c *Command) Run(ctx context.Context) error {
 	})
 }
 
-// read computes the status in place of a server up to 0.6.0.
+// read asks the server for its status. For a server up to 0.6.0, it computes the status itself.
 func read(ctx context.Context, api cli.API) (*adminpb.DescribeStatusResponse, error) {
 	status, err := api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
 	if grpcstatus.Code(err) == codes.Unimplemented {
