@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,9 +140,9 @@ func commitAsMember(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// deleteAsTool deletes groups like kafka-consumer-groups.
+// deleteAsTool deletes groups like kafka-consumer-groups. $TOOL_ID replaces its client id.
 func deleteAsTool(ts *testscript.TestScript, _ bool, groups []string) {
-	c := scriptClient(ts, kgo.ClientID("tool"))
+	c := scriptClient(ts, kgo.ClientID(cmp.Or(ts.Getenv("TOOL_ID"), "tool")))
 	defer c.Close()
 	deleted, err := kadm.NewClient(c).DeleteGroups(context.Background(), groups...)
 	ts.Check(err)
