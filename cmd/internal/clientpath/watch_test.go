@@ -49,7 +49,7 @@ func inWorld(t *testing.T, before func(*world), test func(*testing.T, *world)) {
 			defer w.mu.Unlock()
 			return w.view, w.hasBroker
 		})
-		time.Sleep(2 * followUp)
+		time.Sleep(2*followUp + viewInterval/2) // the changes of a test must not coincide with a round
 		test(t, w)
 	})
 }
