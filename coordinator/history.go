@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/historystore"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 type (

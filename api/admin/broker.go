@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/lags"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
-	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
 )
 
 // Broker asks the brokers which partitions exist, where their logs start and end, and which transactions are open in them.

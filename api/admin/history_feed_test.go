@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/feed"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 func (l tickingLogs) SharedRanges(ctx context.Context, topics []string) (lag.Ranges, error) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/plans"
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/history/restore"
 )
 
 // PlanRestores plans the way back for many groups.

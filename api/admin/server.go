@@ -24,8 +24,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/lag"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // This file keeps a group's pace through an eviction and a start. Without it, a jump could not be told from an ordinary commit.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // Owner is the coordinator that serves a name.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // TxnCommits describes the transactional commits to a group that have passed through kcoord, and that the broker has accepted.

@@ -87,7 +87,7 @@ var rules = []rule{
 	{of: []string{"api/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
-	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "cmd/internal/timearg", "internal/suggest", "internal/yamltext", "internal/topicregex", "internal/lag", "internal/lag/diagnosis", "internal/membercheck", "coordinator/group", "coordinator/txn", "internal/textfile"}, why: "settings are only data"},
+	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "cmd/internal/timearg", "internal/suggest", "internal/yamltext", "internal/topicregex", "internal/extras/lag", "internal/extras/lag/diagnosis", "internal/membercheck", "coordinator/group", "coordinator/txn", "internal/textfile"}, why: "settings are only data"},
 	{
 		of: []string{"cmd/internal/cli/..."},
 		never: []string{

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 // Config contains all settings of kcoord.

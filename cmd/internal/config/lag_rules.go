@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/timearg"
-	"github.com/kcoord/kcoord/internal/lag"
-	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 func TestLagRules(t *testing.T) {

@@ -3,7 +3,7 @@ package server
 import (
 	"bufio"
 
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 // The first three metrics have the names and labels of kafka_exporter. It has none for the state.

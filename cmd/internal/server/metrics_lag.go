@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 // lagGauge describes a metric that writeLag writes.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 // The dashboard of kafka_exporter needs these metrics.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // dismissalKind is the kind of the names that have the dismissals of a group. It is stored, so it never changes. With their own

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // topicKind is the kind of the names that have samples of logs. It is stored, so it never changes. In such a sample, the field

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 func TestLogSamplesAreThinnedAndExpire(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/varint"
 )
 

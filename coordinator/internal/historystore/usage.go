@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // usage describes the records of a name. It follows from their keys and headers. Times are in milliseconds.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/varint"
 )
 

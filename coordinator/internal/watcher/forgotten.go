@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // forgottenWait limits the read of the log in LogHasOffsets, because a client waits.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 type fixedLogs struct {

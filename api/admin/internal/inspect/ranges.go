@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 // LogRanges finds the ranges of logs. After an error, the returned ranges count nevertheless. They must not be changed.

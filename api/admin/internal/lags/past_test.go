@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
 
 func TestFindStanding(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/lag/timeline"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
 )
 
 // maxJumps is the number of resets, deletions and the like that get points of their own. The latest ones count.

@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
-	"github.com/kcoord/kcoord/internal/lag"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/history/restore"
+	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
 // storedLog has the ranges of one log over time. Its times and ends ascend.

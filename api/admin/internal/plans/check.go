@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // CheckOptions turns some refusals of Check into warnings.

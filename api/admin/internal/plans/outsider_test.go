@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 func TestAuthorOfLatestCommit(t *testing.T) {

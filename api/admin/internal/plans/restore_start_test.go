@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/history"
-	"github.com/kcoord/kcoord/internal/history/restore"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/history/restore"
 )
 
 func TestUndoOfManyWarnsOfStart(t *testing.T) {

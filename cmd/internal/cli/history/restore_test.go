@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/history"
+	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 func TestUndoAfterARestoreNamesNoReset(t *testing.T) {

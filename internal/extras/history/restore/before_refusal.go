@@ -1,0 +1,46 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/history"
+)
+
+// BeforeRefusals returns the last known offsets from before a refused transaction began. If the group had already committed
+// all offsets of one refusal by then, the result is from before that commit.
+func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64) map[Partition]int64 {
+	if i := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(began) }); i >= 0 {
+		events = events[:i]
+	}
+	end := len(events)
+	for _, refused := range refusals {
+		end = min(end, countBefore(events, refused))
+	}
+	known, _ := lastKnown(events[:end])
+	offsets := map[Partition]int64{}
+	for p, t := range known {
+		offsets[p] = t.Offset
+	}
+	return offsets
+}
+
+// countBefore returns the number of events up to the last one after which a refused offset was not reached.
+func countBefore(events []history.Event, refused map[Partition]int64) (count int) {
+	notReached := maps.Clone(refused)
+	for i, e := range events {
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			if offset, isRefused := refused[p]; isRefused && c.After.Offset < offset {
+				notReached[p] = offset
+			} else {
+				delete(notReached, p)
+			}
+		}
+		if len(notReached) > 0 {
+			count = i + 1
+		}
+	}
+	return count
+}

@@ -1,0 +1,66 @@
+package lag
+
+import (
+	"iter"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/history/restore"
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+)
+
+// Accident is what a group's history says about the recent changes of its offsets.
+type Accident struct {
+	Reset      diagnosis.Reset      // zero if there was no accident
+	Change     *restore.GroupChange // of Reset; nil if an undo of many groups cannot reverse it
+	ToolCommit time.Time            // see diagnosis.Past
+	Cleared    time.Time            // when a confirmed deletion has left the group without offsets, or zero
+	IsUnread   bool                 // the history may have an accident, but was not read yet
+}
+
+// addTo adds the accident to the facts of a group that exists.
+func (a *Accident) addTo(f *diagnosis.Facts) {
+	f.Past.Reset, f.Past.ToolCommit, f.IsPastUnread = a.Reset, a.ToolCommit, f.IsPastUnread || a.IsUnread
+	f.Past.Reset.IsGone = false
+}
+
+// Accidents returns the recent accidents by group. It leaves out ignored groups.
+func (s *Snapshot) Accidents() map[string]*Accident {
+	recent := map[string]*Accident{}
+	for id, a := range s.evidence.Accidents {
+		if s.Began.Sub(a.Reset.At) < diagnosis.ResetWindow && !s.rules.Of(id).IsIgnored {
+			recent[id] = a
+		}
+	}
+	return recent
+}
+
+// WasCleared reports whether a confirmed deletion has recently left a group without offsets.
+func (s *Snapshot) WasCleared(id string) bool {
+	a := s.evidence.Accidents[id]
+	return a != nil && !a.Cleared.IsZero()
+}
+
+// Gone returns the most serious finding of each group that does not exist, in any order. Such a group was recently deleted or has
+// expired, or kcoord has refused its first commit.
+func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
+	return func(yield func(string, diagnosis.Kind) bool) {
+		for id := range s.evidence.Absent {
+			f, _ := s.FactsOfGone(id)
+			if findings := diagnosis.Diagnose(&f, time.Now()); len(findings) > 0 && !yield(id, findings[0].Kind) {
+				return
+			}
+		}
+	}
+}
+
+// FactsOfGone returns the facts of a group that does not exist, unless it is ignored or has none.
+func (s *Snapshot) FactsOfGone(id string) (f diagnosis.Facts, isAbsent bool) {
+	if !s.evidence.Absent[id] || s.rules.Of(id).IsIgnored {
+		return f, false
+	}
+	f = diagnosis.Facts{Group: id, Refusals: s.evidence.Refusals[id]}
+	if a := s.evidence.Accidents[id]; a != nil && a.Reset.IsGone {
+		f.Past.Reset = a.Reset
+	}
+	return f, true
+}

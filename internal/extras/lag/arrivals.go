@@ -1,0 +1,118 @@
+package lag
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+)
+
+// These times are in milliseconds.
+const (
+	// arrivalStep is the precision to which recent arrivals are kept.
+	arrivalStep = 5_000
+	// keepArrivals is how long the arrivals of a partition outlast its latest known end.
+	keepArrivals = 10 * 60_000
+)
+
+// arrivals says when the records of a partition have arrived, as far as the ends in successive computations show that.
+// Timestamps cannot, because producers choose them. Times are in milliseconds since 1970.
+type arrivals struct {
+	topicID [16]byte
+	askedAt int64     // the latest end is at least this new
+	spans   []arrival // oldest first; snapshots share them, so they never change
+}
+
+// arrival has the records from the previous end up to this one. They have arrived between two times.
+type arrival struct {
+	end   int64
+	after int64 // 0: they were there at the first look
+	by    int64
+}
+
+// with adds a range that was read between two times.
+func (a arrivals) with(r Range, askedAt, now int64) arrivals {
+	next := arrivals{r.TopicID, askedAt, a.spans}
+	switch n := len(a.spans); {
+	case n == 0, a.topicID != r.TopicID, r.End < a.spans[n-1].end:
+		next.spans = []arrival{{end: r.End, by: now}}
+	case r.End > a.spans[n-1].end:
+		next.spans = append(thinned(a.spans, now), arrival{r.End, a.askedAt, now})
+	}
+	return next
+}
+
+// thinned returns a copy in which neighbours are merged. Older spans may be longer, so a month needs only a few dozen.
+func thinned(spans []arrival, now int64) []arrival {
+	kept := append(make([]arrival, 0, len(spans)+1), spans[0])
+	for _, s := range spans[1:] {
+		longest := int64(arrivalStep)
+		if age := now - s.by; age >= diagnosis.Late.Milliseconds() {
+			longest = age
+		}
+		if last := &kept[len(kept)-1]; last.after > 0 && s.by-last.after <= longest {
+			last.end, last.by = s.end, s.by
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}
+
+// of returns the span of an offset, or the last span if the offset is beyond it.
+func (a *arrivals) of(offset int64) arrival {
+	return a.spans[sort.Search(len(a.spans)-1, func(i int) bool { return a.spans[i].end > offset })]
+}
+
+// perMinute returns the recent rate of arrivals.
+func (a *arrivals) perMinute(now int64) int64 {
+	from := a.spans[0]
+	for _, s := range slices.Backward(a.spans) {
+		if now-s.by >= trendStep {
+			from = s
+			break
+		}
+	}
+	return (a.spans[len(a.spans)-1].end - from.end) * 60_000 / max(now-from.by, 1)
+}
+
+// followArrivals continues the arrivals of the previous computation.
+func (c *computation) followArrivals(previous map[timeline.Partition]arrivals) {
+	c.arrivals = make(map[timeline.Partition]arrivals, len(previous))
+	for p, a := range previous {
+		if c.now-a.askedAt < keepArrivals {
+			c.arrivals[p] = a
+		}
+	}
+	for topic, logs := range c.logs {
+		for number, l := range logs {
+			if l != nil {
+				p := timeline.Partition{Topic: c.topics[topic], Number: int32(number)}
+				l.arrivals = previous[p].with(l.Range, millis(c.Began), c.now)
+				c.arrivals[p] = l.arrivals
+			}
+		}
+	}
+}
+
+// wait says how long the first record after a group's offset has waited, in milliseconds.
+type wait struct {
+	record    int64 // its offset, or that of a marker before it
+	seen      int64 // kcoord has seen it wait this long
+	likely    int64 // its age if that agrees with its arrival, and otherwise seen
+	isBounded bool  // it has arrived since the first look
+}
+
+// waitOf accepts unknownAge. Some record must wait.
+func (l *log) waitOf(records timeline.Waiting, age, now int64) wait {
+	span := l.arrivals.of(records.First)
+	if !records.IsRecord { // it may be a marker, and much older than the record after it
+		span.by = l.arrivals.of(records.First + 1).by
+	}
+	w := wait{record: records.First, seen: now - span.by, likely: age, isBounded: span.after > 0}
+	if age < w.seen || age > now-span.after {
+		w.likely = w.seen
+	}
+	return w
+}

@@ -1,0 +1,367 @@
+package lag
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/panics"
+)
+
+// Source provides the offsets of one coordinator. Sources are compared, so a new leader never sees the lag of an earlier
+// term.
+type Source interface {
+	Shards() int
+	// Scan visits each readable group of a shard. If it visits a moving group twice, the second visit counts. Several
+	// shards may be scanned at once. After an error, the visited groups count nevertheless.
+	Scan(shard int, visit func(Scanned)) error
+	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
+	// nevertheless. Several calls may run at once.
+	Ranges(topics []string) (Ranges, error)
+	// Lines answers queries about the timestamps of records, like timeline.Finder.
+	Lines([]timeline.Query) []*timeline.Line
+}
+
+// Scanned is a group as a Source provides it.
+type Scanned struct {
+	ID         string
+	IsAtBroker bool
+	Members    int
+	State      string   // only of kcoord's groups with members
+	Offsets    []Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
+	Readers    []Member // one for each member
+	// Unjudged says why the offsets are unknown, or is empty.
+	Unjudged string
+
+	// The offsets of a share group are its start offsets. ShareLags has the argument of OfShare for each of them.
+	// A negative one means that the broker has failed for the partition.
+	IsShare   bool
+	ShareLags map[timeline.Partition]int64
+
+	// A zero time is unknown.
+	Committed        time.Time // of the latest commit
+	Rebalanced       time.Time // without members, this is when the last one left
+	RebalancingSince time.Time // zero: no rebalance runs
+	RetainedSince    time.Time // without members, the retention time of the oldest offset counts from here
+
+	// Active stands in for Members and Rebalanced. It is zero if the group has no members.
+	//
+	// Deprecated: Set those fields.
+	Active time.Time
+}
+
+// BrokerError is an error of Scan that concerns only the broker's groups.
+type BrokerError struct{ error }
+
+// NewBrokerError returns nil for nil.
+func NewBrokerError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return BrokerError{err}
+}
+
+// Offset is a group's position in a partition.
+type Offset struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+	Committed int64 // in milliseconds since 1970; 0: unknown
+}
+
+// Uncommitted stands for the offset of a partition that has none.
+const Uncommitted = -1
+
+// Range has the first offset of a partition, and the offset after its last record.
+type Range = timeline.Log
+
+// Ranges contains ranges by topic and partition.
+type Ranges = map[string]map[int32]Range
+
+// computation builds a Snapshot. Until the ranges are known, the data of its shards contains entries instead of lags.
+type computation struct {
+	*Snapshot
+
+	mu        sync.Mutex       // guards indexes, audiences and the Snapshot while workers run
+	indexes   map[string]int64 // of Snapshot.topics, or ignoredTopic
+	audiences []audience       // by the index of the topic
+
+	rangeErrors [audienceCount]error
+
+	logs   [][]*log // by the index of the topic, and the partition
+	filled []int    // the number of logs with records, by the index of the topic
+	stored []int64  // the number of records, by the index of the topic
+	now    int64    // when the ends were known, in milliseconds since 1970
+
+	hasDeletions bool // some log starts above 0
+}
+
+// audience is the most important kind of group that has a topic.
+type audience int
+
+const (
+	ignoredGroups audience = iota
+	brokerGroups
+	ownGroups
+	audienceCount
+)
+
+// ignoredTopic stands for the index of a topic that the rules leave out.
+const ignoredTopic = -1
+
+// log is a partition whose range is known.
+type log struct {
+	Range
+	arrivals arrivals
+	behind   []int64        // the offsets below its end
+	line     *timeline.Line // nil if there are none
+
+	hasLateGroup atomic.Bool // for Snapshot.LateEnds
+}
+
+func (c *computation) log(topic, partition int64) *log {
+	if logs := c.logs[topic]; partition < int64(len(logs)) {
+		return logs[partition]
+	}
+	return nil
+}
+
+// Compute computes the lag once, without a Cache. The result has no trends.
+func Compute(source Source, rules Rules, hasAges bool) *Snapshot {
+	return compute(source, nil, rules, 1, false, hasAges)
+}
+
+// compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
+// result has no groups, and says why.
+func compute(source Source, previous *Snapshot, rules Rules, workers int, keepPartitions, hasAges bool) *Snapshot {
+	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
+	c.rules, c.unjudged = rules, map[string]string{}
+	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
+		clear(c.shards) // they may contain offsets instead of lags
+		c.GroupsUnknown, c.EndsUnknown, c.UnreadShards = err, err, len(c.shards)
+	}
+	return c.Snapshot
+}
+
+func (c *computation) run(source Source, previous *Snapshot, workers int) error {
+	investigator, _ := source.(Investigator)
+	if investigator != nil {
+		investigator.Prepare()
+	}
+	spare := make([]shard, workers)
+	if err := divide(len(c.shards), workers, func(worker, i int) { spare[worker] = c.scan(source, i, spare[worker]) }); err != nil {
+		return err
+	}
+	byName, err := c.findRanges(source)
+	if err != nil {
+		return err
+	}
+	c.setLogs(byName)
+	if c.HasPartitions {
+		c.Ranges = byName
+	}
+	if previous == nil {
+		previous = &Snapshot{shards: make([]shard, len(c.shards))}
+	}
+	c.outage = previous.outage.follow(c.Snapshot, timeOf(c.now))
+	c.followArrivals(previous.arrivals)
+	rereader, _ := source.(Rereader)
+	if rereader != nil {
+		c.losses = c.confirmLosses(rereader, previous.losses)
+	}
+	if err := c.findLines(source, workers); err != nil {
+		return err
+	}
+	err = divide(len(c.shards), workers, func(_, i int) { c.subtract(&c.shards[i], previous.shards[i], previous.topics) })
+	if err != nil {
+		return err
+	}
+	c.LateEnds = c.lateEnds()
+	if investigator != nil {
+		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
+		if rereader != nil {
+			c.stalls = c.confirmStalls(rereader, previous.stalls)
+		}
+	}
+	return divide(len(c.shards), workers, func(_, i int) { c.diagnose(&c.shards[i]) })
+}
+
+func (c *computation) setLogs(byName Ranges) {
+	c.now, c.logs, c.filled = time.Now().UnixMilli(), make([][]*log, len(c.topics)), make([]int, len(c.topics))
+	c.stored = make([]int64, len(c.topics))
+	for i, name := range c.topics {
+		for partition, r := range byName[name] {
+			if missing := int(partition) + 1 - len(c.logs[i]); missing > 0 {
+				c.logs[i] = append(c.logs[i], make([]*log, missing)...)
+			}
+			c.logs[i][partition] = &log{Range: r}
+			c.hasDeletions = c.hasDeletions || r.Start > 0
+			if r.End > r.Start {
+				c.filled[i]++
+				c.stored[i] += r.End - r.Start
+			}
+		}
+		c.work += len(byName[name])
+	}
+}
+
+func (c *computation) lateEnds() map[timeline.Partition]int64 {
+	ends := map[timeline.Partition]int64{}
+	for topic, logs := range c.logs {
+		for number, l := range logs {
+			if l != nil && l.hasLateGroup.Load() {
+				ends[timeline.Partition{Topic: c.topics[topic], Number: int32(number)}] = l.End
+			}
+		}
+	}
+	return ends
+}
+
+// findRanges asks separately for the topics of each audience, so that their failures do not affect more important groups.
+// It fails only after a panic.
+func (c *computation) findRanges(source Source) (Ranges, error) {
+	var (
+		topics [audienceCount][]string
+		found  [audienceCount]Ranges
+	)
+	for i, of := range c.audiences {
+		topics[of] = append(topics[of], c.topics[i])
+	}
+	err := divide(len(topics), len(topics), func(_, i int) {
+		if audience(i) == ownGroups || len(topics[i]) > 0 {
+			found[i], c.rangeErrors[i] = source.Ranges(topics[i])
+		}
+	})
+	c.EndsUnknown, c.BrokerEndsUnknown = c.rangeErrors[ownGroups], c.rangeErrors[brokerGroups]
+	all := Ranges{}
+	for _, some := range found {
+		maps.Copy(all, some)
+	}
+	return all, err
+}
+
+// lacksEnds reports whether a partition of a topic may exist although it has no range.
+func (c *computation) lacksEnds(topic int64) bool { return c.rangeErrors[c.audiences[topic]] != nil }
+
+// divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
+func divide(n, workers int, do func(worker, i int)) error {
+	var wg sync.WaitGroup
+	errs := make([]error, workers)
+	for worker := range workers {
+		wg.Go(func() {
+			for i := worker; i < n && errs[worker] == nil; i += workers {
+				errs[worker] = panics.Catch(func() { do(worker, i) })
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// findLines asks for the timestamps at the offsets of all groups that lag.
+func (c *computation) findLines(source Source, workers int) error {
+	if !c.HasAges {
+		return nil
+	}
+	var entries []entry
+	for _, s := range c.shards {
+		for _, p := range s.groups {
+			_, entries = c.readEntries(s.data[p.at:], entries)
+			for _, e := range entries {
+				if l := c.log(e.topic, e.partition); l != nil && e.offset >= 0 && e.offset < l.End {
+					l.behind = append(l.behind, e.offset)
+				}
+			}
+		}
+	}
+	var (
+		queries []timeline.Query
+		asked   []*log
+	)
+	for topic, logs := range c.logs {
+		for partition, l := range logs {
+			if l == nil || l.behind == nil {
+				continue
+			}
+			asked, queries = append(asked, l), append(queries, timeline.Query{
+				Partition: timeline.Partition{Topic: c.topics[topic], Number: int32(partition)}, Log: l.Range,
+				Ages: []timeline.Moment{{At: c.now, End: l.End, Offsets: l.behind}},
+			})
+			l.behind = nil
+		}
+	}
+	if err := divide(len(queries), workers, func(_, i int) { slices.Sort(queries[i].Ages[0].Offsets) }); err != nil {
+		return err
+	}
+	for i, line := range source.Lines(queries) {
+		asked[i].line = line
+		if line.IsDenied() && asked[i].End > asked[i].Start {
+			c.Denied++
+		}
+	}
+	return nil
+}
+
+// scan reads the offsets of a shard. It works in the memory of spare, and returns that memory for the next call.
+func (c *computation) scan(source Source, i int, spare shard) shard {
+	groups, data, work := spare.groups[:0], varints(spare.data[:0]), 0
+	var entries []entry
+	err := source.Scan(i, func(g Scanned) {
+		groups = append(groups, position{g.ID, len(data)})
+		work += 1 + len(g.Offsets)
+		a := activityOf(&g, c.rules.Of(g.ID))
+		entries = c.entriesOf(&g, a.audience(), entries)
+		c.appendEntries(&data, a, entries)
+	})
+	if errors.Is(err, panics.ErrRecovered) { // the last group may be incomplete
+		groups, data = nil, nil
+	}
+	slices.SortFunc(groups, func(a, b position) int {
+		if c := strings.Compare(a.id, b.id); c != 0 {
+			return c
+		}
+		return b.at - a.at
+	})
+	groups = slices.CompactFunc(groups, func(a, b position) bool { return a.id == b.id })
+	c.shards[i] = shard{groups: slices.Clone(groups), data: bytes.Clone(data)} // without spare capacity
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.work += work
+	if errors.As(err, &BrokerError{}) {
+		c.BrokerUnknown, c.shards[i].watchProblem = cmp.Or(c.BrokerUnknown, err), err
+	} else if err != nil {
+		c.GroupsUnknown = cmp.Or(c.GroupsUnknown, fmt.Errorf("shard %d: %w", i, err))
+		c.UnreadShards++
+	}
+	return shard{groups: groups, data: data}
+}
+
+func (c *computation) index(topic string, of audience) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i, isKnown := c.indexes[topic]
+	if !isKnown {
+		i = ignoredTopic
+		if !c.rules.IgnoresTopic(topic) {
+			i = int64(len(c.topics))
+			c.topics, c.audiences = append(c.topics, topic), append(c.audiences, of)
+		}
+		c.indexes[topic] = i
+	}
+	if i != ignoredTopic {
+		c.audiences[i] = max(c.audiences[i], of)
+	}
+	return i
+}
+
+// millis returns 0 for the zero time.
+func millis(t time.Time) int64 { return max(t.UnixMilli(), 0) }

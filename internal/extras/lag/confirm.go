@@ -1,0 +1,177 @@
+package lag
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+)
+
+// Rereader is a Source that can read some groups again. The scan is older than the ranges, and a watcher's copy is older still.
+// So a computation asks the coordinator before it reports a loss or another severe finding.
+type Rereader interface {
+	// Reread visits the groups, one at a time, with a state that is at least as new as the call. The error says why some
+	// are missing. The argument began is the start of the computation.
+	Reread(began time.Time, groups []Suspect, visit func(Scanned)) error
+}
+
+// Suspect is a group that must be read again.
+type Suspect struct {
+	ID         string
+	Shard      int
+	IsAtBroker bool
+	IsShare    bool
+}
+
+// claim is the state on which a severe finding rests.
+type claim struct {
+	hasMembers bool
+	value      int64 // the number of deleted offsets, or the stuck offset
+}
+
+// check is the result of a second read.
+type check struct {
+	claim
+	isRefuted bool
+	failure   error // why the group was not read
+}
+
+// checks has the checks of one kind of finding, by group.
+type checks map[string]check
+
+func (all checks) confirms(id string, c claim) bool {
+	found, has := all[id]
+	return has && found.claim == c && !found.isRefuted && found.failure == nil
+}
+
+var errNotReread = errors.New("the group has just changed")
+
+// inquiry collects and checks claims.
+type inquiry struct {
+	checks, previous       checks
+	unconfirmed, confirmed []Suspect
+}
+
+// add adds a claim. A confirmed claim stays valid if a later read fails.
+// Without members it is not checked again, so dead groups cost no requests.
+func (q *inquiry) add(id string, shard int, a *activity, value int64) {
+	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker, a.isShare}
+	if !q.previous.confirms(id, c.claim) {
+		c.failure = errNotReread
+	}
+	q.checks[id] = c
+	if c.failure != nil {
+		q.unconfirmed = append(q.unconfirmed, s)
+	} else if c.hasMembers {
+		q.confirmed = append(q.confirmed, s)
+	}
+}
+
+// run reads the groups again. The function holds reports whether a group still agrees with its claim.
+func (q *inquiry) run(source Rereader, began time.Time, holds func(shard int, again *Scanned) bool) checks {
+	suspects := append(q.unconfirmed, q.confirmed...) // the time may not suffice for all
+	if len(suspects) == 0 {
+		return q.checks
+	}
+	shards := make(map[string]int, len(suspects))
+	for _, s := range suspects {
+		shards[s.ID] = s.Shard
+	}
+	err := source.Reread(began, suspects, func(again Scanned) {
+		q.checks[again.ID] = check{claim: q.checks[again.ID].claim, isRefuted: !holds(shards[again.ID], &again)}
+	})
+	for id := range shards {
+		if c := q.checks[id]; c.failure != nil {
+			q.checks[id] = check{claim: c.claim, failure: cmp.Or(err, c.failure)}
+		}
+	}
+	return q.checks
+}
+
+// confirmLosses reads the offsets again that are below the start of their log. Kafka Streams deletes records just after it has committed them.
+func (c *computation) confirmLosses(source Rereader, previous checks) checks {
+	if !c.hasDeletions {
+		return nil
+	}
+	q := inquiry{checks: checks{}, previous: previous}
+	var (
+		a       activity
+		entries []entry
+	)
+	for i, s := range c.shards {
+		for _, p := range s.groups {
+			a, entries = c.readEntries(s.data[p.at:], entries)
+			var deleted int64
+			for _, e := range entries {
+				deleted += c.deletedAfter(e)
+			}
+			if deleted > 0 && !a.isShare {
+				q.add(p.id, i, &a, deleted)
+			}
+		}
+	}
+	return q.run(source, c.Began, func(shard int, again *Scanned) bool { return !c.updateDeleted(&c.shards[shard], again) })
+}
+
+// deletedAfter returns the number of deleted offsets from that of an entry on.
+func (c *computation) deletedAfter(e entry) int64 {
+	if l := c.log(e.topic, e.partition); l != nil && e.offset >= 0 {
+		return max(l.Start-e.offset, 0)
+	}
+	return 0
+}
+
+// updateDeleted replaces those offsets of a group that are below the start of their log.
+func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) {
+	at, _ := s.search(again.ID)
+	a, entries := c.readEntries(s.data[s.groups[at].at:], nil)
+	slices.SortFunc(again.Offsets, compareOffsets)
+	for i := range entries {
+		e := &entries[i]
+		if c.deletedAfter(*e) == 0 {
+			continue
+		}
+		if o := findOffset(again.Offsets, c.topics[e.topic], int32(e.partition)); o.Offset != e.offset {
+			e.offset = min(o.Offset, c.log(e.topic, e.partition).End) // the end is older than this offset
+			e.committed, a.committed, hasChanged = o.Committed, max(a.committed, o.Committed), true
+		}
+	}
+	if hasChanged {
+		s.groups[at].at = len(s.data)
+		c.appendEntries((*varints)(&s.data), a, entries)
+	}
+	return hasChanged
+}
+
+// findOffset returns the offset Uncommitted if a sorted list lacks the partition.
+func findOffset(sorted []Offset, topic string, partition int32) Offset {
+	wanted := Offset{Topic: topic, Partition: partition, Offset: Uncommitted}
+	if i, isFound := slices.BinarySearchFunc(sorted, wanted, compareOffsets); isFound {
+		return sorted[i]
+	}
+	return wanted
+}
+
+// confirmStalls reads the groups again that seem to be stuck, or to have no members.
+func (c *computation) confirmStalls(source Rereader, previous checks) checks {
+	q := inquiry{checks: checks{}, previous: previous}
+	for i, s := range c.shards {
+		for _, p := range s.groups {
+			g := s.group(p, c.topics)
+			if !g.IsOverdue() || g.Rule.IsIgnored {
+				continue
+			}
+			if f := c.Facts(&g); diagnosis.IsStalled(&f, g.At()) {
+				q.add(g.ID, i, &g.activity, f.Slowest.Offset)
+			}
+		}
+	}
+	return q.run(source, c.Began, func(shard int, again *Scanned) bool {
+		g, _ := c.Find(shard, again.ID)
+		p := c.Facts(&g).Slowest
+		slices.SortFunc(again.Offsets, compareOffsets)
+		return (g.Members > 0 || again.Members == 0) && findOffset(again.Offsets, p.Topic, p.Number).Offset == p.Offset
+	})
+}

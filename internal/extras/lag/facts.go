@@ -1,0 +1,189 @@
+package lag
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/membercheck"
+)
+
+// Investigator is a Source that also provides the other facts for a diagnosis.
+type Investigator interface {
+	// Prepare runs once before the scans of a computation.
+	Prepare()
+	// Investigate runs when the lag is known. The argument previous is the result of the previous computation, and must not change.
+	Investigate(s *Snapshot, logs Ranges, previous Evidence) Evidence
+}
+
+// Evidence has the facts that do not follow from offsets. The maps have only the few groups and topics that need them.
+type Evidence struct {
+	RecordRetention               map[string]Setting // by topic
+	OwnRetention, BrokerRetention Setting            // of offsets
+	Blockers                      map[Position]*diagnosis.Blocker
+	Bootstrap                     string // see diagnosis.Facts
+	// The keys of these maps are groups.
+	PendingBlockers map[string]*diagnosis.Blocker // their pending offsets block the group
+	Pasts           map[string]*Past
+	Accidents       map[string]*Accident
+	Refusals        map[string]membercheck.Refusals
+	Absent          map[string]bool // the groups that may have findings, but do not exist
+	MirrorProblems  map[string]string
+	Rebalancing     map[string]Rebalancing // only the broker's groups
+	States          map[string]string      // of the broker's groups with members
+	// Failure says why these facts may be incomplete for any group, or is nil.
+	Failure error
+	// SharesUnknown says why the snapshot lacks share groups, or is nil.
+	SharesUnknown error
+}
+
+// Setting is a retention time.
+type Setting struct {
+	Time    time.Duration // 0: no limit, or unknown
+	Unknown string        // why the time is unknown
+}
+
+// Position is an offset in a partition.
+type Position struct {
+	timeline.Partition
+	Offset int64
+}
+
+// Pending is a partition for which an open transaction has committed an offset.
+type Pending struct {
+	timeline.Partition
+	ProducerID int64 // -1: unknown
+}
+
+// PositionOf returns the position of a group in a partition.
+func PositionOf(p *diagnosis.Partition) Position {
+	return Position{timeline.Partition{Topic: p.Topic, Number: p.Number}, p.Offset}
+}
+
+// Past is the result of a read of a group's history.
+type Past struct {
+	diagnosis.Past
+	ReadAt time.Time // zero: the history has many recent rebalances, but was not read
+	// Emptied is when the last member left, or zero. The scan does not know that of a group that is not in memory.
+	Emptied time.Time
+	// Progress is valid while the group keeps this position and these members.
+	Position   Position
+	Rebalanced time.Time
+}
+
+// Rebalancing is a running rebalance of the broker, whose log has only the ends of rebalances.
+type Rebalancing struct {
+	Since    time.Time // when kcoord first saw it
+	Previous time.Time // the end of the previous one
+}
+
+// Facts returns the facts of a group at the time g.At.
+func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
+	e := &s.evidence
+	f := diagnosis.Facts{
+		Group: g.ID, Members: g.Members, IsShare: g.isShare, MirrorProblem: e.MirrorProblems[g.ID], Refusals: e.Refusals[g.ID],
+		Committed: g.Committed(), Rebalanced: g.Rebalanced(), RebalancingSince: timeOf(g.rebalancingSince),
+		Records: g.records, Lost: g.lost, LostSince: timeOf(g.lostSince),
+		Age: duration(g.recordAge), WaitingSince: timeOf(g.waitingSince), LacksAges: !s.HasAges, Slowest: g.Slowest(),
+		Uncommitted: g.Uncommitted, BeyondEnd: g.BeyondEnd, WithoutEnd: g.WithoutEnd, WithoutAge: int(g.withoutWait), Unreadable: int(g.unreadable),
+		Waited: duration(g.waited), Arriving: g.arriving, NeverAssigned: g.neverAssigned, Unjudged: s.unjudged[g.ID],
+	}
+	f.IsIgnored, f.LateAfter = g.Rule.IsIgnored, g.Rule.LateAfter
+	f.PendingBlocker, f.Bootstrap = e.PendingBlockers[g.ID], e.Bootstrap
+	stall := s.stalls[g.ID]
+	f.MayHaveMoved = stall.isRefuted || stall.failure != nil
+	if g.IsAtBroker && g.watchProblem != nil {
+		f.Unjudged = g.watchProblem.Error()
+	} else if err := cmp.Or(s.losses[g.ID].failure, stall.failure); err != nil {
+		f.Unjudged = "it may have stopped or lost records, but its coordinator has not confirmed its offsets: " + err.Error()
+	} else if e.Failure != nil {
+		f.Unjudged = e.Failure.Error()
+	}
+	if f.Trend, f.HasTrend = g.Change(); f.HasTrend {
+		f.TrendSince = timeOf(g.older.at)
+		f.Advance = float64(g.offsets-g.older.offsets) * 60_000 / float64(g.now-g.older.at)
+		f.MinutesOfSlowestPartition = g.minutesOfSlowestPartition()
+		f.TrendPause = float64(g.sample().pause-g.older.pause) / float64(g.now-g.older.at)
+	}
+	offsets, retained := e.OwnRetention, g.retainedSince
+	if g.IsAtBroker {
+		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
+	}
+	if past := e.Pasts[g.ID]; past != nil {
+		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() { // the history knows better
+			for p := range g.Late() {
+				if PositionOf(&p) == past.Position {
+					f.Slowest = p
+				}
+			}
+		}
+		f.Past, f.IsPastUnread = past.Past, past.ReadAt.IsZero()
+		if past.Position != PositionOf(&f.Slowest) || !past.Rebalanced.Equal(f.Rebalanced) {
+			f.Past.Progress = diagnosis.Progress{}
+		}
+		if g.Members == 0 && g.rebalanced == 0 {
+			f.Rebalanced, retained = past.Emptied, max(retained, millis(past.Emptied))
+		}
+	}
+	s.outage.excuse(&f, g.At())
+	if a := e.Accidents[g.ID]; a != nil {
+		a.addTo(&f)
+	}
+	if f.Age >= diagnosis.Late {
+		f.Blocker, f.RecordRetention = e.Blockers[PositionOf(&f.Slowest)], e.firstToExpire(g)
+		f.OffsetRetention = diagnosis.Retention{Since: timeOf(retained), Time: offsets.Time, Unknown: offsets.Unknown}
+	}
+	return f
+}
+
+// State returns Kafka's name for the state of a group, or "" if it is unknown.
+func (s *Snapshot) State(g *Group) string {
+	if state := s.evidence.States[g.ID]; state != "" && g.IsAtBroker {
+		return state
+	}
+	if g.Members == 0 && s.KnowsMembers(g) {
+		return "Empty"
+	}
+	return states[g.state]
+}
+
+// KnowsMembers reports whether g.Members is current and exact. A missing right can hide the members of a group at the broker.
+func (s *Snapshot) KnowsMembers(g *Group) bool {
+	return !g.IsAtBroker || g.watchProblem == nil && s.unjudged[g.ID] == ""
+}
+
+// firstToExpire returns the retention of the late topic whose waiting records are deleted first.
+func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
+	var unknown diagnosis.Retention
+	for t := range g.allTopics {
+		if !t.IsLate() || t.age == unknownAge { // the broker deletes records by their timestamps
+			continue
+		}
+		setting := e.RecordRetention[t.Name]
+		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.age), Time: setting.Time, Unknown: setting.Unknown}
+		if r.Unknown != "" {
+			unknown = r
+		} else if r.Time > 0 && (first.Time == 0 || r.Since.Add(r.Time).Before(first.Since.Add(first.Time))) {
+			first = r
+		}
+	}
+	if unknown.Unknown != "" && !first.EndsSoon(g.At()) {
+		return unknown
+	}
+	return first
+}
+
+// timeOf is the reverse of millis.
+func timeOf(millis int64) time.Time {
+	if millis <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(millis)
+}
+
+// duration returns 0 for an unknown age.
+func duration(millis int64) time.Duration {
+	const century = 100 * 365 * 24 * 3_600_000 // a Duration ends after three
+	return time.Duration(min(max(millis, 0), century)) * time.Millisecond
+}

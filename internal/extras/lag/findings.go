@@ -1,0 +1,38 @@
+package lag
+
+import (
+	"iter"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+)
+
+// finding is a finding of a group in a shard. It is small, because each of a million groups may have some.
+type finding struct {
+	group int32 // an index of shard.groups
+	rank  int32 // of its kind
+}
+
+// diagnose keeps the kinds of a shard's findings, so that the scrapes need not find them. All facts must be final.
+func (c *computation) diagnose(s *shard) {
+	for i, p := range s.groups {
+		g := s.group(p, c.topics)
+		facts := c.Facts(&g)
+		for _, f := range diagnosis.Diagnose(&facts, g.At()) {
+			s.findings = append(s.findings, finding{int32(i), int32(f.Kind.Rank())})
+		}
+	}
+}
+
+// Findings returns the group and the kind of each finding, also for the groups that are Gone.
+func (s *Snapshot) Findings() iter.Seq2[string, diagnosis.Kind] {
+	return func(yield func(string, diagnosis.Kind) bool) {
+		for _, in := range s.shards {
+			for _, f := range in.findings {
+				if !yield(in.groups[f.group].id, diagnosis.KindOfRank(int(f.rank))) {
+					return
+				}
+			}
+		}
+		s.Gone()(yield)
+	}
+}

@@ -1,0 +1,304 @@
+package lag
+
+import (
+	"iter"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+)
+
+const (
+	// trendStep is the least distance in milliseconds between the two earlier lags that a group keeps. The trend begins
+	// at the older one, so it spans several of a consumer's commits.
+	trendStep = 30_000
+	// minTrend is the shortest span of a trend, in milliseconds.
+	minTrend = 10_000
+)
+
+// Group is the lag of a group. Its Total includes the partitions whose lag is known.
+type Group struct {
+	ID string
+	Total
+	activity
+	// These fields count the partitions whose lag is not fully known.
+	Uncommitted int // they have records and the group reads their topic, but they have no committed offset
+	BeyondEnd   int // the committed offset is higher than their end
+	WithoutEnd  int // a broker has not reported their range
+	WithoutAge  int // records wait, but their age is unknown
+
+	unreadable  int64 // the number of partitions with a single old offset that kcoord may not read
+	withoutWait int64 // the number of partitions in which neither timestamps nor arrivals tell whether a record is late
+	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
+	arriving    int64 // records per minute, in the late partitions
+
+	offsets       int64 // the sum of Topic.OffsetSum
+	unassigned    int64 // the sum of Topic.Unassigned
+	neverAssigned int64 // the part of it in partitions without an offset
+
+	// Times are in milliseconds since 1970.
+	now          int64
+	slowest      slowest
+	quiet        int64 // the number of late partitions whose offset stands
+	stillSince   int64 // when the slowest offset last moved or the group got members, or later
+	triedSince   int64 // for diagnosis.Partition.TriedSince; 0: none
+	waitingSince int64 // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
+	lostSince    int64 // the first computation that found lost records; 0: none; or sinceUnknown
+	watchProblem error // why the broker's groups in its shard may be out of date
+	old, older   sample
+
+	// late has a value of type slowest for each late partition, if the group may have consumers.
+	late varints
+	// topics has a value of type Topic for each topic.
+	topics varints
+	names  []string
+}
+
+func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
+
+// slowest is a partition that may be stuck. Its age is 0 if no record waits. The time is that of the earliest known commit of its offset.
+type slowest struct {
+	topic, partition, offset, record, records, age, committed int64
+	role                                                      role
+	pace                                                      pace
+}
+
+// appendTo appends the numbers that slowest.read reads. The commit time is relative to base.
+func (p *slowest) appendTo(v *varints, base int64) {
+	v.add(p.topic, p.partition, p.offset, p.record-p.offset, p.records, p.age, base-p.committed, int64(p.role))
+	p.pace.appendTo(v, base, p.records)
+}
+
+func (p *slowest) read(v *varints, base int64) {
+	v.read(&p.topic, &p.partition, &p.offset, &p.record, &p.records, &p.age, &p.committed, (*int64)(&p.role))
+	p.record, p.committed = p.offset+p.record, base-p.committed
+	p.pace.read(v, base, p.records)
+}
+
+func (p *slowest) position(names []string) Position {
+	return Position{timeline.Partition{Topic: names[p.topic], Number: int32(p.partition)}, p.offset}
+}
+
+// quietFor returns how long a record has waited while the offset stood, or 0 if that is not long.
+func (p *slowest) quietFor(now int64) int64 {
+	if d := min(p.age, now-p.committed); p.committed > 0 && d >= diagnosis.Late.Milliseconds() {
+		return d
+	}
+	return 0
+}
+
+// consider prefers a partition whose offset stands, because the one with the oldest record may well advance.
+func (g *Group) consider(p slowest) {
+	quiet, longest := p.quietFor(g.now), g.slowest.quietFor(g.now)
+	if quiet > 0 {
+		g.quiet++
+	}
+	if quiet > longest || quiet == longest && p.age > g.slowest.age {
+		g.slowest = p
+	}
+	if p.age >= diagnosis.Late.Milliseconds() && g.MayHaveConsumers() {
+		p.appendTo(&g.late, g.committed)
+	}
+}
+
+// MayHaveConsumers reports whether the group has members, or has committed lately.
+func (g *Group) MayHaveConsumers() bool {
+	return g.Members > 0 || g.now-g.committed < diagnosis.MaxPause.Milliseconds()
+}
+
+func (g *Group) latePartitions(yield func(slowest) bool) {
+	for r := g.late; len(r) > 0; {
+		var p slowest
+		p.read(&r, g.committed)
+		if !yield(p) {
+			return
+		}
+	}
+}
+
+// sample is an earlier lag.
+type sample struct {
+	at, records int64
+	pause       int64 // the time since the group's latest commit; 0 if unknown
+	offsets     int64
+}
+
+func (g *Group) sample() sample {
+	s := sample{at: g.now, records: g.records, offsets: g.offsets}
+	if g.committed > 0 {
+		s.pause = g.now - g.committed
+	}
+	return s
+}
+
+// follow continues the trend and the clocks of the previous computation.
+func (g *Group) follow(previous *Group) {
+	if g.isShare { // the broker does not say when its members have changed
+		g.rebalanced = previous.rebalanced
+		if previous.now > 0 && g.Members != previous.Members {
+			g.rebalanced = g.now
+		}
+	}
+	current := g.sample()
+	g.old, g.older, g.stillSince = current, current, g.now
+	if g.slowest.committed > 0 {
+		g.stillSince = min(max(g.slowest.committed, g.rebalanced), g.now)
+	}
+	if g.withoutWait == 0 && g.unreadable == 0 && g.BeyondEnd == 0 {
+		g.waitingSince = g.now - max(g.recordAge, g.waited)
+	}
+	if previous.partitions != g.partitions || previous.now == 0 { // a change of the sum would be no trend
+		return
+	}
+	g.waitingSince = max(g.waitingSince, previous.waitingSince)
+	g.old, g.older = previous.old, previous.older
+	if g.now-g.old.at >= trendStep {
+		g.old, g.older = current, g.old
+	}
+	a, b := &g.slowest, &previous.slowest
+	if a.age == 0 || b.age == 0 {
+		return
+	}
+	isStill := a.position(g.names) == b.position(previous.names)
+	if isStill && (g.Members > 0) == (previous.Members > 0) {
+		g.stillSince = min(g.stillSince, previous.stillSince)
+	}
+	// A member may also have come and gone between the two computations.
+	hasJoined := previous.Members == 0 && (g.Members > 0 || previous.rebalanced > 0 && g.rebalanced > previous.rebalanced)
+	switch {
+	case previous.triedSince > 0 && (isStill || a.committed > 0 && a.committed <= previous.triedSince):
+		g.triedSince = previous.triedSince
+	case isStill && previous.Stalled() >= diagnosis.Late:
+		g.triedSince = previous.stillSince
+	case isStill && hasJoined:
+		g.triedSince = max(g.rebalanced, previous.now)
+	}
+}
+
+// sinceUnknown is the time of a loss that may be older than the first computation.
+const sinceUnknown = -1
+
+// followLoss gives a loss a time only if an earlier computation has seen the group without it. Otherwise the time would move with
+// each pause of the readers. The flag says that the group may have lost records that do not count now.
+func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
+	switch {
+	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:
+	case previous.lostSince != 0:
+		g.lostSince = previous.lostSince
+	case previous.now == 0, previous.partitions < g.partitions:
+		g.lostSince = sinceUnknown
+	case g.lost > 0:
+		g.lostSince = g.now
+	}
+}
+
+// appendTo appends the numbers that shard.group reads.
+func (g *Group) appendTo(v *varints) {
+	g.Total.appendTo(v)
+	g.activity.appendTo(v, g.now)
+	v.add(int64(g.Uncommitted), int64(g.BeyondEnd), int64(g.WithoutEnd), int64(g.WithoutAge), int64(len(g.topics)))
+	*v = append(*v, g.topics...)
+	v.add(g.unreadable, g.now-g.waitingSince, g.lostSince)
+	v.add(g.withoutWait, g.waited, g.arriving, g.unassigned, g.neverAssigned, g.offsets)
+	for _, s := range [...]sample{g.old, g.older} {
+		v.add(g.now-s.at, s.records-g.records, s.pause, g.offsets-s.offsets)
+	}
+	if g.recordAge > 0 {
+		g.slowest.appendTo(v, g.committed)
+		v.add(g.quiet, g.now-g.stillSince, g.triedSince, int64(len(g.late)))
+		*v = append(*v, g.late...)
+	}
+}
+
+// readOutline sets the fields that Snapshot.Outlines promises, and returns the numbers of the other fields.
+func (s *shard) readOutline(g *Group, p position, names []string) varints {
+	r := varints(s.data[p.at:])
+	g.ID, g.now, g.names, g.watchProblem = p.id, s.now, names, s.watchProblem
+	g.Total.read(&r)
+	g.activity.read(&r, s.now)
+	var uncommitted, beyondEnd, withoutEnd, withoutAge, size int64
+	r.read(&uncommitted, &beyondEnd, &withoutEnd, &withoutAge, &size)
+	g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge = int(uncommitted), int(beyondEnd), int(withoutEnd), int(withoutAge)
+	g.topics = r.take(size)
+	return r
+}
+
+func (s *shard) group(p position, names []string) (g Group) {
+	r := s.readOutline(&g, p, names)
+	r.read(&g.unreadable, &g.waitingSince, &g.lostSince, &g.withoutWait, &g.waited, &g.arriving, &g.unassigned, &g.neverAssigned, &g.offsets)
+	g.waitingSince = s.now - g.waitingSince
+	for _, old := range [...]*sample{&g.old, &g.older} {
+		r.read(&old.at, &old.records, &old.pause, &old.offsets)
+		old.at, old.records, old.offsets = s.now-old.at, g.records+old.records, g.offsets-old.offsets
+	}
+	if g.recordAge > 0 {
+		g.slowest.read(&r, g.committed)
+		g.quiet, g.stillSince, g.triedSince = r.next(), s.now-r.next(), r.next()
+		g.late = r.take(r.next())
+	}
+	return g
+}
+
+// Change returns the change of the lag in records per minute. The result is false if it was not observed for long enough.
+func (g *Group) Change() (perMinute int64, isKnown bool) {
+	span := g.now - g.older.at
+	if g.partitions == 0 || span < minTrend {
+		return 0, false
+	}
+	return int64(float64(g.records-g.older.records) * 60_000 / float64(span)), true
+}
+
+// IsOverdue is like IsLate, but uses the group's own time.
+func (g *Group) IsOverdue() bool { return g.IsLate() && duration(g.recordAge) >= g.Rule.LateAfter }
+
+// Slowest returns the partition that is most likely stuck, or the zero value if no record of a known age waits.
+func (g *Group) Slowest() diagnosis.Partition {
+	p := &g.slowest
+	if p.age == 0 {
+		return diagnosis.Partition{}
+	}
+	found := g.partition(p)
+	found.StillSince, found.TriedSince, found.Others = timeOf(g.stillSince), timeOf(g.triedSince), int(max(g.quiet-1, 0))
+	return found
+}
+
+// Late returns the late partitions if the group may have consumers. They lack the fields that only Slowest sets.
+func (g *Group) Late() iter.Seq[diagnosis.Partition] {
+	return func(yield func(diagnosis.Partition) bool) {
+		for p := range g.latePartitions {
+			if !yield(g.partition(&p)) {
+				return
+			}
+		}
+	}
+}
+
+func (g *Group) partition(p *slowest) diagnosis.Partition {
+	return diagnosis.Partition{
+		Topic: g.names[p.topic], Number: int32(p.partition), Offset: p.offset, Records: p.records, Age: duration(p.age), Committed: timeOf(p.committed),
+		Record: p.record, IsUnassigned: p.role == roleUnassigned,
+	}
+}
+
+// Stalled returns how long the group's slowest offset has certainly not moved although it had members, and a record
+// was waiting.
+func (g *Group) Stalled() time.Duration {
+	if g.Members == 0 {
+		return 0
+	}
+	return duration(min(g.now-g.stillSince, g.slowest.age))
+}
+
+// Rebalancing returns how long the rebalance of a group of kcoord has run, or 0.
+func (g *Group) Rebalancing() time.Duration {
+	if g.rebalancingSince == 0 {
+		return 0
+	}
+	return duration(g.now - g.rebalancingSince)
+}
+
+// Unassigned returns the sum of Topic.Unassigned.
+func (g *Group) Unassigned() int64 { return g.unassigned }
+
+// At returns the time at which the durations end.
+func (g *Group) At() time.Time { return time.UnixMilli(g.now) }

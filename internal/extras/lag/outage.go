@@ -1,0 +1,56 @@
+package lag
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+)
+
+// outage is the latest time in which brokers did not answer. Consumers could not work then, so it does not make them late.
+type outage struct {
+	first, last time.Time // of the computations that have seen it
+	isRunning   bool
+}
+
+// follow returns the outage after one more computation. The watcher's problems continue an outage, but begin none, because
+// each start has them.
+func (o outage) follow(s *Snapshot, now time.Time) outage {
+	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
+	switch {
+	case o.isRunning && (lacksEnds || s.BrokerUnknown != nil):
+		o.last = now
+	case lacksEnds:
+		o = outage{first: s.Began, last: now, isRunning: true}
+	default:
+		o.isRunning = false
+	}
+	return o
+}
+
+// explains reports whether a rebalance may have come from sessions that timed out in the outage.
+func (o outage) explains(r diagnosis.Rebalance) bool {
+	return r.At.After(o.first) && r.At.Before(o.last.Add(diagnosis.Late))
+}
+
+// excuse lets the wait of a group's records begin when the outage has ended, unless its offset had stood before. A long outage
+// excuses nothing, because it usually concerns only some partitions.
+func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
+	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause {
+		return
+	}
+	if slices.ContainsFunc(f.Past.Rebalances, o.explains) {
+		f.Past.Rebalances = slices.DeleteFunc(slices.Clone(f.Past.Rebalances), o.explains)
+	}
+	if now.Sub(o.last) >= 2*diagnosis.Late {
+		return
+	}
+	if f.RebalancingSince.After(o.first) { // it waits for the sessions of members that could not leave
+		f.RebalancingSince = time.Time{}
+	}
+	before := o.first.Add(-diagnosis.Late)
+	hadStood := now.Add(-f.Age).Before(before) && f.Slowest.Committed.Before(before)
+	if !hadStood && f.WaitingSince.Before(o.last) {
+		f.WaitingSince = o.last
+	}
+}

@@ -1,0 +1,157 @@
+package lag
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+)
+
+// Snapshot is the lag of all groups. It never changes.
+type Snapshot struct {
+	Began         time.Time // the offsets and the ends are at least this new
+	EndsUnknown   error     // why the ends of some partitions are unknown, in the topics of kcoord's groups
+	GroupsUnknown error     // why the offsets of some groups are unknown
+	UnreadShards  int       // the number of shards with such groups
+	BrokerUnknown error     // why some groups of the broker are missing or out of date
+	HasPartitions bool      // Cache.KeepPartitions was set
+	HasAges       bool      // Cache.SkipAges was not set
+	HasLost       bool      // some group has lost records, or may have
+	HasUnassigned bool      // some group has unread records in a partition that none of its members has
+	HasUnknown    bool      // the lag of some partition is not fully known
+	HasRules      bool      // some group is ignored, or has its own time
+	Denied        int       // the number of partitions with lag that the account may not read
+
+	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
+	BrokerEndsUnknown error
+	// Ranges has the known partitions of the groups' topics. It is nil without HasPartitions.
+	Ranges Ranges
+	// LateEnds has the end of each partition that Group.Late returns for a group that is not ignored.
+	LateEnds map[timeline.Partition]int64
+
+	rules    Rules
+	outage   outage
+	evidence Evidence
+	unjudged map[string]string // the reasons that the scan has found, by group
+	arrivals map[timeline.Partition]arrivals
+	losses   checks
+	stalls   checks
+	shards   []shard
+	topics   []string
+	work     int // the number of groups, offsets and partitions
+}
+
+// shard contains groups as varints, because a million groups would take hundreds of megabytes as structs.
+type shard struct {
+	groups []position // sorted by id
+	data   []byte
+	now    int64 // the times in data are relative to this one
+
+	findings     []finding
+	watchProblem error // a BrokerError, or nil
+}
+
+type position struct {
+	id string
+	at int // in shard.data
+}
+
+// IsComplete reports whether all groups were read, and the lag of all their partitions is known.
+func (s *Snapshot) IsComplete() bool {
+	return !s.hasFailures() && !s.HasUnknown && s.evidence.SharesUnknown == nil
+}
+
+func (s *Snapshot) hasFailures() bool {
+	return s.EndsUnknown != nil || s.BrokerEndsUnknown != nil || s.GroupsUnknown != nil || s.BrokerUnknown != nil
+}
+
+// Len returns the number of Groups.
+func (s *Snapshot) Len() (n int) {
+	for _, in := range s.shards {
+		n += len(in.groups)
+	}
+	return n
+}
+
+// Groups returns all readable groups, shard by shard.
+func (s *Snapshot) Groups() iter.Seq[Group] {
+	return func(yield func(Group) bool) {
+		for i := range s.shards {
+			for _, p := range s.shards[i].groups {
+				if !yield(s.shards[i].group(p, s.topics)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Outlines is like Groups, but several times faster. An outline has only a group's exported fields, its state and its topics,
+// so it is no argument for Facts. It is valid until the next one.
+func (s *Snapshot) Outlines() iter.Seq[*Group] {
+	return func(yield func(*Group) bool) {
+		var g Group
+		for i := range s.shards {
+			for _, p := range s.shards[i].groups {
+				s.shards[i].readOutline(&g, p, s.topics)
+				if !yield(&g) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Find returns a group of a shard. The result is false if the group is unreadable, or newer than the snapshot.
+func (s *Snapshot) Find(shard int, id string) (Group, bool) {
+	in := &s.shards[shard]
+	i, found := in.search(id)
+	if !found {
+		return Group{}, false
+	}
+	return in.group(in.groups[i], s.topics), true
+}
+
+func (s *shard) search(id string) (int, bool) {
+	return slices.BinarySearchFunc(s.groups, id, func(p position, id string) int { return strings.Compare(p.id, id) })
+}
+
+// varints is a sequence of numbers.
+type varints []byte
+
+func (v *varints) add(numbers ...int64) {
+	b := *v
+	for _, n := range numbers {
+		b = binary.AppendVarint(b, n)
+	}
+	*v = b
+}
+
+// read is the reverse of add. A scrape reads hundreds of numbers for each group, so it avoids a call of binary.Varint for each.
+func (v *varints) read(numbers ...*int64) {
+	b, at := *v, 0
+	for _, n := range numbers {
+		zigzag := uint64(b[at] & 0x7f)
+		for shift := 7; b[at] >= 0x80; shift += 7 {
+			at++
+			zigzag |= uint64(b[at]&0x7f) << (shift & 63)
+		}
+		at++
+		*n = int64(zigzag>>1) ^ -int64(zigzag&1)
+	}
+	*v = (*v)[at:]
+}
+
+func (v *varints) next() (n int64) {
+	v.read(&n)
+	return n
+}
+
+// take returns the next bytes.
+func (v *varints) take(size int64) (first varints) {
+	first, *v = (*v)[:size], (*v)[size:]
+	return first
+}

@@ -1,0 +1,245 @@
+package lag
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+)
+
+// subtraction turns the entries of one group after the other into lags.
+type subtraction struct {
+	*computation
+	group        Group
+	wasLate      []lateOffset // the late partitions in the previous computation, sorted
+	foundLate    int          // findLate has returned the items of wasLate before this index
+	isLossUnsure bool         // the group's offsets could not be read again
+	hasLeftLoss  bool         // the group has lost records in a topic that it has left
+	partitions   varints      // of the current topic
+
+	hasUnassigned bool // in any group so far
+}
+
+// subtract replaces the entries of a shard with their lags. The arguments old and oldTopics are from the previous snapshot.
+func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
+	var (
+		work                = subtraction{computation: c}
+		g                   = &work.group
+		data                = make(varints, 0, len(old.data)+len(old.data)/16)
+		entries             []entry
+		hasUnknown, hasLost bool
+		hasRules            bool
+	)
+	for i, p := range s.groups {
+		*g = Group{now: c.now, names: c.topics, late: g.late[:0], topics: g.topics[:0]}
+		g.activity, entries = c.readEntries(s.data[p.at:], entries)
+		for len(old.groups) > 0 && old.groups[0].id < p.id {
+			old.groups = old.groups[1:]
+		}
+		var previous Group
+		if len(old.groups) > 0 && old.groups[0].id == p.id {
+			previous = old.group(old.groups[0], oldTopics)
+		}
+		work.recall(&previous)
+		work.isLossUnsure = c.losses[p.id].failure != nil
+		work.hasLeftLoss = false
+		for some := range byTopic(entries) {
+			work.addTopic(some)
+		}
+		if g.unknown() > 0 {
+			g.addUnknown()
+		}
+		if !g.Rule.IsIgnored {
+			hasUnknown = hasUnknown || g.unknown() > 0 || work.isLossUnsure
+		}
+		hasLost = hasLost || g.lost+g.maybeLost > 0
+		hasRules = hasRules || g.Rule != Rule{}
+		g.followLoss(&previous, work.isLossUnsure || work.hasLeftLoss)
+		g.follow(&previous)
+		s.groups[i].at = len(data)
+		g.appendTo(&data)
+	}
+	s.data, s.now = bytes.Clone(data), c.now
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.HasUnknown, c.HasLost = c.HasUnknown || hasUnknown, c.HasLost || hasLost
+	c.HasUnassigned, c.HasRules = c.HasUnassigned || work.hasUnassigned, c.HasRules || hasRules
+}
+
+// lateOffset is a late partition of the previous computation.
+type lateOffset struct {
+	Offset
+	pace pace
+}
+
+func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset) }
+
+// recall notes the earliest known commit of each late offset. A consumer may commit the same offset again and again.
+func (s *subtraction) recall(previous *Group) {
+	s.wasLate, s.foundLate = s.wasLate[:0], 0
+	for p := range previous.latePartitions {
+		s.wasLate = append(s.wasLate, lateOffset{Offset{previous.names[p.topic], int32(p.partition), p.offset, p.committed}, p.pace})
+	}
+	slices.SortFunc(s.wasLate, compareLate)
+}
+
+// findLate returns nil if a partition was not late. It must be called only once for each partition.
+func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
+	rest := s.wasLate[s.foundLate:]
+	if len(rest) == 0 {
+		return nil
+	}
+	if rest[0].Partition == partition && rest[0].Topic == topic { // the partitions usually come in this order
+		s.foundLate++
+		return &rest[0]
+	}
+	if i, isFound := slices.BinarySearchFunc(rest, lateOffset{Offset: Offset{Topic: topic, Partition: partition}}, compareLate); isFound {
+		return &rest[i]
+	}
+	return nil
+}
+
+// addTopic adds the entries of one topic to the group.
+func (s *subtraction) addTopic(entries []entry) {
+	g, topic := &s.group, entries[0].topic
+	unknownBefore := g.unknown()
+	t := Topic{uncommitted: int64(s.filled[topic])} // also those without a member, because a stuck consumer may have left
+	s.partitions = s.partitions[:0]
+	for i := range entries {
+		e := &entries[i]
+		if e.role == roleRest {
+			t.unassigned += s.restOf(entries)
+			continue
+		}
+		l := s.log(topic, e.partition)
+		if e.role == roleLeft {
+			t.uncommitted = 0
+		} else if (e.offset >= 0 || e.role == roleFailed) && l != nil && l.End > l.Start {
+			t.uncommitted--
+		}
+		one := s.lagOf(e, l)
+		if one.partitions == 0 {
+			continue
+		}
+		switch e.role {
+		case roleLeft:
+			unread := s.after(e, l, waitingAt(e.offset, &l.Range, l.line, s.now))
+			t.unassigned += unread.records
+			t.unassignedLost += unread.lost
+		case roleUnassigned:
+			t.unassigned += one.records
+		}
+		t.Add(one)
+		g.Add(one)
+		t.offsets += e.offset
+		if s.HasPartitions {
+			s.partitions.add(e.partition, one.records, one.age, e.offset)
+		}
+	}
+	g.Uncommitted += int(t.uncommitted)
+	g.unassigned += t.unassigned
+	g.offsets += t.offsets
+	s.hasLeftLoss = s.hasLeftLoss || t.unassignedLost > 0
+	s.hasUnassigned = s.hasUnassigned || t.unassigned+t.unassignedLost > 0
+	t.unknown, t.data = int64(g.unknown()-unknownBefore), s.partitions
+	if t.partitions > 0 || t.unknown > 0 {
+		t.appendTo(&g.topics, topic)
+	}
+}
+
+// restOf returns the records in those partitions of a topic that have no entry of their own.
+func (s *subtraction) restOf(entries []entry) int64 {
+	topic := entries[0].topic
+	if len(entries) == 1 && len(s.logs[topic]) == 0 && s.lacksEnds(topic) {
+		s.group.WithoutEnd++
+	}
+	records := s.stored[topic]
+	for _, e := range entries {
+		if l := s.log(topic, e.partition); l != nil && e.role != roleRest {
+			records -= l.End - l.Start
+		}
+	}
+	s.group.neverAssigned += records
+	return records
+}
+
+// lagOf returns the lag of an entry, and counts it in the group if its end or age is unknown. The result has no
+// partitions if the number of records is unknown. The log is nil if the partition has no range.
+func (s *subtraction) lagOf(e *entry, l *log) (one Total) {
+	switch {
+	case e.role == roleFailed:
+		s.group.WithoutEnd++
+	case l == nil:
+		if s.lacksEnds(e.topic) && e.role != roleLeft {
+			s.group.WithoutEnd++
+		}
+	case e.role == roleLeft:
+		one.partitions = 1
+	case e.offset >= 0:
+		waiting := waitingAt(e.offset, &l.Range, l.line, s.now)
+		one = s.after(e, l, waiting)
+		if e.offset > l.End {
+			s.group.BeyondEnd++
+		} else if one.age == unknownAge && s.HasAges {
+			s.group.WithoutAge++
+		}
+		if one.records > 0 {
+			one.recordAge = s.noteWait(e, l, &one, l.waitOf(waiting, one.age, s.now))
+		}
+	}
+	return one
+}
+
+// after returns the records after the offset of an entry.
+func (s *subtraction) after(e *entry, l *log, w timeline.Waiting) Total {
+	if s.group.isShare {
+		return OfShare(e.offset, e.shareLag, l.Range, l.line, s.now)
+	}
+	t := totalOf(e.offset, &l.Range, l.line, w)
+	if s.isLossUnsure {
+		t.lost, t.maybeLost = 0, 0
+	}
+	return t
+}
+
+// noteWait counts a partition with lag in the group, and returns its value for Total.recordAge.
+func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge int64) {
+	g := &s.group
+	isLate := w.likely >= diagnosis.Late.Milliseconds()
+	mayBeMarker := one.records == 1 && one.recordAge == 0
+	switch {
+	case !s.HasAges:
+	case one.age == unknownAge && (!w.isBounded && !isLate || mayBeMarker && isLate):
+		g.withoutWait++
+	case one.age > 0 && mayBeMarker && isLate:
+		g.unreadable++
+	}
+	if mayBeMarker {
+		return 0
+	}
+	g.waited = max(g.waited, w.seen)
+	if isLate {
+		g.arriving += l.arrivals.perMinute(s.now)
+	}
+	if !s.HasAges { // without reads, aborted records would make the group look stuck
+		return 0
+	}
+	if !isLate && w.likely < g.slowest.age { // the group keeps only its late partitions and the slowest one
+		return max(w.likely, 1)
+	}
+	if isLate && !l.hasLateGroup.Load() && g.MayHaveConsumers() && !g.Rule.IsIgnored {
+		l.hasLateGroup.Store(true)
+	}
+	waiting := slowest{e.topic, e.partition, e.offset, w.record, one.records, max(w.likely, 1), e.committed, e.role, pace{}}
+	if was := s.findLate(s.topics[e.topic], int32(e.partition)); was != nil {
+		waiting.pace = was.pace
+		if was.Offset.Offset == e.offset {
+			waiting.committed = min(e.committed, was.Committed)
+		}
+	}
+	waiting.pace = waiting.pace.follow(s.now, one.records)
+	g.consider(waiting)
+	return waiting.age
+}

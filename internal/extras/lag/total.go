@@ -1,0 +1,129 @@
+package lag
+
+import (
+	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+)
+
+// Total is the lag in some partitions. The zero value has no partitions.
+type Total struct {
+	partitions int64
+	records    int64 // the sum
+	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
+	lost       int64 // the sum
+	maybeLost  int64 // the sum
+	// recordAge is like age, but leaves out the partitions in which only a marker may wait. It is 0 if unknown.
+	// In a Snapshot, the observed arrival of a record overrules its timestamp.
+	recordAge int64
+}
+
+const unknownAge = -1
+
+// Of returns the lag of an offset at a time. The line may be nil. An offset beyond the end has an unknown age, because
+// it is no position in this log: its consumer will skip records or be reset.
+func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
+	return totalOf(offset, &log, line, waitingAt(offset, &log, line, at))
+}
+
+func waitingAt(offset int64, log *Range, line *timeline.Line, at int64) timeline.Waiting {
+	if first := max(offset, log.Start); line == nil || first >= log.End {
+		return timeline.Waiting{First: first}
+	}
+	return line.Waiting(offset, at)
+}
+
+func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) Total {
+	if offset > log.End {
+		return Total{partitions: 1, age: unknownAge}
+	}
+	first, hasRecord := max(offset, log.Start), false
+	t := Total{partitions: 1, lost: first - offset}
+	if t.lost > 0 && line != nil {
+		t.lost, hasRecord = line.Lost(offset)
+	}
+	if t.lost == 1 && !hasRecord { // many consumers commit the offset of the marker that follows their last record
+		t.lost, t.maybeLost = 0, 1
+	}
+	if w.First >= log.End {
+		return t
+	}
+	t.records, t.age = log.End-first, unknownAge
+	if w.HasAge {
+		t.age = w.Age
+		if t.records > 1 || !line.IsDenied() { // only a read can tell a last record from a marker
+			t.recordAge = w.Age
+		}
+	}
+	return t
+}
+
+// OfShare is like Of, for the start offset of a share group. Its members may have finished some of the later records, so the lag that
+// the broker has reported counts, unless that is negative. The start offset can be stale, so no records count as lost.
+func OfShare(offset, reported int64, log Range, line *timeline.Line, at int64) Total {
+	if reported == 0 {
+		offset = max(offset, log.End)
+	}
+	t := Of(offset, log, line, at)
+	t.lost, t.maybeLost = 0, 0
+	if reported > 0 {
+		t.records = min(t.records, reported)
+	}
+	return t
+}
+
+// Add adds other partitions.
+func (t *Total) Add(other Total) {
+	if other.isOlder(*t) {
+		t.age = other.age
+	}
+	t.partitions, t.records = t.partitions+other.partitions, t.records+other.records
+	t.lost, t.maybeLost = t.lost+other.lost, t.maybeLost+other.maybeLost
+	t.recordAge = max(t.recordAge, other.recordAge)
+}
+
+// addUnknown notes a partition with an unknown lag. The age then cannot be 0.
+func (t *Total) addUnknown() { t.Add(Total{age: unknownAge}) }
+
+// appendTo appends the numbers that Total.read reads.
+func (t Total) appendTo(v *varints) {
+	v.add(t.partitions, t.records, t.age, t.lost, t.maybeLost, t.age-t.recordAge)
+}
+
+func (t *Total) read(v *varints) {
+	v.read(&t.partitions, &t.records, &t.age, &t.lost, &t.maybeLost, &t.recordAge)
+	t.recordAge = t.age - t.recordAge
+}
+
+// isOlder compares ages. An unknown age is higher than 0, but lower than all others.
+func (t Total) isOlder(other Total) bool {
+	if t.age == unknownAge {
+		return other.age == 0
+	}
+	return t.age > max(other.age, 0)
+}
+
+// Lag returns the number of records. The result is false if there are no partitions.
+func (t Total) Lag() (records int64, isKnown bool) { return t.records, t.partitions > 0 }
+
+// Lost returns the number of records that were deleted before the group committed them.
+func (t Total) Lost() int64 { return t.lost }
+
+// MaybeLost returns the number of partitions in which a single offset was deleted, which may have been a record or a marker.
+func (t Total) MaybeLost() int64 { return t.maybeLost }
+
+// Age returns the age of the oldest record that waits for the group, in milliseconds. It ignores partitions
+// whose age is unknown, unless only those lag.
+func (t Total) Age() (millis int64, isKnown bool) {
+	return t.age, t.partitions > 0 && t.age != unknownAge
+}
+
+// IsLate reports whether a record has waited for diagnosis.Late.
+func (t Total) IsLate() bool { return t.recordAge >= diagnosis.Late.Milliseconds() }
+
+// Seconds is like Age, but returns nil if the age is unknown.
+func (t Total) Seconds() *float64 {
+	if millis, isKnown := t.Age(); isKnown {
+		return new(float64(millis) / 1000)
+	}
+	return nil
+}
