@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/internal/historystore"
+	"github.com/kcoord/kcoord/coordinator/internal/extras/historystore"
 	"github.com/kcoord/kcoord/internal/extras/history"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/extras/watcher"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
-	"github.com/kcoord/kcoord/coordinator/internal/watcher"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"

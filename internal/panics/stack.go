@@ -47,7 +47,7 @@ var (
 	// helpers lists the exceptions. Handlers call them too, and they change state only when a shard or a log calls them.
 	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
 	// extras are exceptions too. No client depends on their state, and they load it again after a panic.
-	extras = []string{"coordinator/internal/watcher"}
+	extras = []string{"coordinator/internal/extras/watcher"}
 )
 
 func interruptsState(frames []runtime.Frame) bool {

@@ -133,7 +133,7 @@ func (b *bench) historyStart(upstream *rig.Broker) {
 // simulateHistory fills the log of a stopped kcoord. It runs a test, because only tests can fake the time of a whole
 // coordinator.
 func (b *bench) simulateHistory(n *rig.Node, simulated time.Duration) (sizes [3]float64) {
-	out, err := exec.CommandContext(b.t.Context(), "go", "test", "github.com/kcoord/kcoord/coordinator/internal/historystore",
+	out, err := exec.CommandContext(b.t.Context(), "go", "test", "github.com/kcoord/kcoord/coordinator/internal/extras/historystore",
 		"-count=1", "-v", "-timeout=0", "-run=^TestSimulation$", "-args", "-simulate="+simulated.String(),
 		fmt.Sprint("-groups=", b.groups), "-folder="+filepath.Join(n.Data(), "coordinator")).CombinedOutput()
 	if _, result, _ := strings.Cut(string(out), "simulation: "); err == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/internal/historystore"
+	"github.com/kcoord/kcoord/coordinator/internal/extras/historystore"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/diskspace"
