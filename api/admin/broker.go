@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/kcoord/kcoord/api/admin/internal/accidents"
-	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/accidents"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"

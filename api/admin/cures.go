@@ -7,8 +7,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/lags"
-	"github.com/kcoord/kcoord/api/admin/internal/plans"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/plans"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kcoord/kcoord/api/admin/internal/accidents"
-	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/accidents"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/panics"

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/feed"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/feed"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/plans"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/api/admin/internal/plans"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
 	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/panics"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/feed"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/feed"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/extras/history"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/feed"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/feed"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )

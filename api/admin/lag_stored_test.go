@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/accidents"
-	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/accidents"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/lags"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
 	"github.com/kcoord/kcoord/internal/entity"
 )
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/protoadapt"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/admin/internal/plans"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/plans"
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 

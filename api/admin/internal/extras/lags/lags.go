@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin/internal/accidents"
+	"github.com/kcoord/kcoord/api/admin/internal/extras/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
