@@ -23,8 +23,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/extras/web"
 	"github.com/kcoord/kcoord/cmd/internal/health"
-	"github.com/kcoord/kcoord/cmd/internal/web"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/panics"
 )

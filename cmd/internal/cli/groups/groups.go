@@ -3,8 +3,8 @@ package groups
 
 import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/cli/history"
 	"github.com/kcoord/kcoord/cmd/internal/cli/moves"
+	"github.com/kcoord/kcoord/cmd/internal/extras/history"
 )
 
 // Command is kcoord groups.

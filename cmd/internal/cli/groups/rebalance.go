@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/cli/history"
+	"github.com/kcoord/kcoord/cmd/internal/extras/history"
 )
 
 func isRunning(r *adminpb.Rebalance) bool { return r != nil && r.DurationMs == nil }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/cli/history"
+	"github.com/kcoord/kcoord/cmd/internal/extras/history"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/entity"

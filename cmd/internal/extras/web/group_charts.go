@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 	"github.com/kcoord/kcoord/internal/entity"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 	"github.com/kcoord/kcoord/internal/table"
 )
 

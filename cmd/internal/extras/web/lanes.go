@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 )
 
 // lane shows when the members with one client id were in their group.

@@ -102,7 +102,7 @@ func TestTaggedFieldsFollowTheSchemas(t *testing.T) {
 	header, tagged := regexp.MustCompile(`^(?:value \d+|struct) (\w+)`), regexp.MustCompile(`^  (\w+).* tag \d`)
 	want := map[string][]string{}
 	for _, file := range []string{"groupmeta", "txnlog"} {
-		schema, err := os.ReadFile("../../../" + file + "/records.schema")
+		schema, err := os.ReadFile("../../../../" + file + "/records.schema")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	pb "github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 )
 
 var hundred = chart.Axis{From: 0, To: 100}

@@ -7,7 +7,7 @@ import (
 	_ "time/tzdata" // the container image has no files of zones
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/web/chart"
+	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 )
 
 // zoneCookie is set by the script. It names the browser's time zone.
