@@ -39,7 +39,7 @@ func (p *Port) Dial(ctx context.Context, address string, service Service) (net.C
 		}
 		return nil, err
 	}
-	conn = liveness.CloseWhenSilent(conn.(*net.TCPConn))
+	conn = liveness.CloseWhenSilent(conn.(*net.TCPConn), func() {})
 	if p.options.TLS != nil {
 		if conn, err = p.secure(ctx, conn, address); err != nil {
 			if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) {

@@ -55,14 +55,11 @@ func (c *conn) ConnectToBroker() error {
 	} else {
 		lost.Wait()
 	}
-	c.broker, c.greeting, c.witness = b, greeting, liveness.Of(nc)
+	c.broker, c.greeting = b, greeting
 	c.responsesEnded = make(chan error, 1)
 	go c.readResponses(b, c.responsesEnded)
 	if c.socket != nil {
-		c.witness.SetClient(c.socket, c.isBrokerIdle)
-	}
-	if clientID := c.clientID; greeting.Versions != nil {
-		c.witness.SetPing(func() { c.guard(func() { c.pingBroker(clientID) }) })
+		liveness.UserOf(nc).SetClient(c.socket, c.isBrokerIdle)
 	}
 	return nil
 }
@@ -133,8 +130,7 @@ func (c *conn) dialBroker() (net.Conn, error) {
 	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // it must not get the client's credentials
 		return nil, err
 	}
-	ctx := c.srv.o.Upstream.ClientContext(c.Context(), c.nc.RemoteAddr(), c.software)
-	return c.srv.dialFor(ctx, c.port, c.certificate)
+	return c.srv.dialFor(c.Context(), c.port, c.certificate)
 }
 
 func (s *Server) dialFor(ctx context.Context, p *port, client *x509.Certificate) (net.Conn, error) {

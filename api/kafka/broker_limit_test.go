@@ -5,8 +5,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -28,7 +26,7 @@ type troubledBroker struct {
 	latency               atomic.Int64 // nanoseconds
 }
 
-func withTroubledBroker(t *testing.T, name string, wantsLimit bool, trouble func(*troubledBroker)) {
+func withTroubledBroker(t *testing.T, name string, trouble func(*troubledBroker)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Minute) // lets the broker's goroutines end
@@ -48,9 +46,8 @@ func withTroubledBroker(t *testing.T, name string, wantsLimit bool, trouble func
 			}
 			trouble(b)
 			synctest.Wait()
-			open, hasWarned := len(s.srv.connections()), strings.Contains(s.log.await(t, ""), "accepts no more connections")
-			if hasWarned != wantsLimit || (open < len(b.clients)) != wantsLimit {
-				t.Errorf("%d of %d clients are connected; warning about a limit: %t", open, len(b.clients), hasWarned)
+			if open := len(s.srv.connections()); open != len(b.clients) {
+				t.Errorf("%d of %d clients are connected", open, len(b.clients))
 			}
 		})
 	})
@@ -74,18 +71,6 @@ func (b *troubledBroker) dial(context.Context) (net.Conn, error) {
 		go strict.serve(troubledConn{far, b}, &saslBroker{isComplete: true})
 	}
 	return near, nil
-}
-
-// keepFetching lets a client send Fetch requests for a while, so that one is always in flight.
-func keepFetching(c *client, d time.Duration) {
-	go io.Copy(io.Discard, c.nc)
-	c.nc.SetDeadline(time.Time{})
-	for end := time.Now().Add(d); time.Now().Before(end); {
-		c.corr++
-		if _, err := c.nc.Write(frame(c.corr, &kmsg.FetchRequest{Version: 11, MaxWaitMillis: 470})); err != nil {
-			return
-		}
-	}
 }
 
 // pollLong lets a client wait for records that never come, with the default wait of kafka-go.
@@ -118,12 +103,12 @@ func (c troubledConn) Write(response []byte) (int, error) {
 	return len(response), nil
 }
 
-func TestBrokerTroubleIsNoConnectionLimit(t *testing.T) {
-	withTroubledBroker(t, "pause", false, func(b *troubledBroker) {
+func TestBrokerTroubleDisconnectsNoClient(t *testing.T) {
+	withTroubledBroker(t, "pause", func(b *troubledBroker) {
 		b.pause(30 * time.Second)
 		time.Sleep(time.Minute)
 	})
-	withTroubledBroker(t, "pause beside slow consumers", false, func(b *troubledBroker) {
+	withTroubledBroker(t, "pause beside slow consumers", func(b *troubledBroker) {
 		for _, c := range b.clients {
 			for range 2 { // kcoord buffers the first response, and leaves the second one in the broker's socket
 				c.send(11, &kmsg.FetchRequest{})
@@ -136,7 +121,7 @@ func TestBrokerTroubleIsNoConnectionLimit(t *testing.T) {
 			c.raw()
 		}
 	})
-	withTroubledBroker(t, "old connections resume first", false, func(b *troubledBroker) {
+	withTroubledBroker(t, "old connections resume first", func(b *troubledBroker) {
 		for i := range 12 {
 			length := 15*time.Second + time.Duration(i)*260*time.Millisecond
 			b.pause(length)
@@ -146,49 +131,25 @@ func TestBrokerTroubleIsNoConnectionLimit(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 	})
-	withTroubledBroker(t, "slow broker", false, func(b *troubledBroker) {
+	withTroubledBroker(t, "slow broker", func(b *troubledBroker) {
 		b.latency.Store(int64(4 * time.Second))
 		time.Sleep(time.Minute)
 	})
-	withTroubledBroker(t, "slow broker with long polls", false, func(b *troubledBroker) {
+	withTroubledBroker(t, "slow broker with long polls", func(b *troubledBroker) {
 		b.latency.Store(int64(4 * time.Second))
 		pollLong(b.clients[0], 4)
 	})
-	withTroubledBroker(t, "dead broker behind a proxy", false, func(b *troubledBroker) {
+	withTroubledBroker(t, "dead broker behind a proxy", func(b *troubledBroker) {
 		b.pause(time.Minute)
 		b.closesNew.Store(true)
 		time.Sleep(50 * time.Second)
 	})
-}
-
-// TestClientsHoldAllPlaces checks that kcoord recognizes a limit without any connection of its own.
-func TestClientsHoldAllPlaces(t *testing.T) {
 	for name, isClosed := range map[string]bool{"limit for one address": true, "limit for all": false} {
-		reachLimit := func(b *troubledBroker) {
+		withTroubledBroker(t, name, func(b *troubledBroker) {
 			b.closesNew.Store(isClosed)
 			b.ignoresNew.Store(!isClosed)
 			b.own.Close()
-		}
-		withTroubledBroker(t, name+", idle clients", true, func(b *troubledBroker) {
-			reachLimit(b)
-			time.Sleep(15 * time.Second)
-		})
-		withTroubledBroker(t, name+", long polls", true, func(b *troubledBroker) {
-			var polling sync.WaitGroup
-			for _, c := range b.clients {
-				polling.Go(func() { pollLong(c, 4) })
-			}
-			synctest.Wait()
-			reachLimit(b)
-			polling.Wait()
-		})
-		withTroubledBroker(t, name+", busy clients", true, func(b *troubledBroker) {
-			reachLimit(b)
-			var fetching sync.WaitGroup
-			for _, c := range b.clients {
-				fetching.Go(func() { keepFetching(c, 15*time.Second) })
-			}
-			fetching.Wait()
+			pollLong(b.clients[0], 4)
 		})
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/clients"
-	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
@@ -56,7 +55,6 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
-	witness        *liveness.Witness // of the connection to the broker; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 	keepAliveTimer atomic.Pointer[time.Timer]

@@ -88,9 +88,6 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 	if err != nil {
 		return err
 	}
-	if a.Polls {
-		c.witness.PingIfAsked()
-	}
 	var k *slot // nil: the request has no response
 	if !silent {
 		if k, err = c.begin(a, h, 0, true); err != nil {

@@ -30,9 +30,6 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 		return err
 	}
 	c.flushed()
-	if a.Polls {
-		c.witness.PingIfAsked()
-	}
 	k, err := c.begin(a, h, windowBytes, false)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package liveness
 
 import (
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,7 +12,19 @@ import (
 // maxProbedSilence is the longest silence of a running host that gets the probes of keepAlive.
 const maxProbedSilence = 5 * time.Second
 
-// client is the user of a connection to a broker.
+// User tells which client uses a connection to a broker. kcoord's own connections have none. It is safe for concurrent use.
+type User struct{ client atomic.Pointer[client] }
+
+func (u *User) self() *User { return u }
+
+// UserOf returns the User that a connection embeds. If it has none, the result has no effect.
+func UserOf(nc net.Conn) *User {
+	if c, ok := nc.(interface{ self() *User }); ok {
+		return c.self()
+	}
+	return &User{}
+}
+
 type client struct {
 	socket   *net.TCPConn
 	isIdle   func() bool
@@ -19,13 +32,13 @@ type client struct {
 }
 
 // SetClient names the client that uses the connection. isIdle reports whether no request waits for the broker.
-func (w *Witness) SetClient(socket *net.TCPConn, isIdle func() bool) {
-	w.client.Store(&client{socket: socket, isIdle: isIdle})
+func (u *User) SetClient(socket *net.TCPConn, isIdle func() bool) {
+	u.client.Store(&client{socket: socket, isIdle: isIdle})
 }
 
 // probeClient makes the client's host owe packets, or returns to the rare probes that Go sets for an accepted connection.
-func (w *Witness) probeClient(isOn bool) {
-	c := w.client.Load()
+func (u *User) probeClient(isOn bool) {
+	c := u.client.Load()
 	if c == nil || c.isProbed == isOn {
 		return
 	}
@@ -38,8 +51,8 @@ func (w *Witness) probeClient(isOn bool) {
 }
 
 // isClientAway reports whether the client is idle, and its host does not answer the probes.
-func (w *Witness) isClientAway() bool {
-	c := w.client.Load()
+func (u *User) isClientAway() bool {
+	c := u.client.Load()
 	if c == nil || !c.isIdle() {
 		return false
 	}

@@ -1,3 +1,4 @@
+// Package liveness ends connections whose peer's host has vanished.
 package liveness
 
 import (
@@ -28,19 +29,13 @@ type silence struct {
 }
 
 // CloseWhenSilent returns a connection that ends if its peer's host stops answering. On other systems than Linux, this works
-// only while all sent bytes are acknowledged.
-func CloseWhenSilent(socket *net.TCPConn) net.Conn {
-	return new(Witness).CloseWhenSilent(socket, func() {})
-}
-
-// CloseWhenSilent is like the function of that name, but spares an idle client that is silent too. It calls onSilence when it
-// has closed the connection.
-func (w *Witness) CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
+// only while all sent bytes are acknowledged. It calls onSilence when it has closed the connection.
+func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 	_ = socket.SetKeepAliveConfig(keepAlive) // fails only if the connection has ended
-	c := &watchedSocket{socket, limitBackoff(socket)}
+	c := &watchedSocket{TCPConn: socket, restoreBackoff: limitBackoff(socket)}
 	watch := silenceWatch{
-		probeClient:  w.probeClient,
-		isClientAway: w.isClientAway,
+		probeClient:  c.probeClient,
+		isClientAway: c.isClientAway,
 		read:         func() (silence, error) { return silenceOf(socket) },
 		end: func() {
 			_ = socket.SetLinger(0) // otherwise the kernel delivers the queued requests if the peer returns
@@ -53,10 +48,15 @@ func (w *Witness) CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Con
 	return c
 }
 
+// watchedSocket keeps the methods of its socket, so that several buffers need one system call.
 type watchedSocket struct {
 	*net.TCPConn
+	User
 	restoreBackoff func()
 }
+
+// Socket lets a wire.Reader splice and make raw system calls.
+func (c *watchedSocket) Socket() *net.TCPConn { return c.TCPConn }
 
 // Close leaves a throttling broker the usual time to read the last requests. Linux drops a closed socket as soon as its
 // backoff reaches the limit.

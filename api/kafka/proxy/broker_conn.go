@@ -33,17 +33,6 @@ type Responses interface {
 	BrokerLost(err error)
 }
 
-// witness is implemented by the connections of package upstream, which learns from them that the broker is alive.
-type witness interface {
-	Sending(head []byte)
-	Received(correlationID int32)
-}
-
-type noWitness struct{}
-
-func (noWitness) Sending([]byte) {}
-func (noWitness) Received(int32) {}
-
 // BrokerConn is a connection to a broker. The requests of one client are forwarded over it. No other client uses it, so
 // requests keep their correlation ids, and a client that does not read its responses delays only itself.
 type BrokerConn struct {
@@ -60,7 +49,6 @@ type BrokerConn struct {
 
 	sending sync.Mutex   // held while a request is written
 	pingID  atomic.Int32 // correlation id of the request from KeepAlive that is in flight, or 0
-	witness witness
 }
 
 // NewBrokerConn returns a BrokerConn that uses the connection nc. It increases the counter activity with each read. The
@@ -68,10 +56,6 @@ type BrokerConn struct {
 func NewBrokerConn(nc net.Conn, gateway *Gateway, activity *atomic.Uint64, stop chan struct{}) *BrokerConn {
 	b := &BrokerConn{nc: nc, gateway: gateway, relayed: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{})}
 	b.answers = make(chan responseHead, 1)
-	b.witness = noWitness{}
-	if w, ok := nc.(witness); ok {
-		b.witness = w
-	}
 	b.in.Src, b.in.Activity = nc, activity
 	return b
 }
@@ -88,7 +72,6 @@ func (b *BrokerConn) ReadResponses(r Responses) {
 		}
 		size, correlationID := int32(binary.BigEndian.Uint32(head)), int32(binary.BigEndian.Uint32(head[4:]))
 		b.in.Discard(8)
-		b.witness.Received(correlationID)
 		if correlationID != 0 && size >= 4 && b.pingID.CompareAndSwap(correlationID, 0) {
 			if err := b.in.StreamTo(io.Discard, nil, int(size)-4); err != nil {
 				r.BrokerLost(err)
@@ -122,9 +105,6 @@ func (b *BrokerConn) readNext() {
 func (b *BrokerConn) Forward(client *wire.Reader, n int) error {
 	b.sending.Lock()
 	defer b.sending.Unlock()
-	if head, err := client.Peek(min(n, 8)); err == nil { // StreamTo reports a failure
-		b.witness.Sending(head)
-	}
 	var size [4]byte
 	binary.BigEndian.PutUint32(size[:], uint32(n))
 	err := client.StreamTo(b.nc, size[:], n)
@@ -138,7 +118,6 @@ func (b *BrokerConn) Forward(client *wire.Reader, n int) error {
 func (b *BrokerConn) Send(frame []byte) error {
 	b.sending.Lock()
 	defer b.sending.Unlock()
-	b.witness.Sending(frame[4:])
 	if _, err := b.nc.Write(frame); err != nil {
 		return brokerError(err)
 	}
@@ -155,7 +134,6 @@ func (b *BrokerConn) KeepAlive(req kmsg.Request, clientID string) {
 	id := -1 - rand.Int32N(math.MaxInt32) // clients count upwards from zero
 	if b.pingID.CompareAndSwap(0, id) {
 		frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, id)
-		b.witness.Sending(frame[4:])
 		_, _ = b.nc.Write(frame) // ReadResponses notices a failure
 	}
 }

@@ -30,7 +30,7 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	secured, err := h(ctx, nc, addr)
 	if err == nil {
 		if c, ok := secured.(*ssl.Conn); ok {
-			return securedConn{c, liveness.Of(nc)}, nil
+			return securedConn{c, liveness.UserOf(nc)}, nil
 		}
 		return secured, nil
 	}
@@ -44,10 +44,10 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	return nil, &LoginError{err}
 }
 
-// securedConn is a TLS connection that keeps the witness of its socket.
+// securedConn is a TLS connection that keeps the user of its socket.
 type securedConn struct {
 	*ssl.Conn
-	*liveness.Witness
+	*liveness.User
 }
 
 // Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.
@@ -64,7 +64,14 @@ func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.TLS.run(ctx, liveness.CloseWhenSilent(nc.(*net.TCPConn)), addr)
+	return a.TLS.run(ctx, liveness.CloseWhenSilent(nc.(*net.TCPConn), func() {}), addr)
+}
+
+// ClientContext returns ctx.
+//
+// Deprecated: All connections to a broker have the same priority.
+func (b *Broker) ClientContext(ctx context.Context, _ net.Addr, _ Software) context.Context {
+	return ctx
 }
 
 // DialClient opens a connection for a client's requests. It never uses kcoord's account. The node id -1 means the

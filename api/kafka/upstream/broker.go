@@ -46,7 +46,6 @@ type Broker struct {
 	fallback  fallback
 	localAddr atomic.Pointer[string] // in sidecar mode: address that the broker behind kcoord advertises
 	denials   denials
-	sidecars  sync.Map // has the hosts of the other sidecars as keys
 
 	groupSettings   *groupconfig.Cache
 	authorizers     authorizers
@@ -64,7 +63,7 @@ type Broker struct {
 // Open starts to watch the broker, which need not be running yet.
 func Open(o Options) *Broker {
 	o.setDefaults()
-	o.prioritize()
+	o.closeWhenSilent()
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{
 		o: o, cancel: cancel, done: make(chan struct{}), ready: make(chan struct{}), tried: make(chan struct{}),

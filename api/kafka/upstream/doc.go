@@ -56,14 +56,9 @@
 // # Limits and quotas of the brokers
 //
 // A broker sees all clients at kcoord's address, so their connections count against the same limits as kcoord's own.
-// The links for the view of topics, for markers and for producer ids are essential. Two things protect them:
-//
-//   - They connect early and stay open, also on a follower (KeepOpen).
-//   - If a broker refuses one, for example after a restart, new connections of clients wait. If it refuses again, the
-//     newest connection of a client is closed (gate). Kafka makes room for its inter-broker listener in a similar way.
-//
-// A failed connection counts as refused only if the broker has answered a new request between an earlier failure and
-// this dial. If clients hold all places, their connections show that (package liveness).
+// The links for the view of topics, for markers and for producer ids therefore connect early and stay open, also on a
+// follower (KeepOpen). After a broker's restart they compete with the clients, and may have to wait for a free place.
+// kcoord closes no client's connection for them, because it cannot tell a full broker from an overloaded one.
 //
 // A request quota delays the next request of a connection. Links add this delay to their timeouts. Markers are exempt
 // from quotas.

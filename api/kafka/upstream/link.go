@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
-	"github.com/kcoord/kcoord/api/internal/liveness"
 )
 
 // maxThrottle limits how much longer a link waits for a broker that throttles it.
@@ -35,7 +34,6 @@ type link struct {
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	fallback        *fallback                       // may be nil
-	isEssential     bool                            // the link has priority over the connections of clients
 	clientID        *string                         // nil: the default; with cluster.ClientID, the link may have to pass a sidecar
 	cannotConnect   atomic.Bool                     // the latest attempt has failed; any goroutine may read this
 	nc              net.Conn
@@ -79,7 +77,6 @@ func (b *Broker) link() *link {
 // anyLink does the same as the method link, but the result also connects to brokers whose cluster is not known yet.
 func (b *Broker) anyLink() *link {
 	l := b.newLink(b.dialUpstream)
-	l.isEssential = true
 	if b.gateway() {
 		l.brokers = b.addresses
 		l.dial = func(ctx context.Context) (nc net.Conn, err error) {
@@ -217,8 +214,6 @@ func (l *link) renew(ctx context.Context) error {
 }
 
 func (l *link) connect(ctx context.Context) error {
-	// The dial of an essential link may need another link to find its address.
-	ctx = context.WithValue(ctx, ownKey{}, l.isEssential || ctx.Value(ownKey{}) == true)
 	if err := l.start(ctx, l.fallback.versions()); err != nil {
 		return err
 	}
@@ -278,11 +273,9 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 	if l.isNew {
 		o.ExplainHead = explainAlert
 	}
-	sent := time.Now()
 	if err := exchange.Do(nc, req, resp, o); err != nil {
 		return err
 	}
-	liveness.Of(nc).OnAnswer(sent)
 	l.usedAt, l.throttle = time.Now(), 0
 	if r, ok := resp.(kmsg.ThrottleResponse); ok {
 		ms, _ := r.Throttle()

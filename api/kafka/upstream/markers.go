@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
-	"github.com/kcoord/kcoord/internal/clienthost"
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
@@ -161,7 +160,7 @@ func (m *Markers) node(id int32) *markerLink {
 		n = &markerLink{max: 1}
 		n.l = m.b.expecting(id, m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) }))
 		n.l.clientID = new(cluster.ClientID) // a sidecar must not pass the markers to its groups
-		n.l.isEssential, n.l.await = true, m.b.awaitCluster
+		n.l.await = m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			if last := cluster.MaxVersion(resp, kmsg.WriteTxnMarkers); last >= 0 {
 				n.max = last
@@ -188,11 +187,7 @@ func (m *Markers) dial(ctx context.Context, id int32) (net.Conn, error) {
 	case !known:
 		return nil, fmt.Errorf("upstream: the address of broker %d is not known yet", id)
 	}
-	nc, err := m.b.dialAdvertised(ctx, addr)
-	if err == nil && m.b.o.HasSidecars {
-		m.b.sidecars.Store(clienthost.Of(nc.RemoteAddr()), nil)
-	}
-	return nc, err
+	return m.b.dialAdvertised(ctx, addr)
 }
 
 // Close closes the connections. No other call may be running.

@@ -137,7 +137,6 @@ func (n *Node) Versions(ctx context.Context) *kmsg.ApiVersionsResponse {
 // watch checks the broker until ctx ends. A broker that has left the cluster is only checked on request.
 func (n *Node) watch(ctx context.Context) {
 	l := n.b.expecting(n.ID, n.b.newLink(nil))
-	l.isEssential = true
 	l.dial = func(ctx context.Context) (net.Conn, error) {
 		l.addr = n.Addr()
 		return n.b.dialAdvertised(ctx, l.addr)

@@ -106,7 +106,7 @@ func (p *ProducerIDs) inParallel(ctx context.Context, n int) ([]txn.ProducerID, 
 	var asking sync.WaitGroup
 	for i := range extra {
 		l := p.link()
-		l.isEssential, l.addr = false, p.l.addr
+		l.addr = p.l.addr
 		asking.Go(func() {
 			defer l.close()
 			extra[i], _ = p.one(ctx, l) // the error of the main link is enough

@@ -48,7 +48,6 @@ func (p *pool) busyWith(req kmsg.Request) chan struct{} {
 // Sender returns a sender of requests with kcoord's account, and the function that closes its connections.
 func (b *Broker) Sender() (_ cluster.Sender, closeAll func()) {
 	s := &sender{b: b, addrs: b.Markers(), pools: map[int32]*pool{}}
-	s.addrs.routes.isEssential = false
 	return s, s.close
 }
 
@@ -128,14 +127,12 @@ func (s *sender) take(ctx context.Context, node int32, req kmsg.Request) (*link,
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var l *link
-	if n := len(p.idle); n > 0 {
-		l, p.idle = p.idle[n-1], p.idle[:n-1]
-	} else {
-		l = s.newLink(node)
+	n := len(p.idle)
+	if n == 0 {
+		return s.newLink(node), p, nil
 	}
-	// At a broker's limit of connections, only the first maxLinks links may close a client's connection.
-	l.isEssential = len(p.busyWith(req)) <= maxLinks
+	l := p.idle[n-1]
+	p.idle = p.idle[:n-1]
 	return l, p, nil
 }
 
@@ -157,7 +154,7 @@ func (s *sender) put(l *link, p *pool, req kmsg.Request) {
 	}
 	if l.nc != nil {
 		p.idle = append(p.idle, l)
-	} else { // take prefers the open links, because a new connection may close a client's
+	} else { // take prefers the open links, because a broker at its limit accepts no new connection
 		p.idle = slices.Insert(p.idle, 0, l)
 	}
 	<-p.busyWith(req)

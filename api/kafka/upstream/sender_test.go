@@ -2,9 +2,7 @@ package upstream
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -26,12 +24,8 @@ func TestCommitsHaveTheirOwnLinks(t *testing.T) {
 			defer cancel()
 			taken := 0
 			for ; taken <= want; taken++ {
-				l, _, err := s.(*sender).take(ctx, 4, req)
-				if err != nil {
+				if _, _, err := s.(*sender).take(ctx, 4, req); err != nil {
 					break
-				}
-				if l.isEssential != (taken < maxLinks) {
-					t.Errorf("%T: link %d has priority over clients: %v", req, taken, l.isEssential)
 				}
 			}
 			if taken != want {
@@ -112,18 +106,6 @@ func TestSettingsAreReadAfterAHangUp(t *testing.T) {
 			b.hangUp()
 		}
 	})
-}
-
-// TestLookupOfAddressKeepsPriority: a sidecar's link to a broker needs another link to find the address.
-func TestLookupOfAddressKeepsPriority(t *testing.T) {
-	for _, isEssential := range []bool{false, true} {
-		var got any
-		inner := &link{dial: func(ctx context.Context) (net.Conn, error) { got = ctx.Value(ownKey{}); return nil, net.ErrClosed }}
-		outer := &link{isEssential: isEssential, dial: func(ctx context.Context) (net.Conn, error) { return nil, inner.open(ctx) }}
-		if err := outer.open(t.Context()); !errors.Is(err, net.ErrClosed) || got != isEssential {
-			t.Errorf("the lookup has priority: %v, want %v (%v)", got, isEssential, err)
-		}
-	}
 }
 
 func TestThrottledFetchDelaysNoOtherRequest(t *testing.T) {

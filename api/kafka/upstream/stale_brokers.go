@@ -111,7 +111,6 @@ func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.Metada
 func (b *Broker) askEach(ctx context.Context, addrs, names []string, check func(*kmsg.MetadataResponse) error) error {
 	for _, addr := range addrs {
 		l := b.linkTo(addr)
-		l.isEssential = true
 		resp, err := l.metadata(ctx, names, nil)
 		l.close()
 		if err == nil {

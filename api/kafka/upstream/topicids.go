@@ -76,7 +76,6 @@ func (t *Topics) Confirm(ctx context.Context, ids map[string][16]byte) (map[stri
 	}
 	confirmed := maps.Clone(ids)
 	ask := func(l *link) (*kmsg.MetadataResponse, error) {
-		l.isEssential = true
 		defer l.close()
 		resp, err := l.metadata(ctx, names, nil)
 		if err != nil {

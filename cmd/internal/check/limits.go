@@ -66,7 +66,7 @@ func (c *checker) connectionLimits(ctx context.Context, broker string, values ma
 		switch {
 		case !ok:
 		case strings.HasSuffix(key, "max.connections"):
-			c.add(Warn, "Broker %s has %s=%d. At this limit, kcoord closes connections of clients to make room for its own. "+
+			c.add(Warn, "Broker %s has %s=%d. At this limit, kcoord's own connections must wait too, and so can transactions and new groups. "+
 				"Raise it, or set max.connections in kcoord at least 10 lower.", broker, key, n)
 		case strings.HasSuffix(key, "max.connection.creation.rate"):
 			c.add(Warn, "Broker %s has %s=%d. When kcoord restarts, all of its clients connect at once, and wait for this rate. "+

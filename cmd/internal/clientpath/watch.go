@@ -37,6 +37,7 @@ const (
 type Fault struct {
 	Text     string // a sentence without its period
 	IsSevere bool   // clients need the step now, and not only if this node leads
+	IsWrong  bool   // there was a wrong answer; otherwise there was none
 }
 
 // Result is the result of a round.
@@ -167,7 +168,7 @@ func (r *Result) addFault(s step) {
 	if s.isBypass {
 		text = "Clients bypass kcoord: " + s.failure
 	}
-	r.Faults = append(r.Faults, Fault{Text: text, IsSevere: s.isNeeded})
+	r.Faults = append(r.Faults, Fault{Text: text, IsSevere: s.isNeeded, IsWrong: s.isWrong})
 }
 
 func (r *Result) addNotVerified(s step) {

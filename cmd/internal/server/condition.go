@@ -3,10 +3,14 @@ package server
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/wait"
@@ -29,6 +33,7 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		}
 		if err := s.describeBrokers(ctx, sender, c); err != nil {
 			c.BrokersUnknown = err.Error()
+			s.nameConnectionLimits(c)
 		} else {
 			s.describePath(ctx, c)
 		}
@@ -68,6 +73,32 @@ func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 	for _, f := range result.Faults {
 		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})
 	}
+	if slices.ContainsFunc(result.Faults, func(f clientpath.Fault) bool { return !f.IsWrong }) {
+		s.nameConnectionLimits(c)
+	}
+}
+
+// connectionLimitKeys are the settings with which a broker limits its connections. They are among config.SharedKeys.
+var connectionLimitKeys = []string{"max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides"}
+
+// nameConnectionLimits adds the brokers' last known limits to a condition in which a connection gets no answer. A full broker
+// looks like an overloaded one, so the operator must decide whether a limit is the cause.
+func (s *server) nameConnectionLimits(c *adminpb.NodeCondition) {
+	var limits []string
+	for _, values := range s.brokerSettings.Latest().Values {
+		for _, key := range connectionLimitKeys {
+			if value := values[key]; value != "" && value != strconv.Itoa(math.MaxInt32) {
+				limits = append(limits, key+"="+value)
+			}
+		}
+	}
+	if len(limits) == 0 {
+		return
+	}
+	slices.Sort(limits)
+	c.PathFaults = append(c.PathFaults, &adminpb.PathFault{
+		Text: "If a running broker accepts no new connections, raise its limit, which all clients share with kcoord: " + strings.Join(slices.Compact(limits), ", "),
+	})
 }
 
 func (s *server) setup() string {

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 )
 
-func TestWitnessBelowTLS(t *testing.T) {
+func TestUserBelowTLS(t *testing.T) {
 	stores := ssltest.Open(t, ssltest.NewCA(t, "ca").Settings(t, "broker"))
 	near, far := net.Pipe()
 	defer near.Close()
@@ -18,12 +18,15 @@ func TestWitnessBelowTLS(t *testing.T) {
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}()
-	gated := &gatedConn{Conn: near, gate: &gate{}}
-	secured, err := Handshake(stores.Connect).run(t.Context(), gated, "127.0.0.1:9092")
+	plain := &struct {
+		net.Conn
+		liveness.User
+	}{Conn: near}
+	secured, err := Handshake(stores.Connect).run(t.Context(), plain, "127.0.0.1:9092")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if liveness.Of(secured) != &gated.Witness {
-		t.Error("the gate does not learn of answers over TLS")
+	if liveness.UserOf(secured) != &plain.User {
+		t.Error("the socket does not learn of its client over TLS")
 	}
 }

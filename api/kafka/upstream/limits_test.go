@@ -99,23 +99,24 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// crowd runs n clients that send a request every second, and reconnect at once. It returns when the test ends.
-func crowd(t *testing.T, up *Broker, node int32, n int) {
+// crowd runs n clients that send a request every second, and reconnect at once.
+func crowd(t *testing.T, up *Broker, node int32, n int) (leave func()) {
+	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
 	for range n {
 		running.Go(func() {
 			l := &link{timeout: 30 * time.Second, onVersions: ignoreVersions}
 			l.dial = func(ctx context.Context) (net.Conn, error) { return up.DialClient(ctx, node, nil) }
 			defer l.close()
-			for t.Context().Err() == nil {
-				if _, err := l.metadata(t.Context(), []string{}, nil); err == nil {
+			for ctx.Err() == nil {
+				if _, err := l.metadata(ctx, []string{}, nil); err == nil {
 					time.Sleep(time.Second)
 				}
 				time.Sleep(300 * time.Millisecond)
 			}
 		})
 	}
+	return func() { cancel(); running.Wait() }
 }
 
 func TestOwnConnectionsBesideManyClients(t *testing.T) {
@@ -152,7 +153,7 @@ func TestOwnConnectionsBesideManyClients(t *testing.T) {
 					}
 				}
 				time.Sleep(2 * time.Second)
-				crowd(t, up, node, 14)
+				leave := crowd(t, up, node, 14)
 				time.Sleep(35 * time.Second)
 				expectService("after the idle time")
 				b.with(func() { b.down = true })
@@ -160,49 +161,12 @@ func TestOwnConnectionsBesideManyClients(t *testing.T) {
 				time.Sleep(6100 * time.Millisecond)
 				b.with(func() { b.down = false })
 				time.Sleep(22 * time.Second)
-				expectService("after a restart")
+				leave()
+				time.Sleep(5 * time.Second)
+				expectService("after a restart, when the broker has room")
 			})
 		})
 	}
-}
-
-func TestMarkersOfAnotherSidecarBesideManyClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, other := &limitedBroker{newBroker(), false, time.Hour, make(chan struct{}, 10)}, newBroker()
-		b.nodes = []int32{4, 5}
-		up := Open(Options{
-			Dial: b.dial, DialTo: func(ctx context.Context, _ string) (net.Conn, error) { return other.dial(ctx) },
-			NodeID: new(int32(4)), HasSidecars: true,
-		})
-		defer up.Close()
-		ids, markers := up.ProducerIDs(false), up.Markers()
-		defer ids.Close()
-		defer markers.Close()
-		defer up.KeepOpen(markers, ids)()
-		time.Sleep(2 * time.Second)
-		crowd(t, up, -1, 14)
-		time.Sleep(2 * time.Second)
-		getsThrough := func(from net.Addr) bool {
-			l := &link{timeout: time.Second, onVersions: ignoreVersions}
-			l.dial = func(ctx context.Context) (net.Conn, error) {
-				return up.DialClient(up.ClientContext(ctx, from, ownSoftware), -1, nil)
-			}
-			defer l.close()
-			for range 4 {
-				time.Sleep(time.Second)
-				if l.open(t.Context()) == nil {
-					return true
-				}
-			}
-			return false
-		}
-		if getsThrough(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}) {
-			t.Error("kcoord's software name alone gives priority")
-		}
-		if !getsThrough(&net.UnixAddr{Name: "pipe"}) { // the address of all fake brokers
-			t.Error("the other sidecar gets no connection")
-		}
-	})
 }
 
 func TestHangingBrokerCostsNoClientItsConnection(t *testing.T) {
