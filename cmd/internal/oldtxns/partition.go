@@ -2,9 +2,7 @@ package oldtxns
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +16,7 @@ import (
 // maxPause is how long a reader may pause without missing a tombstone. By default, Kafka keeps those for a day.
 const maxPause = 12 * time.Hour
 
+// described is the state of a transactional id, in the form of DescribeTransactions.
 type described = kmsg.DescribeTransactionsResponseTransactionState
 
 // partition has the transactional ids in one partition of the log.
@@ -25,8 +24,8 @@ type partition struct {
 	index int32
 	inUse chan struct{} // a lock for the other fields, for which a caller waits only until its context ends
 
-	reader *topiclog.Reader // nil: the next read starts at the beginning
-	latest map[string]described
+	reader *topiclog.Reader     // nil: the next read starts at the beginning
+	latest map[string]described // by transactional id
 	readAt time.Time
 }
 
@@ -42,7 +41,8 @@ func (p *partition) read(ctx context.Context, topic topiclog.Topic, use func(lat
 		p.reader, p.latest = topic.Reader(p.index), map[string]described{}
 	}
 	p.readAt = time.Now()
-	err := p.reader.CatchUp(ctx, p.consume)
+	scanner := recordbatch.Scanner{Streaming: true}
+	err := p.reader.CatchUp(ctx, scanner.Fetches(p.applyBatch))
 	switch {
 	case err == nil:
 		use(p.latest)
@@ -52,39 +52,16 @@ func (p *partition) read(ctx context.Context, topic topiclog.Topic, use func(lat
 	return err
 }
 
-// consume implements topiclog.Consume.
-func (p *partition) consume(batches []byte, next int64) (int64, error) {
-	for len(batches) > 0 {
-		batch, err := recordbatch.Parse(batches, 0)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			break
-		} else if err != nil {
-			return next, err
+func (p *partition) applyBatch(b *recordbatch.Scanned) error {
+	for r := range b.All {
+		if err := p.apply(r); err != nil {
+			return err
 		}
-		batches = batches[len(batch.Bytes()):]
-		if batch.NextOffset() <= next {
-			continue
-		}
-		if batch.Compressed() { // the topic can have another compression.type
-			if batch, _, err = batch.AppendUncompressed(nil); err != nil {
-				return next, err
-			}
-		}
-		records := batch.Iter()
-		for records.Next() {
-			if err := p.apply(records.Record); err != nil {
-				return next, err
-			}
-		}
-		if err := records.Err(); err != nil {
-			return next, err
-		}
-		next = batch.NextOffset()
 	}
-	return next, nil
+	return nil
 }
 
-func (p *partition) apply(r recordbatch.Record) error {
+func (p *partition) apply(r *recordbatch.Record) error {
 	key, err := txnlog.DecodeKey(r.Key)
 	if err != nil {
 		return err
