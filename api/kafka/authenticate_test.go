@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // saslBroker is one connection of a broker with Kafka's states of SASL. The token "\x00ok" or "ok" completes an
@@ -61,22 +61,11 @@ func (b *saslBroker) answer(req kmsg.Request) (resp kmsg.Response, keepsOpen boo
 }
 
 func (b *saslBroker) serve(nc net.Conn) {
-	defer nc.Close()
-	for keepsOpen := true; keepsOpen; {
-		f, err := readFrame(nc)
-		if err != nil {
-			return
-		}
-		var h wire.Header
-		h.Parse(f)
-		req := kmsg.RequestForKey(h.Key)
-		req.SetVersion(h.Version)
-		req.ReadFrom(f[h.Size:])
-		var resp kmsg.Response
-		resp, keepsOpen = b.answer(req)
-		resp.SetVersion(h.Version)
-		nc.Write(wire.AppendResponse(nil, h.CorrelationID, resp))
-	}
+	clustertest.Serve(nc, func(call clustertest.Call) bool {
+		resp, keepsOpen := b.answer(call.Request)
+		resp.SetVersion(call.Request.GetVersion())
+		return call.Reply(resp) && keepsOpen
+	})
 }
 
 // saslServer has a listener with SASL. Its connections are pipes, so that it can run with fake time.

@@ -17,9 +17,9 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
-	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 func allowing(names ...string) accesstest.Broker {
@@ -36,24 +36,10 @@ func authorizedBy(b accesstest.Broker) *port {
 }
 
 func answerTestRequests(nc net.Conn, b accesstest.Broker) {
-	defer nc.Close()
-	for frame, err := readFrame(nc); err == nil; frame, err = readFrame(nc) {
-		var h wire.Header
-		body := frame[h.Parse(frame):]
-		req := kmsg.RequestForKey(h.Key)
-		req.SetVersion(h.Version)
-		if req.IsFlexible() {
-			body = body[1:]
-		}
-		if req.ReadFrom(body) != nil {
-			return
-		}
-		resp, err := b.Ask(req)
-		if err != nil {
-			return
-		}
-		nc.Write(wire.AppendResponse(nil, h.CorrelationID, resp))
-	}
+	clustertest.Serve(nc, func(call clustertest.Call) bool {
+		resp, err := b.Ask(call.Request)
+		return err == nil && call.Reply(resp)
+	})
 }
 
 // clientWith returns a client that gets its rights from b.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 const brokerMaxIdle = 15 * time.Second
@@ -34,31 +34,23 @@ type strictBroker struct {
 }
 
 func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
-	defer nc.Close()
 	var expires time.Time
 	var isClient bool
-	for keepsOpen := true; keepsOpen; {
-		nc.SetReadDeadline(time.Now().Add(cmp.Or(time.Duration(b.maxIdle.Load()), brokerMaxIdle)))
-		f, err := readFrame(nc)
-		if err != nil || b.isDown.Load() {
-			return
+	limitIdleTime := func() { nc.SetReadDeadline(time.Now().Add(cmp.Or(time.Duration(b.maxIdle.Load()), brokerMaxIdle))) }
+	limitIdleTime()
+	clustertest.Serve(nc, func(call clustertest.Call) bool {
+		defer limitIdleTime()
+		if b.isDown.Load() {
+			return false
 		}
-		var h wire.Header
-		h.Parse(f)
-		req := kmsg.RequestForKey(h.Key)
-		req.SetVersion(h.Version)
-		if req.IsFlexible() {
-			h.Size++
-		}
-		req.ReadFrom(f[h.Size:])
-		resp := req.ResponseKind()
-		switch req := req.(type) {
+		resp, version, keepsOpen := call.Request.ResponseKind(), call.Request.GetVersion(), true
+		switch req := call.Request.(type) {
 		case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest:
 			resp, keepsOpen = login.answer(req)
 			expires = time.Now().Add(b.lifetime)
 		case *kmsg.ApiVersionsRequest:
 			if b.lifetime > 0 && !expires.IsZero() && time.Now().After(expires) {
-				return
+				return false
 			}
 			if req.ClientSoftwareName != upstream.SoftwareName {
 				isClient = true
@@ -72,13 +64,13 @@ func (b *strictBroker) serve(nc net.Conn, login *saslBroker) {
 			if isClient {
 				b.clientsMetadata.Add(1)
 			}
-			b.newestMetadata.Store(max(b.newestMetadata.Load(), int32(h.Version)))
+			b.newestMetadata.Store(max(b.newestMetadata.Load(), int32(version)))
 			resp = &kmsg.MetadataResponse{ClusterID: ptr(b.cluster.Load().(string)), Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1}}}
 			keepsOpen = login.isComplete
 		}
-		resp.SetVersion(h.Version)
-		nc.Write(wire.AppendResponse(nil, h.CorrelationID, resp))
-	}
+		resp.SetVersion(version)
+		return call.Reply(resp) && keepsOpen
+	})
 }
 
 // runWithStrictBroker runs a test with fake time, with and without SASL. The function connect logs in.

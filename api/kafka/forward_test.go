@@ -14,11 +14,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // rawBroker is a broker that receives and sends plain bytes.
 type rawBroker struct {
-	l    net.Listener
 	came chan []byte // received frames, without their lengths
 	nc   chan net.Conn
 }
@@ -26,31 +27,14 @@ type rawBroker struct {
 // forwardTo makes the server forward requests to a rawBroker.
 func (s *testServer) forwardTo() *rawBroker {
 	s.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	b := &rawBroker{l: l, came: make(chan []byte, 1000), nc: make(chan net.Conn, 10)}
-	s.t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			nc, err := l.Accept()
-			if err != nil {
-				return
-			}
-			b.nc <- nc
-			go func() {
-				defer nc.Close()
-				for {
-					f, err := readFrame(nc)
-					if err != nil {
-						return
-					}
-					b.came <- f
-				}
-			}()
+	b := &rawBroker{came: make(chan []byte, 1000), nc: make(chan net.Conn, 10)}
+	l := clustertest.Listen(s.t, func(nc net.Conn) {
+		defer nc.Close()
+		b.nc <- nc
+		for f, err := readFrame(nc); err == nil; f, err = readFrame(nc) {
+			b.came <- f
 		}
-	}()
+	})
 	dial := func() (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }
 	s.dialBroker.Store(&dial)
 	return b

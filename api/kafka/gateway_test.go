@@ -3,7 +3,6 @@ package kafka
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -15,13 +14,13 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
@@ -42,13 +41,8 @@ type fakeCluster struct {
 }
 
 type fakeNode struct {
-	id        int32
-	l         net.Listener
-	accepting sync.WaitGroup
-
-	mu    sync.Mutex
-	conns []net.Conn
-
+	*clustertest.Socket
+	id       int32
 	identity upstream.Cluster // what the broker says about itself; guarded by cluster.mu
 }
 
@@ -77,7 +71,7 @@ func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32
 	if c.gw, err = proxy.OpenGateway(listen, advertise, log); err != nil {
 		t.Fatal(err)
 	}
-	c.up = upstream.Open(upstream.Options{Seeds: []string{c.nodes[1].l.Addr().String(), c.nodes[2].l.Addr().String()}, Log: log, Refresh: 50 * time.Millisecond, OnBrokers: c.gw.See})
+	c.up = upstream.Open(upstream.Options{Seeds: []string{c.nodes[1].Addr().String(), c.nodes[2].Addr().String()}, Log: log, Refresh: 50 * time.Millisecond, OnBrokers: c.gw.See})
 	<-c.up.Ready()
 	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: threeTransactions{}, Quorum: q, Upstream: c.up, Log: log})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -95,85 +89,27 @@ func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32
 			t.Error(err)
 		}
 		c.up.Close()
-		for id := range c.nodes {
-			c.stop(id)
-		}
 	})
 	return c
 }
 
 func (c *fakeCluster) start(id int32) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	n := &fakeNode{id: id, l: l, identity: upstream.Cluster{ID: "fake", NodeID: id}}
-	c.nodes[id] = n
-	n.accepting.Go(func() {
-		for {
-			nc, err := l.Accept()
-			if err != nil {
-				return
-			}
-			n.mu.Lock()
-			n.conns = append(n.conns, nc)
-			n.mu.Unlock()
-			go c.serve(n, nc)
+	n := &fakeNode{id: id, identity: upstream.Cluster{ID: "fake", NodeID: id}}
+	n.Socket = clustertest.Listen(c.t, func(nc net.Conn) {
+		err := clustertest.Serve(nc, func(call clustertest.Call) bool {
+			return call.ReplyBytes(c.answer(n, call.Request, call.ClientID == "kcoord"))
+		})
+		if err != nil {
+			c.t.Error(err)
 		}
 	})
-}
-
-// stop stops a broker and closes its connections.
-func (c *fakeCluster) stop(id int32) {
-	n := c.nodes[id]
-	n.l.Close()
-	n.accepting.Wait() // otherwise a connection that was just accepted would stay open
-	n.hangUp()
-}
-
-// hangUp closes the open connections. The lock protects the new connection with which kcoord checks the broker as soon
-// as the first one breaks. If that check failed, the broker would look dead.
-func (n *fakeNode) hangUp() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, nc := range n.conns {
-		nc.Close()
-	}
-	n.conns = nil
+	c.nodes[id] = n
 }
 
 func (c *fakeCluster) with(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
-}
-
-func (c *fakeCluster) serve(n *fakeNode, nc net.Conn) {
-	defer nc.Close()
-	for {
-		f, err := readFrame(nc)
-		if err != nil {
-			return
-		}
-		r := kbin.Reader{Src: f}
-		key, version, corr := r.Int16(), r.Int16(), r.Int32()
-		client := r.NullableString()
-		req := kmsg.RequestForKey(key)
-		req.SetVersion(version)
-		if req.IsFlexible() {
-			r.Src = r.Src[1:]
-		}
-		if err := req.ReadFrom(r.Src); err != nil {
-			c.t.Errorf("%s v%d: %v", kmsg.NameForKey(key), version, err)
-			return
-		}
-		body := c.answer(n, req, client != nil && *client == "kcoord")
-		out := binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))
-		out = binary.BigEndian.AppendUint32(out, uint32(corr))
-		if _, err := nc.Write(append(out, body...)); err != nil {
-			return
-		}
-	}
 }
 
 func (c *fakeCluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
@@ -204,21 +140,12 @@ func (c *fakeCluster) answer(n *fakeNode, req kmsg.Request, ours bool) []byte {
 		resp.ClusterID, resp.ControllerID = ptr(n.identity.ID), 2
 		for _, id := range c.shown {
 			b := kmsg.NewMetadataResponseBroker()
-			at := c.nodes[id].l.Addr().(*net.TCPAddr)
+			at := c.nodes[id].Addr()
 			b.NodeID, b.Host, b.Port = id, "127.0.0.1", int32(at.Port)
 			resp.Brokers = append(resp.Brokers, b)
 		}
 	}
-	return encoded(resp)
-}
-
-// encoded returns the body of a response, with the tags of the header.
-func encoded(resp kmsg.Response) []byte {
-	var out []byte
-	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
-		out = append(out, 0)
-	}
-	return resp.AppendTo(out)
+	return clustertest.Encode(resp)
 }
 
 // client connects to the port of a broker, or for -1 to kcoord's own port.
@@ -299,7 +226,7 @@ func TestGatewayCoordinator(t *testing.T) {
 
 // kill stops a broker, and lets kcoord notice it at once.
 func (c *fakeCluster) kill(id int32) {
-	c.stop(id)
+	c.nodes[id].Close()
 	c.recheck(id)
 }
 
@@ -421,7 +348,7 @@ func TestGatewayAddressTaken(t *testing.T) {
 					t.Errorf("a marker: %v", err)
 				}
 
-				c.nodes[2].hangUp()
+				c.nodes[2].HangUp()
 				c.recheck(2)
 				req := apiVersionsRequest()
 				req.ClusterID, req.NodeID = ptr("fake"), 2
@@ -530,7 +457,7 @@ func TestGatewaySlowReader(t *testing.T) {
 		rt.Partitions = append(rt.Partitions, p)
 	}
 	resp.Topics = append(resp.Topics, rt)
-	body := encoded(resp)
+	body := clustertest.Encode(resp)
 	c.with(func() { c.body = func(kmsg.Request) []byte { return body } })
 	slow := c.client(1)
 	req := kmsg.NewPtrFetchRequest()

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -302,16 +302,7 @@ func (c *client) send(version int16, req kmsg.Request) int32 {
 	return c.corr
 }
 
-// readFrame reads a frame and returns it without its length.
-func readFrame(nc net.Conn) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(nc, size[:]); err != nil {
-		return nil, err
-	}
-	b := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_, err := io.ReadFull(nc, b)
-	return b, err
-}
+var readFrame = clustertest.ReadFrame
 
 // raw reads a response, and returns its correlation id and the rest.
 func (c *client) raw() (int32, []byte, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/handover"
 )
 
@@ -65,7 +66,7 @@ func TestHandover(t *testing.T) {
 		if !gate.IsClaimed() {
 			t.Error("the broker may move before it has answered")
 		}
-		broker.Write(answerTo(request, encoded(record.ResponseKind())))
+		broker.Write(answerTo(request, clustertest.Encode(record.ResponseKind())))
 		recv[*kmsg.ProduceResponse](producer, first, record)
 		if gate.IsClaimed() {
 			t.Error("the broker may not move, although it has answered")
@@ -88,7 +89,7 @@ func askBroker(c *client, brokers chan net.Conn) (broker net.Conn) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	id := c.send(0, req)
 	broker = <-brokers
-	broker.Write(answerTo(received(c.t.(*testing.T), broker), encoded(req.ResponseKind())))
+	broker.Write(answerTo(received(c.t.(*testing.T), broker), clustertest.Encode(req.ResponseKind())))
 	recv[kmsg.Response](c, id, req)
 	return broker
 }
@@ -165,7 +166,7 @@ func newVoter(t *testing.T, answer func(kmsg.Request) kmsg.Response) *fakeCluste
 				resp = answer(req)
 				resp.SetVersion(req.GetVersion())
 			}
-			return encoded(resp)
+			return clustertest.Encode(resp)
 		}
 	})
 	return c

@@ -6,21 +6,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // request returns the broker's next request, decoded and as a frame.
 func (b *rawBroker) request(t *testing.T) (kmsg.Request, []byte) {
 	t.Helper()
-	var h wire.Header
-	f := <-b.came
-	h.Parse(f)
-	req := kmsg.RequestForKey(h.Key)
-	req.SetVersion(h.Version)
-	if err := req.ReadFrom(f[h.Size:]); err != nil || string(h.ClientID) != "tester" {
-		t.Fatalf("%s of %q: %v", apiName(kmsg.Key(h.Key)), h.ClientID, err)
+	call, err := clustertest.Decode(<-b.came)
+	if err != nil || call.ClientID != "tester" {
+		t.Fatalf("%T of %q: %v", call.Request, call.ClientID, err)
 	}
-	return req, f
+	return call.Request, call.Frame
 }
 
 // TestOldVersionsAreReencoded sends each old request between two forwarded ones, without waiting for responses.

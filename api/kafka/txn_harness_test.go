@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
@@ -134,37 +133,21 @@ func (b *broker) hangUp() {
 }
 
 func (b *broker) serve(nc net.Conn) {
-	defer nc.Close()
-	for {
-		body, err := readFrame(nc)
-		if err != nil {
-			return
-		}
-		var h wire.Header
-		n := h.Parse(body)
-		if h.Key != 0 {
-			b.t.Errorf("the broker got API %d", h.Key)
-			return
-		}
-		req := kmsg.NewPtrProduceRequest()
-		req.Version = h.Version
-		rest := body[n:]
-		if req.IsFlexible() {
-			rest = rest[1:]
-		}
-		if err := req.ReadFrom(rest); err != nil {
-			b.t.Errorf("the broker got a Produce that does not parse: %v", err)
-			return
+	err := clustertest.Serve(nc, func(call clustertest.Call) bool {
+		req, isProduce := call.Request.(*kmsg.ProduceRequest)
+		if !isProduce {
+			b.t.Errorf("the broker got API %d", call.Request.Key())
+			return false
 		}
 		b.mu.Lock()
-		b.got, b.raw = append(b.got, req), append(b.raw, body)
+		b.got, b.raw = append(b.got, req), append(b.raw, call.Frame)
 		mute := b.mute
 		b.mu.Unlock()
 		if mute && req.Acks != 0 { // a request with acks=0 may have been sent before stopAnswering
 			b.came <- struct{}{}
 		}
 		if req.Acks == 0 || mute {
-			continue
+			return true
 		}
 		resp := req.ResponseKind().(*kmsg.ProduceResponse)
 		for _, t := range req.Topics {
@@ -178,16 +161,10 @@ func (b *broker) serve(nc net.Conn) {
 			}
 			resp.Topics = append(resp.Topics, rt)
 		}
-		out := make([]byte, 4)
-		out = kbin.AppendInt32(out, h.CorrelationID)
-		if resp.IsFlexible() {
-			out = append(out, 0)
-		}
-		out = resp.AppendTo(out)
-		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-		if _, err := nc.Write(out); err != nil {
-			return
-		}
+		return call.Reply(resp)
+	})
+	if err != nil {
+		b.t.Error(err)
 	}
 }
 

@@ -1,16 +1,14 @@
 package kafka
 
 import (
-	"encoding/binary"
 	"fmt"
 	"net"
 	"slices"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // markersOf returns a marker for some partitions, which are given in the form "topic-0".
@@ -111,50 +109,31 @@ func TestOffsetMarkersAreForwarded(t *testing.T) {
 // answerMarkersInReverse is a broker that answers in reverse order. The argument offsets is its error code for
 // partitions of __consumer_offsets.
 func answerMarkersInReverse(t *testing.T, nc net.Conn, offsets int16) {
-	defer nc.Close()
-	for {
-		body, err := readFrame(nc)
-		if err != nil {
-			return
+	err := clustertest.Serve(nc, func(call clustertest.Call) bool {
+		req, hasMarkers := call.Request.(*kmsg.WriteTxnMarkersRequest)
+		if !hasMarkers {
+			return call.Reply(call.Request.ResponseKind())
 		}
-		var h wire.Header
-		n := h.Parse(body)
-		out := kbin.AppendInt32(make([]byte, 4), h.CorrelationID)
-		switch h.Key {
-		case 18:
-			resp := kmsg.NewPtrApiVersionsResponse()
-			resp.Version = h.Version
-			out = resp.AppendTo(out)
-		case 27:
-			req := kmsg.NewPtrWriteTxnMarkersRequest()
-			req.Version = h.Version
-			if err := req.ReadFrom(body[n+1:]); err != nil {
-				t.Error(err)
-				return
-			}
-			resp := kmsg.NewPtrWriteTxnMarkersResponse()
-			resp.Version = h.Version
-			for _, m := range slices.Backward(req.Markers) {
-				rm := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
-				for _, mt := range m.Topics {
-					rt := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: mt.Topic}
-					for _, p := range mt.Partitions {
-						rp := kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p}
-						if mt.Topic == "__consumer_offsets" {
-							rp.ErrorCode = offsets
-						}
-						rt.Partitions = append(rt.Partitions, rp)
+		resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
+		for _, m := range slices.Backward(req.Markers) {
+			rm := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
+			for _, mt := range m.Topics {
+				rt := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: mt.Topic}
+				for _, p := range mt.Partitions {
+					rp := kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p}
+					if mt.Topic == "__consumer_offsets" {
+						rp.ErrorCode = offsets
 					}
-					rm.Topics = append(rm.Topics, rt)
+					rt.Partitions = append(rt.Partitions, rp)
 				}
-				resp.Markers = append(resp.Markers, rm)
+				rm.Topics = append(rm.Topics, rt)
 			}
-			out = resp.AppendTo(append(out, 0))
+			resp.Markers = append(resp.Markers, rm)
 		}
-		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-		if _, err := nc.Write(out); err != nil {
-			return
-		}
+		return call.Reply(resp)
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
 

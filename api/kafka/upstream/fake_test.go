@@ -2,20 +2,19 @@ package upstream
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
+
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -114,34 +113,14 @@ func (b *broker) hangUp() {
 }
 
 func (b *broker) serve(nc net.Conn) {
-	defer nc.Close()
 	var expires time.Time
-	for {
-		var size [4]byte
-		if _, err := io.ReadFull(nc, size[:]); err != nil {
-			return
-		}
-		body := make([]byte, binary.BigEndian.Uint32(size[:]))
-		if _, err := io.ReadFull(nc, body); err != nil {
-			return
-		}
-		r := kbin.Reader{Src: body}
-		key, version, corr := r.Int16(), r.Int16(), r.Int32()
-		r.NullableString()
-		req := kmsg.RequestForKey(key)
-		req.SetVersion(version)
-		if req.IsFlexible() {
-			r.Src = r.Src[1:]
-		}
-		if err := req.ReadFrom(r.Src); err != nil {
-			return
-		}
-		resp := b.authenticate(req, &expires)
+	clustertest.Serve(nc, func(call clustertest.Call) bool {
+		resp := b.authenticate(call.Request, &expires)
 		if resp == nil {
-			return
+			return false
 		}
 		if b.isHanging() {
-			continue
+			return true
 		}
 		var delay time.Duration
 		b.with(func() { delay = b.delay })
@@ -149,19 +128,12 @@ func (b *broker) serve(nc net.Conn) {
 		if r, ok := resp.(kmsg.SetThrottleResponse); ok {
 			r.SetThrottle(int32(b.throttle.Milliseconds()))
 		}
-		out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(corr))
-		if resp.IsFlexible() && key != 18 {
-			out = append(out, 0)
-		}
-		out = resp.AppendTo(out)
-		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-		if _, err := nc.Write(out); err != nil {
-			return
-		}
-		if b.throttle > 0 && resp.GetVersion() > 0 {
+		isOpen := call.Reply(resp)
+		if isOpen && b.throttle > 0 && resp.GetVersion() > 0 {
 			time.Sleep(b.throttle)
 		}
-	}
+		return isOpen
+	})
 }
 
 func (b *broker) isHanging() bool {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 func TestFallBackToOlderApiVersions(t *testing.T) {
@@ -59,16 +61,7 @@ func TestRestartKeepsFeatures(t *testing.T) {
 func TestCommandsFallBack(t *testing.T) {
 	b := newBroker()
 	b.closesAt = func(version int16) bool { return version > 0 }
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	go func() {
-		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
-			go b.serve(nc)
-		}
-	}()
+	l := clustertest.Listen(t, b.serve)
 	var a Account
 	if _, err := a.InstanceAt(t.Context(), l.Addr().String()); err != nil {
 		t.Error(err)
