@@ -114,10 +114,8 @@ type setUp struct {
 // startDataBrokers returns a cluster with a topic and some groups. Its coordinator brokers are not started.
 func startDataBrokers(t *testing.T, data, coordinators int) *setUp {
 	factor, partitions := fmt.Sprint(data), rig.Settings{"offsets.topic.num.partitions": "6", "transaction.state.log.num.partitions": "4"}
-	ofBrokers := rig.Settings{"offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor, "transaction.state.log.min.isr": factor}
-	ofKcoord := maps.Clone(leftToBrokers)
-	maps.Copy(ofBrokers, partitions)
-	maps.Copy(ofKcoord, partitions)
+	replication := rig.Settings{"offsets.topic.replication.factor": factor, "transaction.state.log.replication.factor": factor, "transaction.state.log.min.isr": factor}
+	ofBrokers, ofKcoord := rig.Merge(replication, partitions), rig.Merge(leftToBrokers, partitions)
 	s := &setUp{Site: rig.NewSplit(t, data, coordinators, ofBrokers, ofKcoord), t: t, offsets: map[string]int64{}}
 	s.Data.Start()
 	rig.Check(t, s.Data[0].Direct.CreateTopic("orders"))

@@ -89,16 +89,7 @@ func startSecuredQuorum(t *testing.T, brokers rig.Brokers) *rig.Cluster {
 		nodes = append(nodes, n)
 	}
 	quorum := rig.QuorumOf(nodes...)
-	var voters []string
-	for _, n := range nodes {
-		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
-	}
-	for _, n := range nodes {
-		delete(n.Settings, "quorum.bootstrap.servers")
-		n.Settings["quorum.voters"] = strings.Join(voters, ",")
-		n.Format()
-	}
-	quorum.Start()
+	rig.StartStatic(nodes)
 	return quorum
 }
 

@@ -3,7 +3,6 @@
 package adoption
 
 import (
-	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -27,9 +26,7 @@ var sharedBrokers = sync.OnceValue(func() rig.Brokers {
 
 // quickGroups returns the settings for short rebalances, followed by others. They suit both Kafka and kcoord.
 func quickGroups(others rig.Settings) rig.Settings {
-	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(heartbeat)
-	maps.Copy(settings, others)
-	return settings
+	return rig.Merge(rig.Settings{"group.initial.rebalance.delay.ms": "0"}.WithHeartbeats(heartbeat), others)
 }
 
 // gateway is a test's own kcoord in front of the shared brokers.

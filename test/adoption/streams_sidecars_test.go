@@ -13,8 +13,6 @@ func TestBrokerGroupsThroughSidecars(t *testing.T) {
 	brokers := rig.NewBrokers(t, 3, quickGroups(rig.Settings{
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": "6", "share.coordinator.state.topic.num.partitions": "3",
 	}))
-	quorum := rig.NewSidecars(brokers, quickGroups(nil))
-	brokers.Start()
-	quorum.Form()
+	quorum := rig.StartSite(rig.Sidecars, brokers, quickGroups(nil)).Kcoord
 	checkBrokerGroups(t, brokers[0], quorum, func() { restartLeader(quorum) })
 }

@@ -110,12 +110,9 @@ func TestTxnMovesWithKilledLeader(t *testing.T) {
 
 // The broker's own AddPartitionsToTxn and WriteTxnMarkers come through a sidecar if it uses the clients' listener.
 func TestTxnRoundTripsBehindASidecar(t *testing.T) {
-	broker := rig.NewBrokers(t, 1, quickGroups(rig.Settings{
+	brokers := rig.NewBrokers(t, 1, quickGroups(rig.Settings{
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": "70", "transaction.state.log.num.partitions": "1",
-	}))[0]
-	sidecar := rig.NewSidecar(broker, quickGroups(txnsAtBroker))
-	broker.Start()
-	sidecar.Start()
-	sidecar.AwaitReady()
-	startCopying(t, broker, rig.Alone(sidecar), startFranzCopier).roundTrips("2")
+	}))
+	s := rig.StartSite(rig.Sidecars, brokers, quickGroups(txnsAtBroker))
+	startCopying(t, s.Broker(), s.Kcoord, startFranzCopier).roundTrips("2")
 }

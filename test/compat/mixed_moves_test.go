@@ -27,7 +27,7 @@ func TestMixedMoves(t *testing.T) {
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
 		"broker.session.timeout.ms": "60000", "group.initial.rebalance.delay.ms": "0",
 	})
-	c := rig.NewSidecars(brokers, rig.Settings{"broker.groups": "copier-.*", "broker.transactional.ids": "copier-.*"})
+	c := rig.Sidecars(brokers, rig.Settings{"broker.groups": "copier-.*", "broker.transactional.ids": "copier-.*"})
 	upgraded, old := c.Nodes[0], c.Nodes[1]
 	old.Executable = release
 	// The release does not report whether a commit names its member, so the take needs this exemption.

@@ -23,7 +23,7 @@ func TestMixedSidecars(t *testing.T) {
 	brokers := rig.NewBrokers(t, partitions, rig.Settings{
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": strconv.Itoa(partitions), "broker.session.timeout.ms": "60000",
 	})
-	c := rig.NewSidecars(brokers, nil)
+	c := rig.Sidecars(brokers, nil)
 	brokers.Start()
 	brokers[0].CreateTopic(topic, 1, 1)
 	for _, n := range c.Nodes {

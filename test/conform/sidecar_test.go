@@ -3,7 +3,6 @@
 package conform
 
 import (
-	"maps"
 	"testing"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -29,8 +28,7 @@ func brokerSettings() rig.Settings {
 			all[prefix+name] = value
 		}
 	}
-	maps.Copy(all, settings)
-	return all
+	return rig.Merge(all, settings)
 }
 
 func TestSidecar(t *testing.T) {

@@ -60,17 +60,12 @@ var (
 	})
 
 	sharedKcoord = sync.OnceValue(func() sidecar {
-		b := newBroker()
-		n := rig.NewSidecar(b, coordinatorSettings)
-		maps.Copy(n.Settings, rig.Settings{
+		s := rig.StartSite(rig.Sidecars, rig.Brokers{newBroker()}, rig.Merge(coordinatorSettings, rig.Settings{
 			"transaction.version": *transactionVersion, "group.consumer.migration.policy": *migrationPolicy,
 			// These switch off the checks that Kafka lacks.
 			"transaction.offset.commit.legacy": "allow", "transaction.stale.connection.fencing": "false",
-		})
-		b.Start()
-		n.Start()
-		n.AwaitReady()
-		return sidecar{prepare(rig.Shared(), n.Address), n, b}
+		}))
+		return sidecar{prepare(rig.Shared(), s.Node().Address), s.Node(), s.Broker()}
 	})
 )
 

@@ -49,13 +49,8 @@ func startProxied(t *testing.T, brokers rig.Brokers, newNodes layout) *proxied {
 	for _, front := range s.fronts {
 		s.Proxies = append(s.Proxies, front.Addr())
 	}
-	if len(nodes) == 1 {
-		s.Kcoord = rig.Alone(nodes[0])
-		s.Kcoord.Start()
-	} else {
-		s.Kcoord = rig.QuorumOf(nodes...)
-		s.Kcoord.Form()
-	}
+	s.Kcoord = rig.ClusterOf(nodes...)
+	s.StartKcoord()
 	return s
 }
 

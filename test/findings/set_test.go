@@ -4,7 +4,6 @@ package findings
 
 import (
 	"cmp"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,7 +32,7 @@ func (s *site) planBystanders(r *route) {
 		add("streams-protocol", s.streams(2, rig.Settings{"group.protocol": "streams"}))
 	}
 
-	worker := merge(rig.WorkerSettings(r.address, r.name+"-workers", "http://"+freeport.Address()), slowRetries("consumer.", "producer.", "admin."), rig.Settings{
+	worker := rig.Merge(rig.WorkerSettings(r.address, r.name+"-workers", "http://"+freeport.Address()), slowRetries("consumer.", "producer.", "admin."), rig.Settings{
 		"offset.flush.interval.ms": "10000", "fetch.max.wait.ms": "2000", "consumer.fetch.max.wait.ms": "5000", "consumer.client.id": "$ID-sink",
 		"consumer.session.timeout.ms": "10000", // a task that stops without a broker cannot leave, and would delay the next rebalance
 	})
@@ -56,11 +55,11 @@ func (s *site) planVictims(o *observer) {
 		librdkafkaIncremental = rig.Settings{"partition.assignment.strategy": "cooperative-sticky"}
 	}
 	add("java-classic", resetBack, s.javaConsumer("subscribe", 2, manual, orders))
-	add("java-incremental", resetForward, s.javaConsumer("subscribe", 2, merge(manual, javaIncremental), orders))
+	add("java-incremental", resetForward, s.javaConsumer("subscribe", 2, rig.Merge(manual, javaIncremental), orders))
 	add("java-assign", resetBack, s.javaConsumer("assign", 1, nil, orders))
 	add("java-single", rewind, s.javaConsumer("subscribe", 1, manual, orders))
 	add("java-latest", skipLostRecords,
-		s.javaConsumer("subscribe", 1, merge(manual, rig.Settings{"auto.offset.reset": "latest"}), o.mode.trimmedTopic()))
+		s.javaConsumer("subscribe", 1, rig.Merge(manual, rig.Settings{"auto.offset.reset": "latest"}), o.mode.trimmedTopic()))
 	add("librdkafka-classic", deleteGroup, s.librdkafkaConsumer("subscribe", 2, nil, orders))
 	add("librdkafka-incremental", deleteOffsets, s.librdkafkaConsumer("subscribe", 2, librdkafkaIncremental, orders, payments))
 	add("streams-classic", resetStreams, s.streams(1, nil))
@@ -71,14 +70,14 @@ func (s *site) add(r *route, group string, a *app) {
 	if a.program == "streams" {
 		key = "application.id"
 	}
-	a.route, a.group, a.settings = r, group, merge(a.settings, slowRetries(""), rig.Settings{key: group})
+	a.route, a.group, a.settings = r, group, rig.Merge(a.settings, slowRetries(""), rig.Settings{key: group})
 	a.startup.begin()
 	s.apps = append(s.apps, a)
 }
 
 func (s *site) javaConsumer(program string, size int, more rig.Settings, topics ...string) *app {
 	settings := rig.Settings{"auto.offset.reset": "earliest", "fetch.max.wait.ms": "5000", "metric.reporters": ""}
-	return &app{host: s.java, program: program, size: size, topics: topics, settings: merge(settings, more)}
+	return &app{host: s.java, program: program, size: size, topics: topics, settings: rig.Merge(settings, more)}
 }
 
 func (s *site) librdkafkaConsumer(program string, size int, more rig.Settings, topics ...string) *app {
@@ -87,7 +86,7 @@ func (s *site) librdkafkaConsumer(program string, size int, more rig.Settings, t
 		// If its session ends while the broker is away, it joins as a new member, and the rebalance waits for the old one.
 		settings["session.timeout.ms"] = "120000"
 	}
-	return &app{host: s.python, program: program, size: size, topics: topics, settings: merge(settings, more)}
+	return &app{host: s.python, program: program, size: size, topics: topics, settings: rig.Merge(settings, more)}
 }
 
 func (s *site) streams(size int, more rig.Settings) *app {
@@ -95,7 +94,7 @@ func (s *site) streams(size int, more rig.Settings) *app {
 		"state.dir": filepath.Join(s.t.TempDir(), "$ID"), "commit.interval.ms": "5000", "repartition.purge.interval.ms": "10000",
 		"poll.ms": "1000", "main.consumer.fetch.max.wait.ms": "5000", "metric.reporters": "", "enable.metrics.push": "false",
 	}
-	return &app{host: s.java, program: "streams", size: size, topics: []string{orders}, settings: merge(settings, more)}
+	return &app{host: s.java, program: "streams", size: size, topics: []string{orders}, settings: rig.Merge(settings, more)}
 }
 
 // slowRetries returns settings for the clients with these prefixes. By default, their retries would take the CPU from a
@@ -108,14 +107,6 @@ func slowRetries(prefixes ...string) rig.Settings {
 		settings[prefix+"reconnect.backoff.max.ms"] = "3000"
 	}
 	return settings
-}
-
-func merge(layers ...rig.Settings) rig.Settings {
-	all := rig.Settings{}
-	for _, settings := range layers {
-		maps.Copy(all, settings)
-	}
-	return all
 }
 
 // startApplications returns when all groups have committed.
@@ -152,7 +143,7 @@ func (s *site) startConnectors(r *route, rest string) {
 		"offset.lag.max": "0", // with the default and these few records, the translated offsets would be a minute old
 	}
 	for _, class := range []string{"MirrorSourceConnector", "MirrorCheckpointConnector"} {
-		rig.PutConnector(s.t, rest, r.name+"-"+class, merge(mirror, slowRetries("target.cluster."), rig.Settings{"connector.class": class}))
+		rig.PutConnector(s.t, rest, r.name+"-"+class, rig.Merge(mirror, slowRetries("target.cluster."), rig.Settings{"connector.class": class}))
 	}
 }
 

@@ -87,10 +87,7 @@ func (s *site) newPollingWatch(kafka *rig.Secured) *rig.Node {
 	rig.Check(s.t, err)
 	rig.Check(s.t, denied[0].Err)
 	kafka.Grant(s.t, user, rig.OnGroup("*", all), rig.OnTopic("*", all), rig.OnTransaction("*", all), rig.OnCluster(all))
-	return rig.NewWatch(s.broker, rig.Settings{
-		"upstream": s.broker.Listeners()["CLIENT"].Address, "upstream.security.protocol": "SASL_PLAINTEXT",
-		"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": user, "upstream.sasl.password": user,
-	})
+	return rig.NewWatch(s.broker, s.broker.Login("PLAIN", user))
 }
 
 func (s *site) createTopics(r *route, topics ...string) {

@@ -41,17 +41,13 @@ func newSmallDisks(t *testing.T) *smallDisks {
 	return s
 }
 
-func start(t *testing.T, isQuorum bool) *smallDisks {
+func start(t *testing.T, layout rig.Layout) *smallDisks {
 	s := newSmallDisks(t)
 	settings := rig.Settings{
 		"offsets.mirror.enable": fmt.Sprint(*diskMiB <= 256), // more would not fit into the broker's heap
 		"watch.enable":          "false",                     // the broker has the large groups of other tests
 	}
-	if isQuorum {
-		s.Kcoord = rig.NewQuorum(s.Broker(), settings)
-	} else {
-		s.Kcoord = rig.Alone(rig.NewGateway(s.Broker(), settings))
-	}
+	s.Kcoord = layout(s.Brokers, settings)
 	for _, n := range s.Kcoord.Nodes {
 		n.MountDisk(*diskMiB << 20)
 	}
@@ -61,8 +57,8 @@ func start(t *testing.T, isQuorum bool) *smallDisks {
 }
 
 func aloneAndInQuorum(t *testing.T, test func(*smallDisks)) {
-	t.Run("alone", func(t *testing.T) { test(start(t, false)) })
-	t.Run("quorum", func(t *testing.T) { test(start(t, true)) })
+	t.Run("alone", func(t *testing.T) { test(start(t, rig.Gateway)) })
+	t.Run("quorum", func(t *testing.T) { test(start(t, rig.Gateways)) })
 }
 
 // name returns a name that no other test has used at the broker.

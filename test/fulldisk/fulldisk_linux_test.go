@@ -20,7 +20,7 @@ import (
 )
 
 func TestWarning(t *testing.T) {
-	s := start(t, false)
+	s := start(t, rig.Gateway)
 	n := s.Kcoord.Leader()
 	s.awaitMetric(n, "kcoord_disk_low 0")
 	free := n.FillDisk(20 << 20)
@@ -32,7 +32,7 @@ func TestWarning(t *testing.T) {
 }
 
 func TestOutOfInodes(t *testing.T) {
-	s := start(t, false)
+	s := start(t, rig.Gateway)
 	n := s.Kcoord.Leader()
 	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=70"))
 	s.awaitLog(n, "out of inodes")
@@ -167,7 +167,7 @@ func TestDeleteToMakeRoom(t *testing.T) {
 
 // A sudden shortage leaves tables that no compaction can handle. The attempts to free space must not use up the reserve.
 func TestDeleteAfterALongShortage(t *testing.T) {
-	s := start(t, false)
+	s := start(t, rig.Gateway)
 	for range 300 {
 		rig.Await(t, "a large group", func() bool { return s.add(s.randomCommit()) })
 	}
@@ -206,7 +206,7 @@ func TestTransactionWaits(t *testing.T) {
 
 // The others write more than the full node's reserve and their own retained log, so it needs a snapshot.
 func TestFullLeaderHandsOverAndCatchesUp(t *testing.T) {
-	s := start(t, true)
+	s := start(t, rig.Gateways)
 	full := s.Kcoord.Leader()
 	free := s.fill(full)
 	for range 400 {

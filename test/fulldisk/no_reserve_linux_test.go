@@ -31,7 +31,7 @@ func (s *smallDisks) restartWithoutSpace(nodes ...*rig.Node) (free func()) {
 }
 
 func TestStartWithoutReserve(t *testing.T) {
-	s := start(t, false)
+	s := start(t, rig.Gateway)
 	rig.Retry(t, "a group of the broker", func() error { return s.Broker().Direct.Commit(s.name("broker"), s.topic, 1) })
 	member, output, producer := s.Kcoord.Join(s.topic), s.Broker().NewTopic(), s.Kcoord.NewProducer(s.name("id"), 2)
 	producer.Write(output, "before")
@@ -58,7 +58,7 @@ func TestStartWithoutReserve(t *testing.T) {
 }
 
 func TestQuorumStartsWithoutReserve(t *testing.T) {
-	s := start(t, true)
+	s := start(t, rig.Gateways)
 	free := s.restartWithoutSpace(s.Kcoord.Leader())
 	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	free()

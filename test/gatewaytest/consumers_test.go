@@ -27,7 +27,7 @@ func newLiveGroup(t *testing.T, isQuorum bool) *liveGroup {
 	g := &liveGroup{t: t, broker: brokers[0].For(t)}
 	if isQuorum {
 		g.kcoord = rig.NewQuorum(g.broker, quickRebalances)
-		startStatic(g.kcoord)
+		rig.StartStatic(g.kcoord.Nodes)
 	} else {
 		g.kcoord = rig.Alone(rig.NewGateway(g.broker, quickRebalances))
 		g.kcoord.Start()

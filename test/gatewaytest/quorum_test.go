@@ -17,20 +17,6 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// startStatic starts a quorum whose voters are listed in quorum.voters.
-func startStatic(c *rig.Cluster) {
-	var voters []string
-	for _, n := range c.Nodes {
-		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
-	}
-	for _, n := range c.Nodes {
-		delete(n.Settings, "quorum.bootstrap.servers")
-		n.Settings["quorum.voters"] = strings.Join(voters, ",")
-		n.Format()
-	}
-	c.Start()
-}
-
 // transact writes a record to each of three partitions in one transaction. It calls meanwhile before the end.
 func transact(t *testing.T, producer *kgo.Client, topic, value string, end kgo.TransactionEndTry, meanwhile func()) {
 	t.Helper()
@@ -54,8 +40,8 @@ func TestQuorumOfSidecars(t *testing.T) {
 		brokers[i].Client = listeners[i]
 	}
 	brokers[0].CreateTopic("sidecars", 3, 1)
-	c := rig.NewSidecars(brokers, quickRebalances)
-	startStatic(c)
+	c := rig.Sidecars(brokers, quickRebalances)
+	rig.StartStatic(c.Nodes)
 	for id, versions := range map[string]*kversion.Versions{"one": kversion.V3_4_0(), "two": kversion.Stable()} {
 		producer := c.Franz(t, kgo.TransactionalID(id), kgo.MaxVersions(versions))
 		transact(t, producer, "sidecars", "committed", kgo.TryCommit, func() { c.Admin("quorum", "transfer") })
@@ -86,7 +72,7 @@ func TestQuorumOfGateways(t *testing.T) {
 	for i, n := range c.Nodes {
 		n.Settings["upstream"] = brokers[i].Client.Address
 	}
-	startStatic(c)
+	rig.StartStatic(c.Nodes)
 	producer := c.Franz(t, kgo.TransactionalID("gateways"))
 	transact(t, producer, "gateways", "before", kgo.TryCommit, func() {})
 	leader := c.Leader()

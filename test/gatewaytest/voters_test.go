@@ -23,7 +23,7 @@ func TestToolsVisitVoters(t *testing.T) {
 	first := brokers[0].For(t)
 	first.CreateTopic("visited", 1, 3)
 	c := rig.NewQuorum(first, quickRebalances)
-	startStatic(c)
+	rig.StartStatic(c.Nodes)
 	client := c.Franz(t)
 	admin, voter := kadm.NewClient(client), int32(1_000_000_000+c.Leader().ID)
 

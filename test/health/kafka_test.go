@@ -79,16 +79,7 @@ func TestSidecarsWithSASLAndTLS(t *testing.T) {
 	k.Start()
 	k.GrantDefaults(t)
 	k.Grant(t, "kcoord", ownerRights...)
-	var voters []string
-	for _, n := range rig.QuorumOf(nodes...).Nodes {
-		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
-	}
-	for _, n := range nodes {
-		delete(n.Settings, "quorum.bootstrap.servers")
-		n.Settings["quorum.voters"] = strings.Join(voters, ",")
-		n.Format()
-		n.Start()
-	}
+	rig.StartStatic(rig.QuorumOf(nodes...).Nodes)
 	s := &site{t: t, nodes: nodes, topic: "orders", limit: limit, client: []kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.SASL(scram.Auth{User: "alice", Pass: "alice"}.AsSha512Mechanism()), kgo.DialTLSConfig(trusting(t)),
 	}}

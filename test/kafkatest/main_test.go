@@ -62,6 +62,11 @@ func startSidecar(t *testing.T) *sidecar {
 	return s
 }
 
+// startOwnSidecar starts a broker that the test does not share, and its sidecar. The settings may be nil.
+func startOwnSidecar(t *testing.T, b *rig.Broker, settings rig.Settings) *sidecar {
+	return &sidecar{Node: rig.StartSite(rig.Sidecars, rig.Brokers{b}, settings).Node(), t: t, broker: b}
+}
+
 func (s *sidecar) crashAndRestart() {
 	s.t.Helper()
 	s.Kill()

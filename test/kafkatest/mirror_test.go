@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -112,11 +111,8 @@ func TestConsumerSurvivesLoss(t *testing.T) {
 // TestGiveBackToKafka3 needs commits with their own retention time, because the broker cannot restart the group's.
 func TestGiveBackToKafka3(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
-	b.Client.Advertised, b.ClassPath = freeport.Address(), rig.Jars(t, "3.9.1")
-	b.Start()
-	s := &sidecar{Node: rig.NewSidecar(b, nil), t: t, broker: b}
-	s.Start()
-	s.AwaitReady()
+	b.ClassPath = rig.Jars(t, "3.9.1")
+	s := startOwnSidecar(t, b, nil)
 	topic := s.newTopic("records").Name
 	member := b.Direct.Franz(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics(topic))
 	rig.Await(t, "a member", func() bool { _, generation := member.GroupMetadata(); return generation > 0 })

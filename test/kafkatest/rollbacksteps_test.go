@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -321,11 +320,8 @@ func awaitCompleteCommit(t *testing.T, b *rig.Broker, id string) {
 // TestNewToolWithKafka3 uses a version of UpdateFeatures that the broker lacks. Its refusals must still reach the tool.
 func TestNewToolWithKafka3(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
-	b.Client.Advertised, b.ClassPath = freeport.Address(), rig.Jars(t, "3.9.1")
-	b.Start()
-	s := rig.NewSidecar(b, nil)
-	s.Start()
-	s.AwaitReady()
+	b.ClassPath = rig.Jars(t, "3.9.1")
+	s := startOwnSidecar(t, b, nil)
 	tool := features{t, s.Address}
 	tool.fails("upgrade --feature metadata.version=33", `only supports versions`)
 	tool.fails("downgrade --feature metadata.version=14", `Refusing to perform`)

@@ -8,18 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
 // TestDowngradesAfterTakes follows the advice about the records that takes leave at the broker.
 func TestDowngradesAfterTakes(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
-	b.Client.Advertised = freeport.Address()
-	b.Start()
-	s := &sidecar{Node: rig.NewSidecar(b, rig.Settings{"offsets.mirror.enable": "false", "broker.groups": ".*", "broker.transactional.ids": ".*"}), t: t, broker: b}
-	s.Start()
-	s.AwaitReady()
+	s := startOwnSidecar(t, b, rig.Settings{"offsets.mirror.enable": "false", "broker.groups": ".*", "broker.transactional.ids": ".*"})
 	must, topic := outputOf(t), s.newTopic("records")
 	join := func(p rig.Protocol) {
 		member := s.Franz(t, p.Franz(kgo.ConsumerGroup("modern"), kgo.ConsumeTopics(topic.Name))...)

@@ -74,7 +74,7 @@ func TestSidecarForEachBroker(t *testing.T) {
 	withEachVersion(t, func(t *testing.T, version string) {
 		brokers := newBrokers(t, version, 3)
 		brokers.Start()
-		s := newSite(t, rig.NewSite(brokers, rig.NewSidecars(brokers, nil)))
+		s := newSite(t, rig.NewSite(brokers, rig.Sidecars(brokers, nil)))
 		s.startKcoord()
 		for _, b := range brokers {
 			b.Settings[verification] = "false"

@@ -78,12 +78,9 @@ var (
 )
 
 func TestSidecar(t *testing.T) {
-	b := rig.NewBrokers(t, 1, brokerSettings)[0]
-	n := rig.NewSidecar(b, kcoordSettings)
-	b.Start()
-	n.Start()
-	runAll(t, b, n)
-	t.Run("batch in slices", func(t *testing.T) { readInSlices(t, b.For(t), n) })
+	s := rig.StartSite(rig.Sidecars, rig.NewBrokers(t, 1, brokerSettings), kcoordSettings)
+	runAll(t, s.Broker(), s.Node())
+	t.Run("batch in slices", func(t *testing.T) { readInSlices(t, s.Broker().For(t), s.Node()) })
 }
 
 // runAll runs the clients that Kafka refuses, and checks that kcoord reports their old requests.

@@ -10,10 +10,8 @@ import (
 )
 
 func TestGateway(t *testing.T) {
-	b := rig.StartBrokers(t, 1, brokerSettings)[0]
-	n := rig.NewGateway(b, kcoordSettings)
-	n.Start()
-	runAll(t, b, n)
+	s := rig.StartSite(rig.Gateway, rig.NewBrokers(t, 1, brokerSettings), kcoordSettings)
+	runAll(t, s.Broker(), s.Node())
 }
 
 // TestQuorum tells the clients only about a follower.
@@ -32,10 +30,7 @@ func TestPlain(t *testing.T) {
 	secured.GrantDefaults(t)
 	b := secured.Brokers[0]
 	n := rig.NewGateway(b, kcoordSettings)
-	maps.Copy(n.Settings, rig.Settings{
-		"upstream": b.Listeners()["CLIENT"].Address, "upstream.security.protocol": "SASL_PLAINTEXT",
-		"upstream.sasl.mechanism": "SCRAM-SHA-512", "upstream.sasl.username": "kcoord", "upstream.sasl.password": "kcoord",
-	})
+	maps.Copy(n.Settings, b.Login("SCRAM-SHA-512", "kcoord"))
 	n.Start()
 	n.AwaitReady()
 	for _, c := range []client{

@@ -3,7 +3,6 @@
 package quorum
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,16 +65,8 @@ func TestRollingNewDisks(t *testing.T) {
 func TestStaticNewDisks(t *testing.T) {
 	t.Parallel()
 	b := rig.Dev(t)
-	topic, c := b.NewTopic(), rig.NewQuorum(b, rig.Settings{"quorum.bootstrap.servers": ""})
-	var voters []string
-	for _, n := range c.Nodes {
-		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
-	}
-	for _, n := range c.Nodes {
-		n.Settings["quorum.voters"] = strings.Join(voters, ",")
-		n.Format()
-	}
-	c.Start()
+	topic, c := b.NewTopic(), rig.NewQuorum(b, nil)
+	rig.StartStatic(c.Nodes)
 	c.Commit(group, topic, 1000)
 	empty := c.Others(c.Leader())
 	c.Kill()

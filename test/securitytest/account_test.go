@@ -19,7 +19,7 @@ import (
 
 // accountSettings returns the settings of a gateway with one listener, whose account has an identity.
 func (k *cluster) accountSettings(i identity) rig.Settings {
-	settings := merge(account(k.at, i), listeners(k.at, addresses{i.listener: freeport.Address()}))
+	settings := rig.Merge(account(k.at, i), listeners(k.at, addresses{i.listener: freeport.Address()}))
 	if i.mechanism == "OAUTHBEARER" {
 		delete(settings, "upstream.sasl.username")
 		delete(settings, "upstream.sasl.password")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -48,7 +47,7 @@ type cluster struct {
 var sharedCluster = sync.OnceValue(func() *cluster { return newCluster(rig.Shared(), 1, nil).start(rig.Shared()) })
 
 func newCluster(t rig.T, brokers int, settings rig.Settings) *cluster {
-	secured := rig.NewSecured(t, brokers, merge(rig.Settings{
+	secured := rig.NewSecured(t, brokers, rig.Merge(rig.Settings{
 		"offsets.topic.num.partitions": "4", "transaction.state.log.num.partitions": "4",
 		"auto.create.topics.enable": "false", "group.initial.rebalance.delay.ms": "0", "num.network.threads": "1",
 	}, settings))
@@ -75,15 +74,6 @@ func (k *cluster) start(t rig.T) *cluster {
 		k.GrantDefaults(t)
 	}
 	return k
-}
-
-// merge returns the union of settings. The last value of a key wins.
-func merge(layers ...rig.Settings) rig.Settings {
-	all := rig.Settings{}
-	for _, settings := range layers {
-		maps.Copy(all, settings)
-	}
-	return all
 }
 
 // unique returns a new name, so that tests can run again on the same brokers.

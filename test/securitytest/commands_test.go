@@ -62,7 +62,7 @@ func TestCheckPrintsGrants(t *testing.T) {
 func TestCheckListeners(t *testing.T) {
 	t.Parallel()
 	k := sharedCluster()
-	settings := merge(k.gatewaySettings(), plainAccount)
+	settings := rig.Merge(k.gatewaySettings(), plainAccount)
 	start(t, settings)
 	expectOutput(t, true, "accepts the certificates that kcoord issues", settings, "check")
 	settings["upstream.issuer.ssl.keystore.location"] = ssltest.NewCA(t, "stranger").Keystore

@@ -42,7 +42,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 // startCoordinatorBrokers starts a data broker and two coordinator brokers. The result data has the addresses of the data
 // broker, and the admin API of a sidecar.
 func startCoordinatorBrokers(t *testing.T, settings rig.Settings) (k *cluster, data *node, nodes []*node) {
-	k = newCluster(t, 3, merge(settings, rig.Settings{"transaction.partition.verification.enable": "true", "broker.session.timeout.ms": "60000"}))
+	k = newCluster(t, 3, rig.Merge(settings, rig.Settings{"transaction.partition.verification.enable": "true", "broker.session.timeout.ms": "60000"}))
 	split := &rig.Site{Brokers: k.Brokers, Data: k.Brokers[:1], Coordinators: k.Brokers[1:]}
 	for _, b := range split.Coordinators {
 		b.Listeners()["SECURE"].Advertised, b.Listeners()["TLS"].Advertised = freeport.Address(), freeport.Address()
@@ -51,7 +51,7 @@ func startCoordinatorBrokers(t *testing.T, settings rig.Settings) (k *cluster, d
 	k.Grant(t, "kcoord", moveRights...)
 	nodes = startQuorum(t, split.Coordinators, func(b *rig.Broker) rig.Settings {
 		at := addresses{"SECURE": b.Listeners()["SECURE"].Advertised, "TLS": b.Listeners()["TLS"].Advertised}
-		return merge(account(addressesOf(b), withSCRAM.on("SECURE").as("kcoord")), listeners(addressesOf(b), at))
+		return rig.Merge(account(addressesOf(b), withSCRAM.on("SECURE").as("kcoord")), listeners(addressesOf(b), at))
 	})
 	placeTopics(t, k, nodes[0])
 	split.Cordon() // waits until the controller knows the cordons

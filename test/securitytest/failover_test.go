@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,7 +31,7 @@ func TestThreeBrokers(t *testing.T) {
 
 // startQuorum starts a kcoord for each broker. The nodes use mutual TLS among each other.
 func startQuorum(t *testing.T, brokers rig.Brokers, settingsFor func(*rig.Broker) rig.Settings) (nodes []*node) {
-	var voters []string
+	var voters []*rig.Node
 	for _, b := range brokers {
 		n := newNode(t, settingsFor(b), rig.Settings{
 			"quorum.node.id": fmt.Sprint(b.ID), "quorum.listen": freeport.Address(),
@@ -41,16 +40,9 @@ func startQuorum(t *testing.T, brokers rig.Brokers, settingsFor func(*rig.Broker
 			"quorum.fetch.timeout.ms": "4000", // a busy machine must not cause an election
 		})
 		n.ID = b.ID
-		nodes, voters = append(nodes, n), append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
+		nodes, voters = append(nodes, n), append(voters, n.Node)
 	}
-	for _, n := range nodes {
-		n.Settings["quorum.voters"] = strings.Join(voters, ",")
-		n.Format()
-		n.Start()
-	}
-	for _, n := range nodes {
-		n.AwaitReady()
-	}
+	rig.StartStatic(voters)
 	return nodes
 }
 

@@ -27,7 +27,7 @@ func TestLifeOfACluster(t *testing.T) {
 	k.Brokers[0].FormatFlags = append(k.Brokers[0].FormatFlags, "--release-version", "3.9")
 	k.start(t)
 	l := &life{t: t, cluster: k, nodes: startQuorum(t, k.Brokers, func(b *rig.Broker) rig.Settings {
-		return merge(sidecarSettings(b), rig.Settings{"broker.groups": "at-broker", "broker.transactional.ids": "at-broker"})
+		return rig.Merge(sidecarSettings(b), rig.Settings{"broker.groups": "at-broker", "broker.transactional.ids": "at-broker"})
 	})}
 	l.input = l.newTopic("input")
 	feeding, stopFeeding := context.WithCancel(t.Context())

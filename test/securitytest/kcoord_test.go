@@ -80,21 +80,21 @@ func (k *cluster) gatewaySettings() rig.Settings {
 		at[name] = freeport.Address()
 		settings[listenerPrefix(name)+"gateway.listen"] = k.gatewayPorts()
 	}
-	return merge(settings, listeners(k.at, at))
+	return rig.Merge(settings, listeners(k.at, at))
 }
 
 // sidecarSettings lets kcoord's account share the listener SIDECAR. So the account needs TLS to reach other sidecars,
 // but not to reach its own broker.
 func sidecarSettings(b *rig.Broker) rig.Settings {
 	at := addresses{"SIDECAR": b.Listeners()["SIDECAR"].Advertised, "SIDECARTLS": b.Listeners()["SIDECARTLS"].Advertised}
-	return merge(account(addressesOf(b), withSCRAM.on("SIDECAR").as("kcoord")), listeners(addressesOf(b), at), rig.Settings{
+	return rig.Merge(account(addressesOf(b), withSCRAM.on("SIDECAR").as("kcoord")), listeners(addressesOf(b), at), rig.Settings{
 		"upstream.security.protocol": "SASL_PLAINTEXT", "listener.name.sidecar.upstream.security.protocol": "SASL_PLAINTEXT",
 	})
 }
 
 // newNode returns a kcoord that is not started. The settings must include "listeners".
 func newNode(t *testing.T, layers ...rig.Settings) *node {
-	n := &node{Node: rig.NewNode(t, merge(layers...).WithHeartbeats(time.Second/2)), at: addresses{}}
+	n := &node{Node: rig.NewNode(t, rig.Merge(layers...).WithHeartbeats(time.Second/2)), at: addresses{}}
 	n.Settings["group.initial.rebalance.delay.ms"] = "0"
 	n.Settings["authentication.timeout.ms"] = "60000" // for a busy machine
 	delete(n.Settings, "listen")
@@ -116,7 +116,7 @@ func start(t *testing.T, layers ...rig.Settings) *node {
 
 func (k *cluster) startGateway(t *testing.T, more ...rig.Settings) *node {
 	t.Helper()
-	return start(t, k.gatewaySettings(), merge(more...))
+	return start(t, k.gatewaySettings(), rig.Merge(more...))
 }
 
 // get returns a page of the HTTP port.

@@ -36,7 +36,7 @@ func listenFor(b *rig.Broker, name, mechanism, jaas string) *rig.Listener {
 
 // clientFile returns a value for --command-config.
 func clientFile(t *testing.T, settings rig.Settings) string {
-	return rig.WriteProperties(t, merge(rig.Settings{"security.protocol": "SASL_PLAINTEXT"}, settings))
+	return rig.WriteProperties(t, rig.Merge(rig.Settings{"security.protocol": "SASL_PLAINTEXT"}, settings))
 }
 
 // checkLogin returns the output of `kcoord check --watch`, in one line.

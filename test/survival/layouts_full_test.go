@@ -39,15 +39,13 @@ func passingGateways(s *workload) {
 	const apps = ".*[.](classic|consumer|copy)"
 	settings := rig.Settings{"broker.groups": apps, "broker.transactional.ids": apps, "offsets.topic.num.partitions": "1"}
 	s.prepareGateways(rig.NewBrokers(s.t, 3, brokerSettings()), settings)
-	s.Brokers.Start()
-	s.Kcoord.Form()
+	s.Start()
 }
 
 func sidecars(s *workload) {
 	brokers := rig.NewBrokers(s.t, 3, brokerSettings())
-	s.prepare(rig.NewSite(brokers, rig.NewSidecars(brokers, kcoordSettings())))
-	s.Brokers.Start()
-	s.Kcoord.Form()
+	s.prepare(rig.NewSite(brokers, rig.Sidecars(brokers, kcoordSettings())))
+	s.Start()
 	s.hasSidecars = true
 }
 

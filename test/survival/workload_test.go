@@ -62,12 +62,11 @@ func kcoordSettings() rig.Settings {
 
 func gateways(s *workload) {
 	s.prepareGateways(rig.NewBrokers(s.t, 3, brokerSettings()), kcoordSettings())
-	s.Brokers.Start()
-	s.Kcoord.Form()
+	s.Start()
 }
 
 func (s *workload) prepareGateways(brokers rig.Brokers, settings rig.Settings) {
-	s.prepare(rig.NewSite(brokers, rig.NewQuorum(brokers[0], settings)))
+	s.prepare(rig.NewSite(brokers, rig.Gateways(brokers, settings)))
 }
 
 // prepare takes a site that has not started, and gives it its final addresses.

@@ -186,11 +186,8 @@ func startModes(t *testing.T) (*rig.Broker, map[mode]*rig.Node) {
 	kafka.Grant(t, "limited", rights...)
 
 	nodes := map[mode]*rig.Node{
-		watched: rig.NewWatch(b, nil),
-		polled: rig.NewWatch(b, rig.Settings{
-			"upstream": b.Listeners()["CLIENT"].Address, "upstream.security.protocol": "SASL_PLAINTEXT",
-			"upstream.sasl.mechanism": "PLAIN", "upstream.sasl.username": "limited", "upstream.sasl.password": "limited",
-		}),
+		watched:   rig.NewWatch(b, nil),
+		polled:    rig.NewWatch(b, b.Login("PLAIN", "limited")),
 		unwatched: rig.NewGateway(b, rig.Settings{"watch.enable": "false"}),
 		owned:     rig.NewGateway(b, brokerSettings(nil).WithSessions(longSession)),
 	}

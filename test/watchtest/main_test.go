@@ -3,7 +3,6 @@
 package watchtest
 
 import (
-	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -15,9 +14,8 @@ func TestMain(m *testing.M) { rig.Main(m) }
 
 // brokerSettings returns settings with which groups form quickly, followed by more.
 func brokerSettings(more rig.Settings) rig.Settings {
-	settings := rig.Settings{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"}.WithHeartbeats(200 * time.Millisecond)
-	maps.Copy(settings, more)
-	return settings
+	quick := rig.Settings{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"}.WithHeartbeats(200 * time.Millisecond)
+	return rig.Merge(quick, more)
 }
 
 var shared = sync.OnceValue(func() *rig.Broker { return rig.StartBrokers(rig.Shared(), 1, brokerSettings(nil))[0] })

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -51,24 +50,22 @@ func QuorumOf(nodes ...*Node) *Cluster {
 			"quorum.node.id": strconv.Itoa(n.ID), "quorum.listen": ports[i], "quorum.bootstrap.servers": strings.Join(ports, ","),
 			"quorum.fetch.timeout.ms": "2000", // with the default, a busy machine causes elections
 		}
-		maps.Copy(settings, n.Settings)
-		n.Settings = settings
+		n.Settings = Merge(settings, n.Settings)
 	}
 	return &Cluster{Nodes: nodes, t: nodes[0].t}
+}
+
+// ClusterOf is Alone for one node, and QuorumOf for more.
+func ClusterOf(nodes ...*Node) *Cluster {
+	if len(nodes) == 1 {
+		return Alone(nodes[0])
+	}
+	return QuorumOf(nodes...)
 }
 
 // NewQuorum returns three gateways that are neither formatted nor started. The settings may be nil.
 func NewQuorum(b *Broker, settings Settings) *Cluster {
 	return QuorumOf(NewGateway(b, settings), NewGateway(b, settings), NewGateway(b, settings))
-}
-
-// NewSidecars is like NewQuorum, with a sidecar for each broker. Call it before the brokers start.
-func NewSidecars(brokers Brokers, settings Settings) *Cluster {
-	nodes := make([]*Node, len(brokers))
-	for i, b := range brokers {
-		nodes[i] = NewSidecar(b, settings)
-	}
-	return QuorumOf(nodes...)
 }
 
 // StartQuorum starts a quorum of three gateways.
@@ -92,6 +89,20 @@ func (c *Cluster) Form() {
 		c.changeVoter("add", n)
 	}
 	c.AwaitReplication()
+}
+
+// StartStatic is like Form, but lists the voters in quorum.voters. It waits until all nodes are ready.
+func StartStatic(nodes []*Node) {
+	var voters []string
+	for _, n := range nodes {
+		voters = append(voters, fmt.Sprint(n.ID, "@", n.QuorumPort()))
+	}
+	for _, n := range nodes {
+		delete(n.Settings, "quorum.bootstrap.servers")
+		n.Settings["quorum.voters"] = strings.Join(voters, ",")
+		n.Format()
+	}
+	(&Cluster{Nodes: nodes, t: nodes[0].t}).Start()
 }
 
 // Add formats and starts a node with an empty folder, and makes it a voter.

@@ -44,17 +44,13 @@ func NewSplit(t T, data, coordinators int, ofBrokers, ofKcoord Settings) *Site {
 		n.mayRelay = true
 		nodes = append(nodes, n)
 	}
-	s.Kcoord = Alone(nodes[0])
-	if coordinators > 1 {
-		s.Kcoord = QuorumOf(nodes...)
-	}
+	s.Kcoord = ClusterOf(nodes...)
 	return s
 }
 
 // StartSplit starts the result of NewSplit, places the internal topics, and cordons the coordinator brokers.
 func (s *Site) StartSplit() {
-	s.Brokers.Start()
-	s.StartKcoord()
+	s.Start()
 	s.PlaceTopics()
 	s.Cordon()
 	s.AwaitLayout()

@@ -23,6 +23,15 @@ import (
 // Settings are the settings of kcoord or Kafka, by name.
 type Settings map[string]string
 
+// Merge returns the union of settings. The last value of a name wins.
+func Merge(layers ...Settings) Settings {
+	all := Settings{}
+	for _, settings := range layers {
+		maps.Copy(all, settings)
+	}
+	return all
+}
+
 // Node is one kcoord. It keeps its addresses and its data folder across restarts.
 type Node struct {
 	Address    // for Kafka's clients
@@ -86,9 +95,7 @@ func newNode(t T, verb string, layers ...Settings) *Node {
 	n.Settings = Settings{
 		"data": filepath.Join(t.TempDir(), "data"), "listen": freeport.Address(), "admin": freeport.Address(), "http": freeport.Address(),
 	}
-	for _, settings := range layers {
-		maps.Copy(n.Settings, settings)
-	}
+	maps.Copy(n.Settings, Merge(layers...))
 	n.Address = Address(n.Settings["listen"])
 	t.Cleanup(func() {
 		n.Kill()

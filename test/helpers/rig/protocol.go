@@ -2,7 +2,6 @@ package rig
 
 import (
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -49,14 +48,12 @@ func (s Settings) WithHeartbeats(interval time.Duration) Settings {
 	all := Settings{
 		"group.consumer.heartbeat.interval.ms": ms, "group.consumer.min.heartbeat.interval.ms": ms, "group.consumer.assignment.interval.ms": "0",
 	}
-	maps.Copy(all, s)
-	return all
+	return Merge(all, s)
 }
 
 // WithSessions returns a copy of the settings of kcoord or Kafka with a session timeout for the consumer protocol.
 func (s Settings) WithSessions(timeout time.Duration) Settings {
 	ms := fmt.Sprint(timeout.Milliseconds())
 	all := Settings{"group.consumer.session.timeout.ms": ms, "group.consumer.min.session.timeout.ms": ms, "group.consumer.max.session.timeout.ms": ms}
-	maps.Copy(all, s)
-	return all
+	return Merge(all, s)
 }

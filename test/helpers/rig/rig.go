@@ -1,14 +1,15 @@
 // Package rig runs kcoord and Kafka as real processes, for tests.
 //
-// A test gets a Broker from Dev, Kafka or NewBrokers, and puts kcoord in front of it with NewSidecar, NewGateway,
-// NewSidecars or NewQuorum. These functions start nothing, so the test can change fields first:
+// A test gets a Broker from Dev, Kafka or NewBrokers, and puts kcoord in front of it with NewSidecar, NewGateway
+// or a Layout. These functions start nothing, so the test can change fields first:
 //
 //	brokers := rig.NewBrokers(t, 3, nil)
-//	sidecars := rig.NewSidecars(brokers, nil)
+//	sidecars := rig.Sidecars(brokers, nil)
 //	brokers.Start()
 //	sidecars.Form()
 //
-// A Site holds the brokers and the kcoords of any layout. A suite embeds it, and adds its own clients and faults.
+// A Site holds the brokers and the kcoords of any layout, and StartSite starts one. A suite embeds it, and adds its own
+// clients.
 //
 // Processes end with the test, and their logs are shown if it fails. TestMain must call Main, and a main function must
 // call Program. Apache Kafka needs Java 17 and Maven.

@@ -67,6 +67,14 @@ func NewSecured(t T, count int, settings Settings) *Secured {
 // "server", or "ca", which has signed these. The brokers also trust "issuer", with which kcoord can sign certificates.
 func SecuredFile(name string) string { return filepath.Join(certificates(), name) }
 
+// Login returns the settings with which kcoord reaches the listener CLIENT of a secured broker, as one of its users.
+func (b *Broker) Login(mechanism, user string) Settings {
+	return Settings{
+		"upstream": b.Listeners()["CLIENT"].Address, "upstream.security.protocol": "SASL_PLAINTEXT",
+		"upstream.sasl.mechanism": mechanism, "upstream.sasl.username": user, "upstream.sasl.password": user,
+	}
+}
+
 // File is the same as SecuredFile.
 func (*Secured) File(name string) string { return SecuredFile(name) }
 

@@ -37,6 +37,14 @@ func (s *Site) SidecarOf(b *Broker) *Node { return s.Kcoord.Nodes[slices.Index(s
 // BrokerOf returns the broker of a sidecar.
 func (s *Site) BrokerOf(n *Node) *Broker { return s.Coordinators[slices.Index(s.Kcoord.Nodes, n)] }
 
+// Start starts the brokers that do not run, and then the kcoords if the site has any.
+func (s *Site) Start() {
+	s.Brokers.Start()
+	if s.Kcoord != nil {
+		s.StartKcoord()
+	}
+}
+
 // StartKcoord starts the kcoords for the first time, and waits until they are ready.
 func (s *Site) StartKcoord() {
 	if len(s.Kcoord.Nodes) > 1 {
