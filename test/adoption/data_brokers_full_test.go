@@ -46,7 +46,7 @@ func TestBesideCoordinatorBrokers(t *testing.T) {
 		checkBypassedGuard(t, data, split.Kcoord)
 	})
 	t.Run("streams-and-share", func(t *testing.T) {
-		checkBrokerGroups(t, data.For(t), split.Kcoord, func() { restartLeader(split.Kcoord) })
+		checkBrokerGroups(t, data.For(t), split.Kcoord, split.Kcoord.CrashAndRestartLeader)
 	})
 }
 
@@ -64,7 +64,7 @@ func checkBypassedGuard(t *testing.T, data *rig.Broker, c *rig.Cluster) {
 	}
 	set(downgrade, 0)
 	defer set(upgrade, 1)
-	restartLeader(c)
+	c.CrashAndRestartLeader()
 	for _, n := range c.Nodes {
 		rig.Await(t, "the warning of "+n.String(), func() bool {
 			out, _ := rig.Run(t, n.WithSettings("check")...)

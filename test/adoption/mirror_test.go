@@ -154,8 +154,7 @@ func TestMirrorOutlivesKcoord(t *testing.T) {
 	m.Settings["offsets.mirror.interval.ms"] = "3600000"
 	m.Start()
 	m.commit(m.through, 550, 700)
-	m.Kill()
-	m.Start()
+	m.CrashAndRestart()
 	m.await(m.direct, 550, 700)
 
 	m.LoseDisk()

@@ -14,5 +14,5 @@ func TestBrokerGroupsThroughSidecars(t *testing.T) {
 		"inter.broker.listener.name": "PLAINTEXT", "offsets.topic.num.partitions": "6", "share.coordinator.state.topic.num.partitions": "3",
 	}))
 	quorum := rig.StartSite(rig.Sidecars, brokers, quickGroups(nil)).Kcoord
-	checkBrokerGroups(t, brokers[0], quorum, func() { restartLeader(quorum) })
+	checkBrokerGroups(t, brokers[0], quorum, quorum.CrashAndRestartLeader)
 }

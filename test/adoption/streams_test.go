@@ -78,22 +78,13 @@ func expectNotFound(t *testing.T, action string, err error) {
 
 func TestBrokerGroupsThroughAGateway(t *testing.T) {
 	gw := startGateway(t, nil)
-	checkBrokerGroups(t, gw.broker, rig.Alone(gw.Node), func() {
-		gw.Kill()
-		gw.Start()
-	})
+	checkBrokerGroups(t, gw.broker, rig.Alone(gw.Node), gw.CrashAndRestart)
 }
 
 func TestBrokerGroupsThroughAQuorum(t *testing.T) {
 	broker := sharedBrokers()[0].For(t)
 	quorum := rig.StartQuorum(broker, quickGroups(nil))
-	checkBrokerGroups(t, broker, quorum, func() { restartLeader(quorum) })
-}
-
-func restartLeader(quorum *rig.Cluster) {
-	leader := quorum.Leader()
-	leader.Kill()
-	leader.Start()
+	checkBrokerGroups(t, broker, quorum, quorum.CrashAndRestartLeader)
 }
 
 // checkBrokerGroups uses several names, so that kcoord and the brokers choose different coordinators for some. The

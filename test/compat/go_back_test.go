@@ -51,11 +51,11 @@ func TestGoBackToFixedLimits(t *testing.T) {
 	old.Executable = release
 	c.Start()
 
-	transferTo(c, old)
+	c.TransferTo(old)
 	_, _, err := old.Franz(t, append(rig.FranzRetries(), kgo.TransactionalID("slow"), kgo.TransactionTimeout(time.Hour))...).ProducerID(t.Context())
 	rig.Check(t, err)
 
-	transferTo(c, current)
+	c.TransferTo(current)
 	downgrade := []string{"downgrade", "--to", "3.9", "--force", "--yes"}
 	refusal, _ := current.Admin(downgrade...)
 	rig.Expect(t, refusal, "runs kcoord 0.3.0 or older, .*: upgrade that node first")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -38,17 +37,17 @@ func TestMixedMoves(t *testing.T) {
 	id, group := nameAt(t, direct.FindTxnCoordinators, brokers[0]), nameAt(t, direct.FindGroupCoordinators, brokers[1])
 	copyRecord, finish := startCopier(t, c, brokers[0], id, group)
 
-	transferTo(c, upgraded)
+	c.TransferTo(upgraded)
 	copyRecord()
 	c.Admin("txns", "take", id, "--yes")
 	expectListed(c, "txns", id, "broker, waiting to move to kcoord")
 
-	transferTo(c, old)
+	c.TransferTo(old)
 	copyRecord()
 	copyRecord()
 	expectListed(c, "txns", id, "broker")
 
-	transferTo(c, upgraded)
+	c.TransferTo(upgraded)
 	copyRecord()
 	copyRecord()
 	expectListed(c, "txns", id, "kcoord")
@@ -62,15 +61,6 @@ func TestMixedMoves(t *testing.T) {
 	copyRecord()
 	expectListed(c, "groups", group, "broker")
 	finish()
-}
-
-func transferTo(c *rig.Cluster, n *rig.Node) {
-	c.Do("a transfer to "+n.String(), func(leader *rig.Node) (err error) {
-		if leader != n {
-			_, err = leader.Admin("quorum", "transfer", strconv.Itoa(n.ID))
-		}
-		return err
-	})
 }
 
 // nameAt returns a name that a broker coordinates. Consecutive names are in consecutive partitions.

@@ -34,12 +34,7 @@ func TestMixedSidecars(t *testing.T) {
 	stage := 0
 	checkEachLeader := func(clientID string) {
 		for _, n := range c.Nodes {
-			c.Do("a transfer to "+n.String(), func(leader *rig.Node) (err error) {
-				if leader != n {
-					_, err = leader.Admin("quorum", "transfer", strconv.Itoa(n.ID))
-				}
-				return err
-			})
+			c.TransferTo(n)
 			stage++
 			client := kadm.NewClient(n.Franz(t, kgo.ClientID(clientID)))
 			for i := range partitions { // consecutive names are in consecutive partitions

@@ -76,14 +76,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 			c.Start()
 		})
 		for _, n := range c.Nodes {
-			inTransactions(func() {
-				c.Do("a transfer to "+n.String(), func(leader *rig.Node) (err error) {
-					if leader != n {
-						_, err = leader.Admin("quorum", "transfer", strconv.Itoa(n.ID))
-					}
-					return err
-				})
-			})
+			inTransactions(func() { c.TransferTo(n) })
 			if hasHistory {
 				expectRewinds(c, upgraded, topic, rewinds)
 			} else if n.Executable == release {

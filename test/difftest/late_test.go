@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -76,8 +75,8 @@ func (l lateRecords) begin(id string) (p producer) {
 // end sends records and an EndTxn while the broker is paused. Then it waits until the transaction is complete. The
 // sleeps only make the race likely: the outcome must be right in every order.
 func (l lateRecords) end(id string, p producer, staysConnected bool) {
-	rig.Check(l.t, l.broker.Signal(syscall.SIGSTOP))
-	defer l.broker.Signal(syscall.SIGCONT) // after a failure, too
+	resume := rig.Pause(l.t, l.broker)
+	defer resume() // after a failure, too
 	writer, err := rawclient.Dial(string(l.addr))
 	rig.Check(l.t, err)
 	defer writer.Close()
@@ -96,7 +95,7 @@ func (l lateRecords) end(id string, p producer, staysConnected bool) {
 		ended <- cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
 	}()
 	time.Sleep(300 * time.Millisecond) // time for kcoord to send a marker too early
-	rig.Check(l.t, l.broker.Signal(syscall.SIGCONT))
+	resume()
 	rig.Check(l.t, <-ended)
 	rig.Await(l.t, "the end of the transaction", func() bool {
 		resp, err := rig.Ask[*kmsg.DescribeTransactionsResponse](l.addr, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})

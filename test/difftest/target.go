@@ -166,8 +166,7 @@ func (t *target) close() {
 func (t *target) crash(prefix string) error {
 	t.close()
 	n := sharedKcoord().node
-	n.Kill()
-	n.Start()
+	n.CrashAndRestart()
 	n.AwaitReady()
 	return t.waitCompleted(prefix)
 }

@@ -37,7 +37,7 @@ func TestConnect(t *testing.T) {
 	})
 
 	topic, total := c.newReader("lines"), 0
-	for _, fault := range []func(){func() {}, c.crashAndRestartKcoord, second.Kill} {
+	for _, fault := range []func(){func() {}, c.kcoord.CrashAndRestart, second.Kill} {
 		fault()
 		_, err := fmt.Fprintln(file, strings.Join(numbers(total, total+perStep), "\n"))
 		rig.Check(t, err)

@@ -51,12 +51,6 @@ func startCluster(t *testing.T, id string) *cluster {
 	return c
 }
 
-func (c *cluster) crashAndRestartKcoord() {
-	c.t.Helper()
-	c.kcoord.Kill()
-	c.kcoord.Start()
-}
-
 // numbers returns the numbers from lo to hi-1 as text.
 func numbers(lo, hi int) (values []string) {
 	for i := lo; i < hi; i++ {

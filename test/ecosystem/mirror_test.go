@@ -38,8 +38,8 @@ func TestMirrorMaker(t *testing.T) {
 	copies := target.newReader(mirrored)
 	expectValues(t, "the target", copies.await(perStep), numbers(0, perStep))
 
-	source.crashAndRestartKcoord()
-	target.crashAndRestartKcoord()
+	source.kcoord.CrashAndRestart()
+	target.kcoord.CrashAndRestart()
 	source.produce(topic, 1, numbers(perStep, 2*perStep))
 	expectValues(t, "the target", copies.await(2*perStep), numbers(0, 2*perStep))
 

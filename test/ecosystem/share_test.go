@@ -36,7 +36,7 @@ func TestShareConsumers(t *testing.T) {
 		c.kcoord.Stop()
 		c.kcoord.Start()
 	}
-	for _, fault := range []func(){func() {}, c.crashAndRestartKcoord, restart} {
+	for _, fault := range []func(){func() {}, c.kcoord.CrashAndRestart, restart} {
 		c.produce("jobs", partitions, numbers(total, total+perStep))
 		fault()
 		total += perStep

@@ -48,7 +48,7 @@ func addUp(t *testing.T, protocol string, awaitMembers func(*cluster, int)) *clu
 	awaitMembers(c, 2)
 
 	sums, total := c.newReader("sums"), 0
-	for _, fault := range []func(){func() {}, c.crashAndRestartKcoord, instances[0].Kill} {
+	for _, fault := range []func(){func() {}, c.kcoord.CrashAndRestart, instances[0].Kill} {
 		c.produce("numbers", partitions, numbers(total, total+perStep))
 		fault()
 		total += perStep

@@ -3,9 +3,7 @@
 package exactlyonce
 
 import (
-	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,19 +65,11 @@ func (r *run) damage(target any, d time.Duration, begin, repair func()) bool {
 
 func pick[T any](r *run, from []T) T { return from[r.random.IntN(len(from))] }
 
-func (r *run) expectRunning(nodes ...*rig.Node) {
-	for _, n := range nodes {
-		if !n.Runs() {
-			r.t.Fatalf("%s exited by itself", n)
-		}
-	}
-}
-
 // killNodes kills the nodes that a function selects, and restarts them soon.
 func (r *run) killNodes(selectNodes func() []*rig.Node) bool {
 	var nodes []*rig.Node
 	return r.damage(anyNode, r.between(0, 2500*time.Millisecond), func() {
-		r.expectRunning(r.Kcoord.Nodes...)
+		rig.ExpectRunning(r.t, r.Kcoord.Nodes...)
 		nodes = selectNodes()
 		for _, n := range nodes {
 			n.Kill()
@@ -103,17 +93,9 @@ func (r *run) loseData() bool {
 	return r.damage(anyNode, 0, n.LoseDisk, n.Start)
 }
 
-type process interface{ Signal(os.Signal) error }
-
-func pause[P process](r *run, target any, d time.Duration, processes ...P) bool {
-	send := func(s os.Signal) func() {
-		return func() {
-			for _, p := range processes {
-				rig.Check(r.t, p.Signal(s))
-			}
-		}
-	}
-	return r.damage(target, d, send(syscall.SIGSTOP), send(syscall.SIGCONT))
+func pause[P rig.Target](r *run, target any, d time.Duration, processes ...P) bool {
+	var resume func()
+	return r.damage(target, d, func() { resume = rig.Pause(r.t, processes...) }, func() { resume() })
 }
 
 func (r *run) pauseKcoord() bool {
@@ -141,9 +123,7 @@ func (r *run) killWorker() bool {
 }
 
 func (r *run) kill(w *worker) {
-	if !w.Runs() {
-		r.t.Fatalf("%s exited by itself", w)
-	}
+	rig.ExpectRunning(r.t, w)
 	w.Kill()
 }
 

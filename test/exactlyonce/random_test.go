@@ -129,7 +129,7 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 
 	count := stopFeeding()
 	r.Kcoord.AwaitOffsets(workerGroup, inputTopic, partitions, count)
-	r.expectRunning(r.Kcoord.Nodes...)
+	rig.ExpectRunning(r.t, r.Kcoord.Nodes...)
 	for _, w := range r.workers {
 		r.kill(w)
 		r.t.Logf("%s committed %d transactions", w, w.commits())

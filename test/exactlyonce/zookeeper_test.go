@@ -50,10 +50,7 @@ func TestZooKeeperRestart(t *testing.T) {
 	}
 	r.copyDuring([]string{"java3", "franz"}, "", func() {
 		restartBroker(func() {})
-		restartBroker(func() {
-			sidecar.Kill()
-			sidecar.Start()
-		})
+		restartBroker(sidecar.CrashAndRestart)
 	})
 	history, err := sidecar.Admin("offsets", "history", workerGroup)
 	if err != nil || strings.Contains(history, "deleted") {

@@ -3,7 +3,6 @@
 package findings
 
 import (
-	"syscall"
 	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -48,9 +47,9 @@ func (s *site) rollApplications() {
 func (s *site) pauseBroker() {
 	s.announce("pause of the broker")
 	s.outage.begin()
-	rig.Check(s.t, s.broker.Signal(syscall.SIGSTOP))
+	resume := rig.Pause(s.t, s.broker)
 	time.Sleep(*pauseTime)
-	rig.Check(s.t, s.broker.Signal(syscall.SIGCONT))
+	resume()
 	s.outage.end()
 	s.announce("end of the broker's pause")
 }
@@ -59,9 +58,9 @@ func (s *site) restartBroker() {
 	s.announce("restart of the broker")
 	s.outage.begin()
 	// While the only broker stops, its Metadata lists no brokers. librdkafka then forgets all addresses, and really is stuck.
-	rig.Check(s.t, s.python.process.Signal(syscall.SIGSTOP))
+	resume := rig.Pause(s.t, s.python.process)
 	s.broker.Stop()
-	rig.Check(s.t, s.python.process.Signal(syscall.SIGCONT))
+	resume()
 	s.broker.Start()
 	s.outage.end()
 	s.announce("end of the broker's restart")

@@ -104,7 +104,7 @@ func (s *sidecar) followsAfterCrash(nearBroker *lateproxy.Proxy) {
 	change := s.toBroker.HoldSilently(kmsg.UpdateFeatures.Int16())
 	validation.Release()
 	change.Held()
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	if err := <-ended; err == nil {
 		t.Error("the request has succeeded before it reached the cluster")
 	}
@@ -150,7 +150,7 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	// The producer learns the new level with its next connection, but keeps using transaction version 2.
 	rig.Check(t, s.update(downgrade, "transaction.version", 1, false))
 	s.expectLevels("transaction.version", 1, "1")
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	s.AwaitReady()
 	transact(own, "c")
 

@@ -47,7 +47,7 @@ func (s *sidecar) noticesDowngradeAtBroker(tool features) {
 	}
 	s.awaitTooLow(1, 1)
 	transact(producer, "b")
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	s.AwaitReady()
 	s.awaitTooLow(1, 1)
 

@@ -17,7 +17,7 @@ const featureTool = "org.apache.kafka.tools.FeatureCommand"
 func TestKafkaFeatures(t *testing.T) {
 	s := startSidecar(t)
 	s.Settings["features.scope"] = "kcoord"
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	rig.Expect(t, s.Log(), "and not the cluster, because features.scope is kcoord")
 	report, _ := rig.Run(t, "downgrade", "--to", "4.3", "--source", string(s.Address))
 	rig.Expect(t, report, "does not reach the cluster")

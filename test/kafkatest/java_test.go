@@ -40,7 +40,7 @@ func testJavaExactlyOnce(t *testing.T, classPath string, p rig.Protocol) {
 	awaitCommits()
 	marker.Arrive()
 	record.Arrive()
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	awaitCommits()
 	rig.AwaitOffsets(t, s.Franz(t), input.Name, int64(produced))
 	p.AwaitGroup(t, s.Franz(t), input.Name)

@@ -65,7 +65,7 @@ func TestLagInSeconds(t *testing.T) {
 		}
 		rig.Check(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "lag-"+id, offsets))
 	}
-	s.crashAndRestart()
+	s.CrashAndRestart()
 
 	type row struct {
 		LagSeconds *float64 `json:"lag_seconds"`

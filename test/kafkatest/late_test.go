@@ -53,7 +53,7 @@ func TestLateRecord(t *testing.T) {
 			go func() { lost <- p.WriteOnce(s.Address, topic.Name, "two") }()
 			record.Held()
 			if c.restarts {
-				s.crashAndRestart()
+				s.CrashAndRestart()
 			}
 			if <-lost == nil {
 				t.Fatal("the record is acknowledged")

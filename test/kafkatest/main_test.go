@@ -67,12 +67,6 @@ func startOwnSidecar(t *testing.T, b *rig.Broker, settings rig.Settings) *sideca
 	return &sidecar{Node: rig.StartSite(rig.Sidecars, rig.Brokers{b}, settings).Node(), t: t, broker: b}
 }
 
-func (s *sidecar) crashAndRestart() {
-	s.t.Helper()
-	s.Kill()
-	s.Start()
-}
-
 // newTopic creates a topic whose name begins with the test's.
 func (s *sidecar) newTopic(suffix string) txnworker.Topic {
 	s.t.Helper()

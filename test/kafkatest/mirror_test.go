@@ -18,7 +18,7 @@ import (
 func startWithSlowMirror(t *testing.T) *sidecar {
 	s := startSidecar(t)
 	s.Settings["offsets.mirror.interval.ms"] = "3600000"
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	return s
 }
 
@@ -44,7 +44,7 @@ func (s *sidecar) expectAtBroker(group, topic string, want int64) {
 func TestMirrorWaitsForMarkers(t *testing.T) {
 	s, group := startSidecar(t), t.Name()
 	s.Settings["transaction.offset.commit.legacy"] = "allow"
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	topic := s.newTopic("records").Name
 	rig.Retry(t, "a commit", func() error { return s.Commit(group, topic, 0) })
 	awaitOffset(t, s.broker.Direct, group, topic, 0)
@@ -63,7 +63,7 @@ func TestMirrorWaitsForMarkers(t *testing.T) {
 	}
 	expectWaiting()
 
-	s.crashAndRestart() // loses the names of the transaction's groups
+	s.CrashAndRestart() // loses the names of the transaction's groups
 	rig.Retry(t, "a commit", func() error { return s.Commit("unrelated", topic, 7) })
 	awaitOffset(t, s.broker.Direct, "unrelated", topic, 7)
 	expectWaiting()

@@ -61,7 +61,7 @@ func testSendOffsets(t *testing.T, p rig.Protocol) {
 
 	beginWithOffsets("committed", nil)
 	rig.AwaitOffsets(t, plain, group, 0)
-	s.crashAndRestart()
+	s.CrashAndRestart()
 	end(t, producer, kgo.TryCommit)
 	rig.AwaitOffsets(t, plain, group, 6)
 

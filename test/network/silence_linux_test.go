@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -39,15 +38,15 @@ func (s *site) pauseKeepsConnections(t *testing.T) {
 	leader := s.Leader()
 	cutOff := s.Others(leader)[0]
 	idle, waiting, full, lost := s.connect(t, leader), s.connect(t, leader), s.connect(t, leader), s.connect(t, cutOff)
-	rig.Check(t, s.broker.Signal(syscall.SIGSTOP))
-	defer s.broker.Signal(syscall.SIGCONT)
+	resume := rig.Pause(t, s.broker)
+	defer resume()
 	rig.Check(t, waiting.Send(metadata))
 	go full.Send(largeProduce)
 	go lost.Send(largeProduce)
 	time.Sleep(time.Minute) // the length of the fault
 	s.cut(t, cutOff)
 	awaitEnd(t, lost)
-	rig.Check(t, s.broker.Signal(syscall.SIGCONT))
+	resume()
 	rig.Check(t, idle.Send(metadata))
 	for name, c := range map[string]*rawclient.Conn{"idle": idle, "waiting": waiting, "full": full} {
 		if _, err := read(c); err != nil {

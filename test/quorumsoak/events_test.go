@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,9 +71,9 @@ func (o *operations) crashBroker(b *rig.Broker) {
 // pauseBroker often lasts longer than the broker's session, so that the broker wakes up as a deposed leader.
 func (o *operations) pauseBroker(b *rig.Broker) {
 	o.logf("  pause %s", b)
-	rig.Check(o.t, b.Signal(syscall.SIGSTOP))
+	resume := rig.Pause(o.t, b)
 	o.sleepBetween(2*time.Second, 7*time.Second)
-	rig.Check(o.t, b.Signal(syscall.SIGCONT))
+	resume()
 }
 
 // changingKeys are the APIs that change a group or a transaction at the broker.

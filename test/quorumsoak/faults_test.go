@@ -4,7 +4,6 @@ package quorumsoak
 
 import (
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -39,7 +38,7 @@ func (s *soak) hold() {
 
 // kill sends SIGKILL to all nodes before it waits for any of them.
 func (s *soak) kill(nodes ...*rig.Node) {
-	s.expectRunning(nodes...)
+	rig.ExpectRunning(s.t, nodes...)
 	for _, n := range nodes {
 		rig.Check(s.t, n.Signal(os.Kill))
 	}
@@ -69,14 +68,13 @@ func (s *soak) shutDown(n *rig.Node) {
 // pause stops a node, and then the leader. The first pause ends at about the time of the election, unless a
 // recent fault makes the followers wait longer.
 func (s *soak) pause(n *rig.Node) {
-	rig.Check(s.t, n.Signal(syscall.SIGSTOP))
+	resume := rig.Pause(s.t, n)
 	s.sleepBetween(fetchTimeout-100*time.Millisecond, fetchTimeout+400*time.Millisecond)
-	rig.Check(s.t, n.Signal(syscall.SIGCONT))
+	resume()
 	s.awaitService()
-	n = s.awaitHealthy()
-	rig.Check(s.t, n.Signal(syscall.SIGSTOP))
+	resume = rig.Pause(s.t, s.awaitHealthy())
 	s.hold()
-	rig.Check(s.t, n.Signal(syscall.SIGCONT))
+	resume()
 }
 
 func (s *soak) wipeDisk(n *rig.Node) {

@@ -138,7 +138,7 @@ func (s *soak) finish() {
 	s.restoreBackup()
 	s.offsets.finish()
 	s.workers.finish(s.voters.AwaitOffsets)
-	s.expectRunning(s.voters.Nodes...)
+	rig.ExpectRunning(s.t, s.voters.Nodes...)
 }
 
 // awaitHealthy waits until all voters have the entries that were committed before the call, and returns the leader.
@@ -147,17 +147,9 @@ func (s *soak) awaitHealthy() *rig.Node {
 	if s.t.Failed() {
 		s.t.FailNow()
 	}
-	s.expectRunning(s.voters.Nodes...)
+	rig.ExpectRunning(s.t, s.voters.Nodes...)
 	s.voters.AwaitReplication()
 	return s.voters.Leader()
-}
-
-func (s *soak) expectRunning(nodes ...*rig.Node) {
-	for _, n := range nodes {
-		if !n.Runs() {
-			s.t.Fatalf("%s exited by itself", n)
-		}
-	}
 }
 
 // logf adds the time of day, for comparison with the logs of the nodes.

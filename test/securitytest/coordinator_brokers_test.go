@@ -28,10 +28,7 @@ func TestCoordinatorBrokers(t *testing.T) {
 			rig.Check(t, w.run(t, data))
 
 			leader := nodes[awaitLeader(t, nodes)]
-			k.transactAround(t, data, identities, func() {
-				leader.Kill()
-				leader.Start()
-			})
+			k.transactAround(t, data, identities, leader.CrashAndRestart)
 			for _, n := range nodes {
 				k.checkRightsApply(t, n, identities)
 			}

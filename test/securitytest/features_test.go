@@ -59,8 +59,7 @@ func TestLifeOfACluster(t *testing.T) {
 	brokers.expectNoErrors()
 
 	leader := l.nodes[awaitLeader(t, l.nodes)]
-	leader.Kill()
-	leader.Start()
+	leader.CrashAndRestart()
 	leader.AwaitReady()
 	own.restart(rig.Consumer) // new producers use transaction version 2
 	brokers.restart(rig.Consumer)

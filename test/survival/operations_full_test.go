@@ -3,9 +3,7 @@
 package survival
 
 import (
-	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -60,13 +58,13 @@ func (s *workload) killBroker() {
 }
 
 func (s *workload) pauseLeader() {
-	var process interface{ Signal(os.Signal) error } = s.victimBroker()
+	var process rig.Target = s.victimBroker()
 	if s.Kcoord != nil {
 		process = s.victimNode()
 	}
-	rig.Check(s.t, process.Signal(syscall.SIGSTOP))
+	resume := rig.Pause(s.t, process)
 	time.Sleep(longOutage)
-	rig.Check(s.t, process.Signal(syscall.SIGCONT))
+	resume()
 	s.awaitApps(outageLimit)
 	s.repair()
 }

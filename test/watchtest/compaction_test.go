@@ -63,8 +63,7 @@ func TestCompaction(t *testing.T) {
 	deleted.expectOffset(100)
 
 	worked.reset(7) // the history is exact again
-	n.Kill()
-	n.Start()
+	n.CrashAndRestart()
 	worked.expectChanges(n, "gap", "reset 1000>7")
 	worked.undo(n, records)
 }

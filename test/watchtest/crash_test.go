@@ -63,8 +63,7 @@ func TestKilledWatch(t *testing.T) {
 	for range 3 {
 		c.during(50, func() {
 			c.history(n) // makes kcoord read while the resets go on
-			n.Kill()
-			n.Start()
+			n.CrashAndRestart()
 		})
 		n.Kill()
 		c.during(5, func() {})

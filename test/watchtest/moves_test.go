@@ -23,8 +23,7 @@ func TestMoves(t *testing.T) {
 		b := sharedBroker(t)
 		n := rig.StartAlone(b).Nodes[0]
 		testMoves(newGroup(t, b, "gateway"), func() *rig.Node {
-			n.Kill()
-			n.Start()
+			n.CrashAndRestart()
 			return n
 		})
 	})
