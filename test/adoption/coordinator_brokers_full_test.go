@@ -299,9 +299,6 @@ func (s *setUp) transact() {
 func (s *setUp) awaitMetric(sample string) {
 	s.t.Helper()
 	for _, n := range s.Kcoord.Nodes {
-		rig.Await(s.t, sample+" on "+n.String(), func() bool {
-			metrics, _ := n.Metrics()
-			return strings.Contains(metrics, "\n"+sample+"\n")
-		})
+		n.AwaitMetrics(sample)
 	}
 }

@@ -5,8 +5,6 @@ package adoption
 import (
 	"flag"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -97,15 +95,7 @@ func startSecuredQuorum(t *testing.T, brokers rig.Brokers) *rig.Cluster {
 func (g *movingGroup) leader() *rig.Node {
 	var i int
 	rig.Await(g.t, "a leader", func() bool {
-		i = slices.IndexFunc(g.kcoord.Nodes, func(n *rig.Node) bool {
-			resp, err := http.Get("http://" + n.Settings["http"] + "/metrics")
-			if err != nil {
-				return false
-			}
-			defer resp.Body.Close()
-			page, _ := io.ReadAll(resp.Body)
-			return strings.Contains(string(page), "\nkcoord_quorum_leader 1\n")
-		})
+		i = slices.IndexFunc(g.kcoord.Nodes, func(n *rig.Node) bool { return n.HasMetric("kcoord_quorum_leader 1") })
 		return i >= 0
 	})
 	return g.kcoord.Nodes[i]

@@ -5,7 +5,6 @@ package adoption
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -63,11 +62,6 @@ func (m *mirrored) await(client *kadm.Client, want ...int64) {
 	})
 }
 
-func (m *mirrored) awaitLog(text string) {
-	m.t.Helper()
-	rig.Await(m.t, "the log line "+text, func() bool { return strings.Contains(m.Log(), text) })
-}
-
 func TestMirrorShowsTrueOffsets(t *testing.T) {
 	m := startMirrored(t)
 	m.commit(m.through, 7, 8)
@@ -120,7 +114,7 @@ func TestMirrorStopsAtForeignOffsets(t *testing.T) {
 	m.await(m.direct, 10)
 	m.commit(m.direct, 4)
 	m.commit(m.through, 20)
-	m.awaitLog("kcoord groups resume-mirror " + m.name)
+	m.AwaitLog("kcoord groups resume-mirror " + m.name)
 	m.await(m.direct, 4)
 	_, err := m.Admin("groups", "resume-mirror", m.name, "--yes")
 	rig.Check(t, err)
@@ -136,10 +130,10 @@ func TestMirrorStopsAtForeignMembers(t *testing.T) {
 			member := m.broker.Direct.Franz(t, protocol.Franz(kgo.ConsumerGroup(m.name), kgo.ConsumeTopics(m.name), kgo.DisableAutoCommit())...)
 			rig.Await(t, "a member at the broker", func() bool { _, generation := member.GroupMetadata(); return generation > 0 })
 			m.commit(m.through, 1)
-			m.awaitLog(`"bypass":"members"`)
+			m.AwaitLog(`"bypass":"members"`)
 			member.Close()
 			m.await(m.direct, 1)
-			m.awaitLog("the bypass of a group has ended")
+			m.AwaitLog("the bypass of a group has ended")
 		})
 	}
 }

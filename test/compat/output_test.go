@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
@@ -116,12 +114,9 @@ func documentedMetrics(t *testing.T) (lines []string) {
 }
 
 func scrape(t *testing.T, n *rig.Node) string {
-	resp, err := http.Get("http://" + n.Settings["http"] + "/metrics")
+	page, err := n.Metrics()
 	rig.Check(t, err)
-	defer resp.Body.Close()
-	page, err := io.ReadAll(resp.Body)
-	rig.Check(t, err)
-	return string(page)
+	return page
 }
 
 func metricTypes(page string) (lines []string) {

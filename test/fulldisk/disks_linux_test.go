@@ -88,7 +88,7 @@ func (s *smallDisks) add(req *kmsg.OffsetCommitRequest) (isAdded bool) {
 			err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}
 		isAdded = err == nil
-		if errors.Is(err, kerr.CoordinatorLoadInProgress) && hasMetric(leader, "kcoord_disk_full 1") {
+		if errors.Is(err, kerr.CoordinatorLoadInProgress) && leader.HasMetric("kcoord_disk_full 1") {
 			return nil
 		}
 		return err
@@ -112,27 +112,12 @@ func (s *smallDisks) expectOffset(group string, want int64) {
 	}
 }
 
-func hasMetric(n *rig.Node, line string) bool {
-	page, _ := n.Metrics()
-	return strings.Contains(page, "\n"+line+"\n")
-}
-
-func (s *smallDisks) awaitMetric(n *rig.Node, line string) {
-	s.t.Helper()
-	rig.Await(s.t, line, func() bool { return hasMetric(n, line) })
-}
-
-func (s *smallDisks) awaitLog(n *rig.Node, text string) {
-	s.t.Helper()
-	rig.Await(s.t, "the log line "+text, func() bool { return strings.Contains(n.Log(), text) })
-}
-
 // fill lets other programs fill the disks of some nodes.
 func (s *smallDisks) fill(nodes ...*rig.Node) (free func()) {
 	var frees []func()
 	for _, n := range nodes {
 		frees = append(frees, n.FillDisk(0))
-		s.awaitMetric(n, "kcoord_disk_full 1")
+		n.AwaitMetrics("kcoord_disk_full 1")
 	}
 	return func() {
 		for _, free := range frees {

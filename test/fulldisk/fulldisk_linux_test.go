@@ -22,20 +22,20 @@ import (
 func TestWarning(t *testing.T) {
 	s := start(t, rig.Gateway)
 	n := s.Kcoord.Leader()
-	s.awaitMetric(n, "kcoord_disk_low 0")
+	n.AwaitMetrics("kcoord_disk_low 0")
 	free := n.FillDisk(20 << 20)
-	s.awaitMetric(n, "kcoord_disk_low 1")
-	s.awaitLog(n, "of space left for commits")
+	n.AwaitMetrics("kcoord_disk_low 1")
+	n.AwaitLog("of space left for commits")
 	s.Kcoord.Commit(s.name("first"), s.topic, 2)
 	free()
-	s.awaitMetric(n, "kcoord_disk_low 0")
+	n.AwaitMetrics("kcoord_disk_low 0")
 }
 
 func TestOutOfInodes(t *testing.T) {
 	s := start(t, rig.Gateway)
 	n := s.Kcoord.Leader()
 	rig.Check(t, syscall.Mount("", filepath.Dir(n.Data()), "", syscall.MS_REMOUNT, "nr_inodes=70"))
-	s.awaitLog(n, "out of inodes")
+	n.AwaitLog("out of inodes")
 	s.expectRefusal()
 	n.Stop()
 	for i := 0; os.WriteFile(fmt.Sprint(n.Data(), "-", i), nil, 0o600) == nil; {
@@ -132,7 +132,7 @@ func TestGroupsOfTheBrokerLeaveRoom(t *testing.T) {
 	s.Kcoord.Start()
 	rig.Await(t, "a pause of the watcher while commits have space", func() bool {
 		out, _ := n.Admin("groups", "history", s.groups[0])
-		return strings.Contains(out, "disk is almost full") && hasMetric(n, "kcoord_disk_full 0") && hasMetric(n, "kcoord_disk_low 0")
+		return strings.Contains(out, "disk is almost full") && n.HasMetric("kcoord_disk_full 0") && n.HasMetric("kcoord_disk_low 0")
 	})
 	s.Kcoord.Commit(s.name("own"), s.topic, 1)
 	_, err = rig.Ask[*kmsg.DeleteGroupsResponse](s.Broker().Direct, &kmsg.DeleteGroupsRequest{Groups: s.groups})

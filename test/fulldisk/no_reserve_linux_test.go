@@ -20,7 +20,7 @@ func (s *smallDisks) restartWithoutSpace(nodes ...*rig.Node) (free func()) {
 	}
 	for _, n := range nodes {
 		n.Start()
-		s.awaitLog(n, "the reserve is used up")
+		n.AwaitLog("the reserve is used up")
 		s.expectForwarding(n)
 	}
 	return func() {

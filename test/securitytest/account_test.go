@@ -33,7 +33,7 @@ func (k *cluster) accountSettings(i identity) rig.Settings {
 func (n *node) awaitStatus(t *testing.T, text string) {
 	t.Helper()
 	rig.Retry(t, "/readyz with "+text, func() error {
-		if page := fmt.Sprint(n.get("/readyz")); !strings.Contains(page, text) {
+		if page := fmt.Sprint(n.Readiness()); !strings.Contains(page, text) {
 			return errors.New(page)
 		}
 		return nil
@@ -101,7 +101,7 @@ func TestAccountLosesRights(t *testing.T) {
 		return nil
 	})
 	rig.Retry(t, "/readyz without the topics", func() error { // the account never has rights on groups
-		page, err := n.get("/readyz")
+		page, err := n.Readiness()
 		if strings.Contains(page, "some topics") {
 			return errors.New(page)
 		}

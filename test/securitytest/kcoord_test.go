@@ -4,9 +4,7 @@ package securitytest
 
 import (
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -119,24 +117,10 @@ func (k *cluster) startGateway(t *testing.T, more ...rig.Settings) *node {
 	return start(t, k.gatewaySettings(), rig.Merge(more...))
 }
 
-// get returns a page of the HTTP port.
-func (n *node) get(path string) (string, error) {
-	resp, err := http.Get("http://" + n.Settings["http"] + path)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("%s: %s", resp.Status, body)
-	}
-	return string(body), err
-}
-
 // metric returns the value of a series, which must exist.
 func (n *node) metric(t *testing.T, series string) float64 {
 	t.Helper()
-	page, err := n.get("/metrics")
+	page, err := n.Metrics()
 	rig.Check(t, err)
 	_, rest, _ := strings.Cut(page, "\n"+series+" ")
 	text, _, _ := strings.Cut(rest, "\n")
@@ -149,7 +133,7 @@ func (n *node) metric(t *testing.T, series string) float64 {
 // closed it. The series of a reason appears with its first connection.
 func (n *node) hasEndedSessions(t *testing.T) bool {
 	t.Helper()
-	page, err := n.get("/metrics")
+	page, err := n.Metrics()
 	rig.Check(t, err)
 	const series = "kcoord_listener_connections_closed_total"
 	return strings.Contains(page, series+`{reason="expired"}`) || strings.Contains(page, series+`{reason="upstream"}`)

@@ -195,8 +195,8 @@ func startModes(t *testing.T) (*rig.Broker, map[mode]*rig.Node) {
 		n.Start()
 		n.AwaitReady()
 	}
-	awaitMetrics(t, nodes[watched], "kcoord_watch_complete 1", "kcoord_watch_sampled 0")
-	awaitMetrics(t, nodes[polled], "kcoord_watch_complete 1", "kcoord_watch_sampled 1")
+	nodes[watched].AwaitMetrics("kcoord_watch_complete 1", "kcoord_watch_sampled 0")
+	nodes[polled].AwaitMetrics("kcoord_watch_complete 1", "kcoord_watch_sampled 1")
 	return b, nodes
 }
 
@@ -212,14 +212,4 @@ func createOldTopic(t *testing.T, b *rig.Broker, topic string, start int64) {
 	rig.Check(t, client.ProduceSync(t.Context(), all...).FirstErr())
 	deleted, err := kadm.NewClient(client).DeleteRecords(t.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: start}}})
 	rig.Check(t, cmp.Or(err, deleted.Error()))
-}
-
-func awaitMetrics(t *testing.T, n *rig.Node, lines ...string) {
-	t.Helper()
-	for _, line := range lines {
-		rig.Await(t, line, func() bool {
-			page, _ := n.Metrics()
-			return strings.Contains(page, "\n"+line+"\n")
-		})
-	}
 }

@@ -114,9 +114,8 @@ func (s *Site) Cordon() {
 func (s *Site) AwaitLayout() {
 	for _, n := range s.Kcoord.Nodes {
 		Await(n.t, n.String()+" to recognize the layout", func() bool {
-			metrics, _ := n.Metrics()
 			_, err := s.Kcoord.coordinatorOf(n, "nobody").Offset("nobody", "nothing")
-			return strings.Contains(metrics, "\nkcoord_replicas_without_sidecar 0\n") && n.HasDataBrokers() && err == nil
+			return n.HasMetric("kcoord_replicas_without_sidecar 0") && n.HasDataBrokers() && err == nil
 		})
 	}
 }

@@ -205,6 +205,12 @@ func (n *Node) LoseDisk() {
 // Log returns the node's log since its latest start, as lines of JSON.
 func (n *Node) Log() string { return n.log.String()[n.logFrom:] }
 
+// AwaitLog waits until Log contains a text.
+func (n *Node) AwaitLog(text string) {
+	n.t.Helper()
+	Await(n.t, "the log line "+text, func() bool { return strings.Contains(n.Log(), text) })
+}
+
 // Probe returns an error unless an HTTP path, such as /readyz, answers with status 200.
 func (n *Node) Probe(path string) error {
 	_, err := n.get(path)
@@ -216,6 +222,20 @@ func (n *Node) Readiness() (string, error) { return n.get("/readyz") }
 
 // Metrics returns the page /metrics.
 func (n *Node) Metrics() (string, error) { return n.get("/metrics") }
+
+// HasMetric reports whether /metrics has a line, such as "kcoord_disk_full 1".
+func (n *Node) HasMetric(line string) bool {
+	page, _ := n.Metrics() // empty after an error
+	return strings.Contains(page, "\n"+line+"\n")
+}
+
+// AwaitMetrics waits for each of these lines in /metrics.
+func (n *Node) AwaitMetrics(lines ...string) {
+	n.t.Helper()
+	for _, line := range lines {
+		Await(n.t, line+" on "+n.String(), func() bool { return n.HasMetric(line) })
+	}
+}
 
 // Page returns a view of the web page.
 func (n *Node) Page(path string) (string, error) { return n.get(path) }
