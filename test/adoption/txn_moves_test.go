@@ -50,11 +50,7 @@ func startFranzCopier(t *testing.T, bootstrap, name string) copier {
 		},
 	}
 	failure.Store(new(error))
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { w.Run(ctx) })
-	stop := func() { cancel(); running.Wait() }
-	t.Cleanup(stop)
+	stop := rig.InBackground(t, w.Run)
 	return copier{func() int { return int(w.Commits()) }, func() error { return *failure.Load() }, stop}
 }
 

@@ -45,7 +45,7 @@ func TestPage(t *testing.T) {
 
 	for _, block := range codeBlock.FindAllStringSubmatch(string(page), -1) {
 		if block[1] == "sh" {
-			mustRun(t, shell(block[2]))
+			rig.Output(t, shell(block[2]))
 			continue
 		}
 		for _, step := range prompt.Split(block[2], -1)[1:] {
@@ -57,7 +57,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 
-	mustRun(t, shell(`cd examples/python
+	rig.Output(t, shell(`cd examples/python
 		. ~/kcoord-venv/bin/activate
 		pip install -q -r requirements-lint.txt
 		ruff check client.py
@@ -69,13 +69,13 @@ func TestPage(t *testing.T) {
 // first, because `go run` would leave it running after the test.
 func startApplication(t *testing.T, node *rig.Node) {
 	program := filepath.Join(t.TempDir(), "exactly-once")
-	mustRun(t, exec.Command("go", "build", "-o", program, "../../examples/exactly-once"))
+	rig.Output(t, exec.Command("go", "build", "-o", program, "../../examples/exactly-once"))
 	command := func(line string) *exec.Cmd {
 		args := strings.Fields(strings.TrimPrefix(line, "go run ./examples/exactly-once "))
 		return exec.Command(program, append([]string{"-broker", string(node.Address)}, args...)...)
 	}
 	setup, bill, _ := strings.Cut(rig.Examples(t, "docs/coordinator/api.md", "Make a first call", 2)[0], "\n")
-	mustRun(t, command(setup))
+	rig.Output(t, command(setup))
 	rig.Background(t, "exactly-once", command(bill))
 
 	shows := func(pattern string, args ...string) bool {
@@ -85,13 +85,6 @@ func startApplication(t *testing.T, node *rig.Node) {
 	rig.Await(t, "the application has committed all orders", func() bool {
 		return shows(`orders +0 +100 `, "offsets", "list", "billing") && shows("CompleteCommit", "txns", "describe", "billing-1")
 	})
-}
-
-func mustRun(t *testing.T, cmd *exec.Cmd) {
-	t.Helper()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, out)
-	}
 }
 
 // matches ignores the width of blanks. In the page, a line with only "…" stands for any number of lines.

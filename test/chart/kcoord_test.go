@@ -125,11 +125,7 @@ func (p *pod) command(t *testing.T, c container, args ...string) *exec.Cmd {
 
 func (p *pod) run(t *testing.T, c container, args ...string) string {
 	t.Helper()
-	out, err := p.command(t, c, args...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("kcoord %s: %v: %s", strings.Join(args, " "), err, out)
-	}
-	return string(out)
+	return rig.Output(t, p.command(t, c, args...))
 }
 
 // TestKcoordStarts checks the rendered settings as they are. Then it starts kcoord with loopback addresses instead of

@@ -13,9 +13,7 @@ import (
 
 func TestReleasedChartRunsItsImage(t *testing.T) {
 	chart := filepath.Join(t.TempDir(), "chart.tgz")
-	if out, err := exec.Command("../../scripts/package-chart.sh", "1.2.3-rc.1", chart).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	rig.Output(t, exec.Command("../../scripts/package-chart.sh", "1.2.3-rc.1", chart))
 	out, err := rig.Helm(t, "template", chart, upstream)
 	rig.Check(t, err)
 	for _, want := range []string{`image: "kcoord:1.2.3-rc.1"`, "helm.sh/chart: kcoord-1.2.3-rc.1"} {

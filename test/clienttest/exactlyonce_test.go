@@ -52,11 +52,7 @@ func testExactlyOnce(t *testing.T, l library) {
 			OnError: func(err error) { t.Logf("worker %s: %v", name, err) },
 		}
 		all = append(all, w)
-		ctx, cancel := context.WithCancel(t.Context())
-		var running sync.WaitGroup
-		running.Go(func() { w.Run(ctx) })
-		t.Cleanup(running.Wait)
-		return func() { cancel(); running.Wait() }
+		return rig.InBackground(t, w.Run)
 	}
 	committed := func() (n int64) {
 		for _, w := range all {

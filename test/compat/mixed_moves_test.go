@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -102,22 +101,19 @@ func startCopier(t *testing.T, c *rig.Cluster, b *rig.Broker, id, group string) 
 			}
 		},
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { w.Run(ctx) })
-	t.Cleanup(func() { cancel(); running.Wait() })
+	rig.InBackground(t, w.Run)
 	feed := b.Direct.Franz(t)
 	var records int64
 	copyRecord = func() {
 		t.Helper()
 		before := w.Commits()
 		records++
-		rig.Check(t, feed.ProduceSync(ctx, &kgo.Record{Topic: "in"}).FirstErr())
+		rig.Check(t, feed.ProduceSync(t.Context(), &kgo.Record{Topic: "in"}).FirstErr())
 		rig.Await(t, fmt.Sprint("the copy of record ", records), func() bool { return w.Commits() > before })
 	}
 	finish = func() {
 		output := txnworker.Topic{Broker: string(b.Direct), Name: "out", Partitions: 1}
-		rig.Retry(t, "one copy of each record", func() error { return output.Check(ctx, []int64{records}) })
+		rig.Retry(t, "one copy of each record", func() error { return output.Check(t.Context(), []int64{records}) })
 	}
 	return copyRecord, finish
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -84,8 +83,8 @@ func TestWaysBackFromDowngrade(t *testing.T) {
 			}
 			var fed int64
 			var feedErr error
-			stopFeed := inBackground(t, func(ctx context.Context) { fed, feedErr = input.Feed(ctx, 20*time.Millisecond) })
-			stopWorker := inBackground(t, w.Run)
+			stopFeed := rig.InBackground(t, func(ctx context.Context) { fed, feedErr = input.Feed(ctx, 20*time.Millisecond) })
+			stopWorker := rig.InBackground(t, w.Run)
 			awaitCommits := func() {
 				want := w.Commits() + 10
 				rig.Await(t, "ten more commits", func() bool { return w.Commits() >= want })
@@ -118,7 +117,7 @@ func TestWaysBackFromDowngrade(t *testing.T) {
 
 			c = restoreLatest(t, c, restore)
 			if tc.isQuorum {
-				stopWorker = inBackground(t, w.Run)
+				stopWorker = rig.InBackground(t, w.Run)
 			}
 			awaitCommits()
 			stopFeed()
@@ -130,17 +129,5 @@ func TestWaysBackFromDowngrade(t *testing.T) {
 				t.Errorf("the decided transaction has left the records %q and offset %d", values, offset)
 			}
 		})
-	}
-}
-
-// inBackground runs a function until the returned one is called, or the test ends.
-func inBackground(t *testing.T, run func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { run(ctx) })
-	t.Cleanup(running.Wait)
-	return func() {
-		cancel()
-		running.Wait()
 	}
 }

@@ -27,7 +27,7 @@ func TestDeadBroker(t *testing.T) {
 	}
 	consumer := g.client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic))
 	var consumed atomic.Int32
-	inBackground(t, func(ctx context.Context) {
+	rig.InBackground(t, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			fetches := consumer.PollFetches(ctx)
 			fetches.EachError(func(_ string, _ int32, err error) { t.Log(err) })

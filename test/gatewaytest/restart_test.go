@@ -36,16 +36,6 @@ func (s *valueSet) size() int {
 	return len(s.values)
 }
 
-// inBackground runs a function until stop is called or the test ends. stop waits for the function.
-func inBackground(t *testing.T, run func(ctx context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { run(ctx) })
-	stop = func() { cancel(); running.Wait() }
-	t.Cleanup(stop)
-	return stop
-}
-
 // TestBrokerRestarts kills and restarts a broker while a producer and a group are active. No client may see a broker's
 // own address, every record must be consumed, and all offsets must be committed at the end.
 func TestBrokerRestarts(t *testing.T) {
@@ -54,7 +44,7 @@ func TestBrokerRestarts(t *testing.T) {
 	sent, seen := &valueSet{values: map[string]bool{}}, &valueSet{values: map[string]bool{}}
 
 	producer := g.client()
-	stopProducer := inBackground(t, func(ctx context.Context) {
+	stopProducer := rig.InBackground(t, func(ctx context.Context) {
 		for next, tick := int32(0), time.Tick(50*time.Millisecond); ctx.Err() == nil; <-tick {
 			var records []*kgo.Record
 			for ; len(records) < 300; next++ {
@@ -72,7 +62,7 @@ func TestBrokerRestarts(t *testing.T) {
 	var stopConsumers []func()
 	for range 2 {
 		consumer := g.client(kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic), kgo.AutoCommitInterval(200*time.Millisecond))
-		stopConsumers = append(stopConsumers, inBackground(t, func(ctx context.Context) {
+		stopConsumers = append(stopConsumers, rig.InBackground(t, func(ctx context.Context) {
 			for ctx.Err() == nil {
 				consumer.PollFetches(ctx).EachRecord(seen.add)
 			}

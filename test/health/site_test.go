@@ -114,16 +114,13 @@ type fault struct {
 func (s *site) expect(f fault) {
 	s.t.Helper()
 	began := time.Now()
-	var client sync.WaitGroup
-	defer client.Wait()
-	ctx, cancel := context.WithCancel(s.t.Context())
-	defer cancel()
-	client.Go(func() { // kcoord notices some faults only when a client meets them
+	stop := rig.InBackground(s.t, func(ctx context.Context) { // kcoord notices some faults only when a client meets them
 		for ctx.Err() == nil {
 			_ = s.commit()
 			_ = wait.Sleep(ctx, time.Second)
 		}
 	})
+	defer stop()
 	var next string
 	for i, n := range s.running() {
 		var command string

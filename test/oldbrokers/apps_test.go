@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -44,7 +43,7 @@ func startApps(t *testing.T, s *rig.Site, seeds ...string) *apps {
 	a.createTopic(rig.Address(seeds[0]), input)
 	a.createTopic(rig.Address(seeds[0]), output)
 	reader := a.newClient(kgo.ConsumerGroup(readers), kgo.ConsumeTopics(input), kgo.AutoCommitInterval(500*time.Millisecond))
-	a.stopReader = a.start(func(ctx context.Context) {
+	a.stopReader = rig.InBackground(a.t, func(ctx context.Context) {
 		defer reader.Close()
 		for ctx.Err() == nil {
 			reader.PollFetches(ctx)
@@ -58,23 +57,12 @@ func (a *apps) newClient(options ...kgo.Opt) *kgo.Client {
 	return a.site.Broker().Direct.Franz(a.t, append(options, a.options...)...) // a.options replace the address
 }
 
-func (a *apps) start(run func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(a.t.Context())
-	var running sync.WaitGroup
-	running.Go(func() { run(ctx) })
-	a.t.Cleanup(running.Wait)
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
 // restartCopier returns when the new worker has committed.
 func (a *apps) restartCopier() {
 	a.t.Helper()
 	a.stopCopier()
 	w := &txnworker.Worker{ID: copier, Group: copiers, Input: input, Output: output, Options: a.options, OnError: func(err error) { a.t.Log(err) }}
-	a.stopCopier = a.start(w.Run)
+	a.stopCopier = rig.InBackground(a.t, w.Run)
 	a.advance()
 }
 

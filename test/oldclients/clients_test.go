@@ -58,9 +58,7 @@ func python(program string, packages ...string) func(*testing.T) *exec.Cmd {
 
 var sarama = client{name: "sarama", install: func(t *testing.T) *exec.Cmd {
 	program := filepath.Join(t.TempDir(), "sarama")
-	if out, err := exec.Command("go", "build", "-C", "testdata/sarama", "-buildvcs=false", "-o", program).CombinedOutput(); err != nil {
-		t.Fatalf("building the program: %v: %s", err, out)
-	}
+	rig.Output(t, exec.Command("go", "build", "-C", "testdata/sarama", "-buildvcs=false", "-o", program))
 	return exec.Command(program)
 }}
 

@@ -101,11 +101,7 @@ func enterNamespaces(t *testing.T) {
 func ip(t *testing.T, format string, args ...any) string {
 	t.Helper()
 	command := fmt.Sprintf(format, args...)
-	out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("ip %s: %v: %s", command, err, out)
-	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(rig.Output(t, exec.Command("ip", strings.Fields(command)...)))
 }
 
 // link is the network namespace of one start of a pod.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -39,7 +40,7 @@ func image(n *rig.Node) string { return mountPoint(n) + ".ext4" }
 
 func (h *hosts) createDisks() {
 	for _, n := range h.nodes {
-		run(h.t, "mkfs.ext4", "-q", "-m", "0", image(n), "2G")
+		rig.Output(h.t, exec.Command("mkfs.ext4", "-q", "-m", "0", image(n), "2G"))
 		rig.Check(h.t, os.Mkdir(mountPoint(n), 0o700))
 		h.mount(n)
 		n.Settings["data"] = filepath.Join(mountPoint(n), "data")
@@ -48,7 +49,7 @@ func (h *hosts) createDisks() {
 
 // mount opens the disk only after a success. Otherwise a fault would hit another file system.
 func (h *hosts) mount(n *rig.Node) {
-	run(h.t, "mount", "-o", "loop", image(n), mountPoint(n))
+	rig.Output(h.t, exec.Command("mount", "-o", "loop", image(n), mountPoint(n)))
 	disk, err := os.Open(mountPoint(n))
 	rig.Check(h.t, err)
 	h.disks[n] = disk
@@ -67,7 +68,7 @@ func (h *hosts) failPower(late *rig.Node) {
 	for _, n := range h.voters.Nodes {
 		rig.Check(h.t, control(h.disks[n], shutDownDisk))
 		h.disks[n].Close()
-		run(h.t, "umount", mountPoint(n))
+		rig.Output(h.t, exec.Command("umount", mountPoint(n)))
 		h.mount(n)
 	}
 	start(h.voters.Others(late)...)

@@ -7,8 +7,6 @@ import (
 	"flag"
 	"maps"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -49,16 +47,6 @@ type hosts struct {
 	network *rig.Network
 	hostOf  map[*rig.Node]rig.Host
 	disks   map[*rig.Node]*os.File // the root of each file system
-}
-
-// run runs a program that must succeed, and returns its output.
-func run(t *testing.T, args ...string) string {
-	t.Helper()
-	out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v: %s", strings.Join(args, " "), err, out)
-	}
-	return strings.TrimSpace(string(out))
 }
 
 // replaceNodes replaces each voter with a node at a new address. It runs before the faults, because their delayed

@@ -30,9 +30,7 @@ aws_secret_access_key=hunter2
 	classes := t.TempDir()
 	b.ClassPath = strings.Join([]string{b.ClassPath, library, classes}, string(os.PathListSeparator))
 	javac := rig.Java(t.Context(), b.ClassPath, "com.sun.tools.javac.Main", "-proc:none", "-d", classes, "testdata/IamServer.java")
-	if out, err := javac.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	rig.Output(t, javac)
 	b.Start()
 
 	testAccount(t, b, rig.Settings{"sasl.mechanism": "AWS_MSK_IAM"})

@@ -135,11 +135,7 @@ func (m *manager) systemctl(args ...string) string {
 	ns := fmt.Sprintf("/proc/%d/ns/", m.process.PID())
 	cmd := command(append([]string{"nsenter", "--mount=" + ns + "mnt", "--pid=" + ns + "pid_for_children", "systemctl", "--user"}, args...)...)
 	cmd.Env = append(cmd.Env, "XDG_RUNTIME_DIR=/run/user")
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		m.t.Fatalf("systemctl %s: %v: %s", strings.Join(args, " "), err, out)
-	}
-	return strings.Join(strings.Fields(string(out)), " ")
+	return strings.Join(strings.Fields(rig.Output(m.t, cmd)), " ")
 }
 
 func (m *manager) show(property string, units ...string) string {

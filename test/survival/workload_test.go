@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -125,18 +124,11 @@ func (s *workload) admin() *kadm.Client { return kadm.NewClient(s.direct) }
 
 // every repeats a function in the background, until the test ends or stop is called.
 func (s *workload) every(interval time.Duration, f func()) (stop func()) {
-	ctx, cancel := context.WithCancel(s.t.Context())
-	var running sync.WaitGroup
-	running.Go(func() {
+	return rig.InBackground(s.t, func(ctx context.Context) {
 		for tick := time.Tick(interval); ctx.Err() == nil; <-tick {
 			f()
 		}
 	})
-	s.t.Cleanup(running.Wait)
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
 func (s *workload) feed() {

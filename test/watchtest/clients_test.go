@@ -72,9 +72,7 @@ func TestConsumersWithoutMembership(t *testing.T) {
 		"librdkafka": func(g group, _, until int64) {
 			python, err := rig.Python(rig.ConfluentKafka)
 			rig.Check(g.t, err)
-			if out, err := exec.CommandContext(g.t.Context(), python, "testdata/assign.py", string(g.address), g.id, fmt.Sprint(until)).CombinedOutput(); err != nil {
-				g.t.Fatalf("%v: %s", err, out)
-			}
+			rig.Output(g.t, exec.CommandContext(g.t.Context(), python, "testdata/assign.py", string(g.address), g.id, fmt.Sprint(until)))
 		},
 		"no-leader-epochs": func(g group, from, until int64) { // as older clients do
 			for offset := from + 10; offset <= until; offset += 10 {

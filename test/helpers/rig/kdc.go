@@ -73,7 +73,5 @@ func (k *KDC) Add(principal string, flags ...string) (keytab string) {
 // Run runs one of MIT's tools, such as kinit.
 func (k *KDC) Run(program string, args ...string) {
 	k.t.Helper()
-	if out, err := exec.CommandContext(k.t.Context(), program, args...).CombinedOutput(); err != nil {
-		k.t.Fatalf("%s %v: %v: %s", program, args, err, out)
-	}
+	Output(k.t, exec.CommandContext(k.t.Context(), program, args...))
 }

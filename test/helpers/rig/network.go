@@ -80,13 +80,8 @@ func newNetwork(t T) *Network {
 
 func (w *Network) run(format string, args ...any) string {
 	w.t.Helper()
-	line := fmt.Sprintf(format, args...)
-	words := strings.Fields(line)
-	out, err := exec.Command(words[0], words[1:]...).CombinedOutput()
-	if err != nil {
-		w.t.Fatalf("%s: %v: %s", line, err, out)
-	}
-	return strings.TrimSpace(string(out))
+	words := strings.Fields(fmt.Sprintf(format, args...))
+	return strings.TrimSpace(Output(w.t, exec.Command(words[0], words[1:]...)))
 }
 
 // Host is a network namespace with a link to the router.

@@ -74,3 +74,13 @@ func isClosed(c <-chan struct{}) bool {
 		return false
 	}
 }
+
+// Output runs a command that must succeed, and returns its stdout and stderr.
+func Output(t T, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v: %s", cmd, err, out)
+	}
+	return string(out)
+}

@@ -131,6 +131,19 @@ func Await(t T, goal string, holds func() bool) {
 	})
 }
 
+// InBackground runs a function until stop is called or the test ends. Both cancel its context, and wait for it.
+func InBackground(t T, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { run(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
 // transcript collects the output of a process.
 type transcript struct {
 	mu   sync.Mutex
