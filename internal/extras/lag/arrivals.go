@@ -110,9 +110,10 @@ func (l *log) waitOf(records timeline.Waiting, age, now int64) wait {
 	if !records.IsRecord { // it may be a marker, and much older than the record after it
 		span.by = l.arrivals.of(records.First + 1).by
 	}
-	w := wait{record: records.First, seen: now - span.by, likely: age, isBounded: span.after > 0}
-	if age < w.seen || age > now-span.after {
-		w.likely = w.seen
+	shortest, longest := now-span.by, now-span.after
+	w := wait{record: records.First, seen: shortest, likely: shortest, isBounded: span.after > 0}
+	if agreesWithArrival := shortest <= age && age <= longest; agreesWithArrival {
+		w.likely = age
 	}
 	return w
 }

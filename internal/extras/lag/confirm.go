@@ -172,6 +172,8 @@ func (c *computation) confirmStalls(source Rereader, previous checks) checks {
 		g, _ := c.Find(shard, again.ID)
 		p := c.Facts(&g).Slowest
 		slices.SortFunc(again.Offsets, compareOffsets)
-		return (g.Members > 0 || again.Members == 0) && findOffset(again.Offsets, p.Topic, p.Number).Offset == p.Offset
+		hasGainedMembers := g.Members == 0 && again.Members > 0
+		hasMoved := findOffset(again.Offsets, p.Topic, p.Number).Offset != p.Offset
+		return !hasGainedMembers && !hasMoved
 	})
 }

@@ -48,9 +48,10 @@ func (c *computation) entriesOf(g *Scanned, of audience, spare []entry) []entry 
 			topic = c.index(o.Topic, of)
 		}
 		p := entity.PartitionOf(o.Topic, o.Partition)
+		isUsed := o.Offset >= 0 || s.isAssigned(p)
 		if g.IsShare && o.Offset < 0 && !s.HasLeft(o.Topic) {
 			entries = append(entries, entry{topic: topic, partition: int64(o.Partition), offset: Uncommitted, role: roleFailed})
-		} else if o.Partition >= 0 && (o.Offset >= 0 || s.isAssigned(p)) {
+		} else if o.Partition >= 0 && isUsed {
 			entries = append(entries, entry{topic, int64(o.Partition), max(o.Offset, Uncommitted), o.Committed, s.roleOf(p), g.ShareLags[p]})
 		}
 	}

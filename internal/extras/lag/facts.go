@@ -150,7 +150,10 @@ func (s *Snapshot) State(g *Group) string {
 
 // KnowsMembers reports whether g.Members is current and exact. A missing right can hide the members of a group at the broker.
 func (s *Snapshot) KnowsMembers(g *Group) bool {
-	return !g.IsAtBroker || g.watchProblem == nil && s.unjudged[g.ID] == ""
+	if !g.IsAtBroker {
+		return true
+	}
+	return g.watchProblem == nil && s.unjudged[g.ID] == ""
 }
 
 // firstToExpire returns the retention of the late topic whose waiting records are deleted first.
@@ -162,9 +165,10 @@ func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
 		}
 		setting := e.RecordRetention[t.Name]
 		r := diagnosis.Retention{Topic: t.Name, Since: timeOf(g.now - t.age), Time: setting.Time, Unknown: setting.Unknown}
+		endsFirst := first.Time == 0 || r.Since.Add(r.Time).Before(first.Since.Add(first.Time))
 		if r.Unknown != "" {
 			unknown = r
-		} else if r.Time > 0 && (first.Time == 0 || r.Since.Add(r.Time).Before(first.Since.Add(first.Time))) {
+		} else if r.Time > 0 && endsFirst {
 			first = r
 		}
 	}

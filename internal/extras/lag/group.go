@@ -93,7 +93,8 @@ func (g *Group) consider(p slowest) {
 	if quiet > 0 {
 		g.quiet++
 	}
-	if quiet > longest || quiet == longest && p.age > g.slowest.age {
+	winsByAge := quiet == longest && p.age > g.slowest.age
+	if quiet > longest || winsByAge {
 		g.slowest = p
 	}
 	if p.age >= diagnosis.Late.Milliseconds() && g.MayHaveConsumers() {
@@ -163,10 +164,13 @@ func (g *Group) follow(previous *Group) {
 	if isStill && (g.Members > 0) == (previous.Members > 0) {
 		g.stillSince = min(g.stillSince, previous.stillSince)
 	}
-	// A member may also have come and gone between the two computations.
-	hasJoined := previous.Members == 0 && (g.Members > 0 || previous.rebalanced > 0 && g.rebalanced > previous.rebalanced)
+	hasRebalanced := previous.rebalanced > 0 && g.rebalanced > previous.rebalanced
+	hadMembers := g.Members > 0 || hasRebalanced // a member may have come and gone between the two computations
+	hasJoined := previous.Members == 0 && hadMembers
+	wasCommittedBefore := a.committed > 0 && a.committed <= previous.triedSince
+	hasStoodSinceTry := isStill || wasCommittedBefore
 	switch {
-	case previous.triedSince > 0 && (isStill || a.committed > 0 && a.committed <= previous.triedSince):
+	case previous.triedSince > 0 && hasStoodSinceTry:
 		g.triedSince = previous.triedSince
 	case isStill && previous.Stalled() >= diagnosis.Late:
 		g.triedSince = previous.stillSince

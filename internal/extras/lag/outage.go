@@ -17,8 +17,9 @@ type outage struct {
 // each start has them.
 func (o outage) follow(s *Snapshot, now time.Time) outage {
 	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
+	hasBrokerProblem := lacksEnds || s.BrokerUnknown != nil
 	switch {
-	case o.isRunning && (lacksEnds || s.BrokerUnknown != nil):
+	case o.isRunning && hasBrokerProblem:
 		o.last = now
 	case lacksEnds:
 		o = outage{first: s.Began, last: now, isRunning: true}

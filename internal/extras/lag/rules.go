@@ -41,7 +41,8 @@ func (r Rules) Of(group string) Rule {
 func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {
-		if (g.IsIgnored || strings.Contains(g.Text, tool)) && g.Pattern.MatchString(group) {
+		mayApply := g.IsIgnored || strings.Contains(g.Text, tool) // tool is "" for other groups, so each rule may apply to them
+		if mayApply && g.Pattern.MatchString(group) {
 			return g.Rule, true
 		}
 	}
@@ -68,7 +69,8 @@ var toolSuffix = regexp.MustCompile(`^(consumer-\d+|share-consumer)$`)
 // toolOf returns "console" or "perf" for the default group of such a tool, and otherwise "".
 func toolOf(group string) string {
 	tool, rest, _ := strings.Cut(group, "-")
-	if (tool == "console" || tool == "perf") && toolSuffix.MatchString(rest) {
+	isTool := tool == "console" || tool == "perf"
+	if isTool && toolSuffix.MatchString(rest) {
 		return tool
 	}
 	return ""

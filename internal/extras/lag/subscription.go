@@ -20,7 +20,8 @@ type Member struct {
 }
 
 func (m Member) lacksAssignment() bool {
-	return m.HasUnnamedTopics || m.MayReadAny && len(m.Assigned) == 0
+	isOpaque := m.MayReadAny && len(m.Assigned) == 0 // neither its topics nor its partitions are known
+	return m.HasUnnamedTopics || isOpaque
 }
 
 // Subscription decides which offsets of a group count for its lag. If in doubt, a topic counts. It is not safe for
@@ -87,7 +88,10 @@ func (s *Subscription) isAssigned(p entity.TopicPartition) bool {
 
 // LacksAssignment reports whether a member may read partitions that are unknown. A group of another protocol reads only if it has offsets.
 func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
-	return slices.ContainsFunc(s.members, func(m Member) bool { return m.lacksAssignment() && (hasOffsets || !m.IsForeign) })
+	return slices.ContainsFunc(s.members, func(m Member) bool {
+		mayRead := hasOffsets || !m.IsForeign
+		return mayRead && m.lacksAssignment()
+	})
 }
 
 // HasLeft reports whether the group has members, and none of them subscribes to a topic.

@@ -114,9 +114,11 @@ func (s *subtraction) addTopic(entries []entry) {
 			continue
 		}
 		l := s.log(topic, e.partition)
+		mayHaveOffset := e.offset >= 0 || e.role == roleFailed
+		hasRecords := l != nil && l.End > l.Start
 		if e.role == roleLeft {
 			t.uncommitted = 0
-		} else if (e.offset >= 0 || e.role == roleFailed) && l != nil && l.End > l.Start {
+		} else if mayHaveOffset && hasRecords {
 			t.uncommitted--
 		}
 		one := s.lagOf(e, l)
@@ -209,11 +211,14 @@ func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge 
 	g := &s.group
 	isLate := w.likely >= diagnosis.Late.Milliseconds()
 	mayBeMarker := one.records == 1 && one.recordAge == 0
+	mayBeLate := !isLate && !w.isBounded // it may have arrived long before the first computation
+	mayBeLateMarker := isLate && mayBeMarker
+	isInDoubt := mayBeLate || mayBeLateMarker
 	switch {
 	case !s.HasAges:
-	case one.age == unknownAge && (!w.isBounded && !isLate || mayBeMarker && isLate):
+	case one.age == unknownAge && isInDoubt:
 		g.withoutWait++
-	case one.age > 0 && mayBeMarker && isLate:
+	case one.age > 0 && mayBeLateMarker:
 		g.unreadable++
 	}
 	if mayBeMarker {

@@ -78,7 +78,8 @@ func Urgency(f *Facts, findings []Finding) int {
 		return math.MaxInt - 1
 	}
 	has := func(k Kind) bool { return slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == k }) }
-	worst, isRead, class := findings[0].Kind, f.Members > 0 || has(CommitsRefused) || has(Stuck) || has(FallingBehind), 3
+	isRead := f.Members > 0 || has(CommitsRefused) || has(Stuck) || has(FallingBehind)
+	worst, class := findings[0].Kind, 3
 	switch {
 	case isRead && worst.IsSevere():
 		class = 0
@@ -137,7 +138,9 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if since, is := f.abandonedSince(now); is && !isRefused {
 		add(Abandoned, since)
 	}
-	if d := f.doubt(now); d != noDoubt && (!isRefused || d != lacksCommits) {
+	d := f.doubt(now)
+	isExplained := isRefused && d == lacksCommits
+	if d != noDoubt && !isExplained {
 		add(NotJudged, time.Time{})
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return a.Kind.Rank() - b.Kind.Rank() })
@@ -155,7 +158,10 @@ func later(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Tim
 
 // earlier ignores a zero time.
 func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	switch {
+	case a.IsZero():
+		return b
+	case !b.IsZero() && b.Before(a):
 		return b
 	}
 	return a
@@ -176,7 +182,10 @@ func (f *Facts) isLate(age time.Duration, now time.Time) bool {
 
 // hasConsumers reports whether the group has members, or consumers that assign their partitions themselves and keep committing.
 func (f *Facts) hasConsumers(now time.Time) bool {
-	return f.Members > 0 || f.hasOutsiderCommitted() && now.Sub(f.Committed) < MaxPause
+	if f.Members > 0 {
+		return true
+	}
+	return f.hasOutsiderCommitted() && now.Sub(f.Committed) < MaxPause
 }
 
 // hasOutsiderCommitted reports whether the latest commit to a group without members came from a consumer that was no member.
@@ -311,7 +320,9 @@ func (f *Facts) storm(now time.Time) (s storm) {
 			s.by, s.byClient, s.cause = r.By, counts[r.By], r.Cause
 		}
 	}
-	if withoutGrowth < MinRebalances/2 || s.byClient < MinRebalances && s.total < manyRebalances { // members that start one by one are no fault
+	isGrowing := withoutGrowth < MinRebalances/2 // members that start one by one are no fault
+	areFew := s.byClient < MinRebalances && s.total < manyRebalances
+	if isGrowing || areFew {
 		return storm{}
 	}
 	return s
@@ -357,10 +368,12 @@ func (f *Facts) doubt(now time.Time) doubt {
 		return noDoubt
 	}
 	_, isAbandoned := f.abandonedSince(now)
+	hadMembersLately := f.haveMembersLeft() && !isAbandoned
+	hasRecentMembers := f.Members > 0 || hadMembersLately
 	switch _, hasTrend := f.fallsBehind(now); {
 	case IsStalled(f, now), f.risksExpiry(now): // the operator must act in any case
 		return noDoubt
-	case f.isStanding(now) && (f.Members > 0 || f.haveMembersLeft() && !isAbandoned):
+	case f.isStanding(now) && hasRecentMembers:
 		return lacksProgress
 	case f.Members == 0 && f.Committed.IsZero() && f.Rebalanced.IsZero():
 		return lacksTimes

@@ -16,7 +16,8 @@ const (
 
 // blocker returns the transaction that a stuck group waits for, or nil, and the sentence that says so.
 func (f *Facts) blocker(now time.Time) (_ *Blocker, waitsFor string) {
-	if f.isBlocked(now) || f.Blocker != nil && f.Blocker.Started.IsZero() {
+	hasUnknownStart := f.Blocker != nil && f.Blocker.Started.IsZero()
+	if f.isBlocked(now) || hasUnknownStart {
 		return f.Blocker, waitsForRecords
 	}
 	return f.PendingBlocker, waitsForOffsets

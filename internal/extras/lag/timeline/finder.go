@@ -218,7 +218,8 @@ func (f *Finder) plan(open []*search) (r *round, rest []*search) {
 			r.spans[s.Partition] = Span{offset, s.readSize}
 		}
 		var times []int64
-		if !s.hasFailed && s.rounds < maxRounds && (!isReading || s.reads >= readsFirst) {
+		readsMaySuffice := isReading && s.reads < readsFirst
+		if !s.hasFailed && s.rounds < maxRounds && !readsMaySuffice {
 			times = s.questions()
 		}
 		for i, at := range times[:min(len(times), maxRequests)] {
@@ -278,7 +279,9 @@ func (f *Finder) learn(r *round) {
 			if !isAsked {
 				break
 			}
-			if found, ok := r.found[i][s.Partition]; ok && (found.Offset < 0 || found.Timestamp >= at) {
+			found, isAnswered := r.found[i][s.Partition]
+			isPlausible := found.Offset < 0 || found.Timestamp >= at
+			if isAnswered && isPlausible {
 				s.learn(at, found)
 			} else {
 				s.hasFailed = true

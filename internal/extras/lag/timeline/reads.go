@@ -96,7 +96,9 @@ func (l *Line) chooseReadings(moments []Moment) {
 	var offsets []int64
 	for _, m := range moments {
 		for i, n := len(m.Offsets)-1, 0; i >= 0 && n < maxReadings; i-- {
-			if offset := m.Offsets[i]; offset < m.End && (n == 0 || offset != offsets[len(offsets)-1]) {
+			offset := m.Offsets[i]
+			isRepeated := n > 0 && offset == offsets[len(offsets)-1]
+			if offset < m.End && !isRepeated {
 				offsets, n = append(offsets, offset), n+1
 			}
 		}

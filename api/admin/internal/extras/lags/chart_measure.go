@@ -36,34 +36,22 @@ type logHistory interface {
 // end. Otherwise it is interpolated.
 func (s *Service) measure(ctx context.Context, past logHistory, points []point, current []Partition, now int64) (measured []ChartPoint, unknown string) {
 	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Logs.HasAges()}
-	rangesCtx, cancel := context.WithTimeout(ctx, chartRangesTimeout)
-	defer cancel()
-	logs, rangesErr := s.Logs.Ranges(rangesCtx, c.topics())
-	c.hasAllRanges = rangesErr == nil
-	storedErr := c.findPartitions(ctx, past, logs)
-	c.askForEnds()
-	c.findUncommitted(logs)
-	linesCtx, cancel := context.WithTimeout(ctx, linesTimeout)
-	defer cancel()
-	c.findLines(linesCtx, s.Logs.PastAges)
-	if c.hasAges {
-		c.askForAges()
-		c.findLines(linesCtx, s.Logs.PastAges)
-	}
-	if err := cmp.Or(rangesErr, storedErr); err != nil {
-		unknown = err.Error()
-	}
+	failure := c.findLogs(ctx, s.Logs, past)
+	hasTimedOut := c.findEndsAndAges(ctx, s.Logs.PastAges)
+	var firstReason string
 	for i := range points {
 		m, reason := c.measure(i)
-		if reason == endsMissing && linesCtx.Err() != nil {
-			reason = endsPending
-		}
-		measured, unknown = append(measured, m), cmp.Or(unknown, reason)
+		measured, firstReason = append(measured, m), cmp.Or(firstReason, reason)
 	}
-	if unknown == "" && len(c.uncommitted) > 0 {
-		unknown = uncommitted
+	switch {
+	case failure != nil:
+		return measured, failure.Error()
+	case firstReason == endsMissing && hasTimedOut:
+		return measured, endsPending
+	case firstReason == "" && len(c.uncommitted) > 0:
+		return measured, uncommitted
 	}
-	return measured, unknown
+	return measured, firstReason
 }
 
 // chart has the questions to the history and the brokers for some points, and their answers.
@@ -94,6 +82,30 @@ func (c *chart) topics() []string {
 		}
 	}
 	return slices.Collect(maps.Keys(topics))
+}
+
+// findLogs gets the current ranges from the brokers, and the earlier ones from the history. After a failure, some are missing.
+func (c *chart) findLogs(ctx context.Context, brokers Brokers, past logHistory) (failure error) {
+	rangesCtx, cancel := context.WithTimeout(ctx, chartRangesTimeout)
+	defer cancel()
+	logs, rangesErr := brokers.Ranges(rangesCtx, c.topics())
+	c.hasAllRanges = rangesErr == nil
+	storedErr := c.findPartitions(ctx, past, logs)
+	c.findUncommitted(logs)
+	return cmp.Or(rangesErr, storedErr)
+}
+
+// findEndsAndAges searches the brokers' logs. The ends come first, because only an offset below its end has an age.
+func (c *chart) findEndsAndAges(ctx context.Context, finder *timeline.Finder) (hasTimedOut bool) {
+	ctx, cancel := context.WithTimeout(ctx, linesTimeout)
+	defer cancel()
+	c.askForEnds()
+	c.findLines(ctx, finder)
+	if c.hasAges {
+		c.askForAges()
+		c.findLines(ctx, finder)
+	}
+	return ctx.Err() != nil
 }
 
 // findPartitions compares all points with the stored samples. It has only one topic's samples in memory at a time.
@@ -204,8 +216,10 @@ func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, un
 	}
 	end, isFound := q.line.EndAt(at)
 	isDeleted := end <= q.Log.Start && offset < end
+	agreesWithSamples := s.low <= end && end <= s.high // producers can choose any timestamps
+	isUsable := isFound && !isDeleted && agreesWithSamples
 	switch {
-	case s.isKnown && (!isFound || isDeleted || end < s.low || end > s.high): // producers can choose any timestamps
+	case s.isKnown && !isUsable:
 		return s.end, ""
 	case !isFound:
 		return 0, endsMissing
@@ -236,7 +250,8 @@ func (c *chart) lagAt(q *chartPartition, point int) (_ lag.Total, unknown string
 	total := lag.Of(min(offset, end), lag.Range{Start: q.Log.Start, End: end}, q.line, p.at)
 	_, hasAge := total.Age()
 	wasDeletedSince := max(offset, s.start) < q.Log.Start
-	if s.isKnown && (wasDeletedSince || !hasAge) {
+	needsSamples := wasDeletedSince || !hasAge
+	if s.isKnown && needsSamples {
 		return s.total(offset, end), ""
 	}
 	return total, ""

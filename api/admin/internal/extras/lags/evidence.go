@@ -37,7 +37,8 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 		}
 		if g.IsAtBroker {
 			found.hasMembersAtBroker = found.hasMembersAtBroker || g.Members > 0
-			found.hasIdleAtBroker = found.hasIdleAtBroker || g.Members == 0 && g.IsLate()
+			isIdle := g.Members == 0 && g.IsLate()
+			found.hasIdleAtBroker = found.hasIdleAtBroker || isIdle
 		} else if problem := lastingProblem(s.node.MirrorStatus(g.ID)); problem != "" {
 			found.mirrorProblems[g.ID] = problem
 		}

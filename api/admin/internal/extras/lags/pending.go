@@ -79,7 +79,8 @@ func (s nodeSource) pendingBlockers(ctx context.Context, groups []silentGroup) m
 
 // blocks ignores the short transactions with which other members commit their partitions.
 func blocks(b *diagnosis.Blocker, hasStandingPartition bool) bool {
-	return hasStandingPartition || !b.Started.IsZero() && time.Since(b.Started) >= diagnosis.Late
+	isLong := !b.Started.IsZero() && time.Since(b.Started) >= diagnosis.Late
+	return hasStandingPartition || isLong
 }
 
 // txnsOf returns a transaction for each known producer of pending offsets.

@@ -122,7 +122,8 @@ func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 // followConsumers holds the offsets of a reset until the first consumer joins or commits. Otherwise the chart would show a lag that
 // falls from the reset to the next sample.
 func (p *plot) followConsumers(e history.Event, needsPoint bool) {
-	if !p.isIdle || e.Rebalance != nil && e.Rebalance.MemberCount == 0 {
+	endsWithoutMembers := e.Rebalance != nil && e.Rebalance.MemberCount == 0
+	if !p.isIdle || endsWithoutMembers {
 		return
 	}
 	at := e.At.UnixMilli()

@@ -133,7 +133,8 @@ func chunkOf(scanner *recordbatch.Scanner, p *kmsg.FetchResponseTopicPartition, 
 		if isMarker {
 			delete(isAborting, h.ProducerID)
 		}
-		if isMarker || !h.Plain() && isAborting[h.ProducerID] {
+		isAborted := !h.Plain() && isAborting[h.ProducerID]
+		if isMarker || isAborted {
 			c.Next = max(c.Next, h.NextOffset())
 		} else if scanner.Scan(data[:size], maxPlain, add) != nil {
 			break
