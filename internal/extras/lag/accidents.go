@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
 
-// Accident is what a group's history says about the recent changes of its offsets.
+// Accident describes the recent changes of a group's offsets, as its history shows them. See diagnosis.Reset.
 type Accident struct {
 	Reset      diagnosis.Reset      // zero if there was no accident
 	Change     *restore.GroupChange // of Reset; nil if an undo of many groups cannot reverse it

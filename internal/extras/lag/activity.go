@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// activity is the part of a Scanned that a Group keeps. Times are in milliseconds since 1970, and 0 if unknown.
+// activity describes a group apart from its offsets: its owner, its members and the times of its latest changes.
+// It is the part of a Scanned that a Group keeps. Times are in milliseconds since 1970, and 0 if unknown.
 type activity struct {
 	IsAtBroker bool
 	isShare    bool
@@ -13,6 +14,7 @@ type activity struct {
 	Rule       Rule
 	state      int64 // an index of states
 
+	// These are the times of the same names in Scanned.
 	committed, rebalanced, rebalancingSince, retainedSince int64
 }
 
@@ -53,7 +55,7 @@ func (a *activity) RetainedSince() time.Time { return timeOf(a.retainedSince) }
 
 // appendTo appends the numbers that activity.read reads. The commit time is relative to base, so that a recent one is short.
 func (a *activity) appendTo(v *varints, base int64) {
-	members := int64(a.Members) << 3
+	members := int64(a.Members) << 3 // the lowest three bits hold the flags
 	if a.IsAtBroker {
 		members |= 1
 	}

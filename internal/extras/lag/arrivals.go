@@ -16,22 +16,23 @@ const (
 	keepArrivals = 10 * 60_000
 )
 
-// arrivals says when the records of a partition have arrived, as far as the ends in successive computations show that.
-// Timestamps cannot, because producers choose them. Times are in milliseconds since 1970.
+// arrivals says when the records of a partition have arrived. It follows the partition's end from one computation to the next.
+// Timestamps cannot show an arrival, because producers choose them. Times are in milliseconds since 1970.
 type arrivals struct {
 	topicID [16]byte
 	askedAt int64     // the latest end is at least this new
 	spans   []arrival // oldest first; snapshots share them, so they never change
 }
 
-// arrival has the records from the previous end up to this one. They have arrived between two times.
+// arrival is a span of offsets, from the end of the previous span up to its own end. Its records have arrived between two times.
 type arrival struct {
 	end   int64
-	after int64 // 0: they were there at the first look
-	by    int64
+	after int64 // the earliest possible time; 0: the first computation already found the records
+	by    int64 // the latest possible time
 }
 
-// with adds a range that was read between two times.
+// with returns the arrivals after a range that was read between askedAt and now. They begin anew if the topic was
+// created again, or its log was truncated.
 func (a arrivals) with(r Range, askedAt, now int64) arrivals {
 	next := arrivals{r.TopicID, askedAt, a.spans}
 	switch n := len(a.spans); {
@@ -43,7 +44,7 @@ func (a arrivals) with(r Range, askedAt, now int64) arrivals {
 	return next
 }
 
-// thinned returns a copy in which neighbours are merged. Older spans may be longer, so a month needs only a few dozen.
+// thinned returns a copy in which neighbouring spans are merged. Older spans may be longer, so a month needs only a few dozen.
 func thinned(spans []arrival, now int64) []arrival {
 	kept := append(make([]arrival, 0, len(spans)+1), spans[0])
 	for _, s := range spans[1:] {
@@ -98,13 +99,16 @@ func (c *computation) followArrivals(previous map[timeline.Partition]arrivals) {
 
 // wait says how long the first record after a group's offset has waited, in milliseconds.
 type wait struct {
-	record    int64 // its offset, or that of a marker before it
-	seen      int64 // kcoord has seen it wait this long
-	likely    int64 // its age if that agrees with its arrival, and otherwise seen
-	isBounded bool  // it has arrived since the first look
+	record    int64 // the record's offset, or that of a marker before it
+	seen      int64 // the time since a computation first found the record; it has waited at least this long
+	likely    int64 // the age of its timestamp if that agrees with its arrival, and otherwise seen
+	isBounded bool  // it has arrived after the first computation, so its wait also has an upper bound
 }
 
-// waitOf accepts unknownAge. Some record must wait.
+// waitOf compares the first waiting record's timestamp with its arrival. The argument age comes from that timestamp. It may
+// be unknownAge, and then only the arrival counts.
+//
+// REQUIRES: the group has lag in this log.
 func (l *log) waitOf(records timeline.Waiting, age, now int64) wait {
 	span := l.arrivals.of(records.First)
 	if !records.IsRecord { // it may be a marker, and much older than the record after it

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxFreshWork is the number of groups, offsets and partitions up to which results are not reused. Computing that
-	// many takes a few milliseconds.
+	// maxFreshWork is the number of groups, offsets and partitions up to which a result is small. Small results are not reused,
+	// because computing one takes only a few milliseconds.
 	maxFreshWork = 25_000
 	// reuseFactor is how long a larger result is reused, as a multiple of the time that it took.
 	reuseFactor = 9
@@ -26,16 +26,16 @@ type Cache struct {
 	SkipAges       bool // compute only the lag in records
 
 	mu      sync.Mutex
-	rules   *Rules // nil: the defaults
-	latest  *run   // nil: none has finished, or it is too old
-	running *run
-	started int // the number of runs so far
-	expiry  *time.Timer
+	rules   *Rules      // nil: the defaults
+	latest  *run        // nil: none has finished, or it is too old
+	running *run        // nil: no computation is in flight
+	started int         // the number of runs so far
+	expiry  *time.Timer // drops latest after keepFor
 }
 
 // run is one computation.
 type run struct {
-	number int
+	number int // the first run has the number 1
 	source Source
 	began  time.Time
 	done   chan struct{}
@@ -44,7 +44,8 @@ type run struct {
 	result     *Snapshot
 	took       time.Duration
 	reuseUntil time.Time
-	// forecast is the shorter time of this run and the previous one. It is 0 if this one was small or had failures.
+	// forecast is the expected duration of the next run: that of this run or the previous one, whichever is shorter.
+	// It is 0 if this run was small or had failures.
 	forecast time.Duration
 }
 
@@ -71,7 +72,7 @@ func (c *Cache) Fresh(ctx context.Context, source Source) *Snapshot {
 }
 
 // Recent returns the latest result if it may be reused, and otherwise waits for the next one. If ctx ends first, it
-// returns the latest one unless that was cheap. The computation goes on for later readers.
+// returns the latest one unless that was cheap (see Snapshot.isCheap). The computation goes on for later readers.
 func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 	next, old := c.next(), c.latestOf(source)
 	if old != nil && !old.result.isSmall() && time.Now().Before(old.reuseUntil) {
@@ -151,12 +152,14 @@ func (c *Cache) runningFor() time.Duration {
 	return time.Since(c.running.began)
 }
 
+// isSmall reports whether the computation had so little work that each reader can have a new one.
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
 // isCheap reports whether the result is small and has no failures. If the next computation is slow nevertheless, many groups have
 // been added or a broker has failed. The old result would hide that, so readers wait for the new one.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 
+// latestOf returns the latest run, or nil if there is none or it has read another source.
 func (c *Cache) latestOf(source Source) *run {
 	c.mu.Lock()
 	defer c.mu.Unlock()

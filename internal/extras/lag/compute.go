@@ -94,7 +94,7 @@ type computation struct {
 	indexes   map[string]int64 // of Snapshot.topics, or ignoredTopic
 	audiences []audience       // by the index of the topic
 
-	rangeErrors [audienceCount]error
+	rangeErrors [audienceCount]error // why some ranges are missing, by the audience of their topics
 
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
@@ -104,13 +104,14 @@ type computation struct {
 	hasDeletions bool // some log starts above 0
 }
 
-// audience is the most important kind of group that has a topic.
+// audience is a kind of group, and a higher one is more important. The audience of a topic is the highest among the groups
+// that read it. Each audience has its own request for ranges: see findRanges.
 type audience int
 
 const (
-	ignoredGroups audience = iota
-	brokerGroups
-	ownGroups
+	ignoredGroups audience = iota // a Rule ignores them
+	brokerGroups                  // the broker coordinates them
+	ownGroups                     // kcoord coordinates them
 	audienceCount
 )
 
@@ -121,12 +122,13 @@ const ignoredTopic = -1
 type log struct {
 	Range
 	arrivals arrivals
-	behind   []int64        // the offsets below its end
-	line     *timeline.Line // nil if there are none
+	behind   []int64        // the groups' offsets below its end; only findLines uses them
+	line     *timeline.Line // nil if no group lags in it, or if ages are turned off
 
 	hasLateGroup atomic.Bool // for Snapshot.LateEnds
 }
 
+// log returns nil if the partition has no range. The topic is an index of Snapshot.topics.
 func (c *computation) log(topic, partition int64) *log {
 	if logs := c.logs[topic]; partition < int64(len(logs)) {
 		return logs[partition]
@@ -151,6 +153,7 @@ func compute(source Source, previous *Snapshot, rules Rules, workers int, keepPa
 	return c.Snapshot
 }
 
+// run takes the steps that the package comment lists. It fails only after a panic.
 func (c *computation) run(source Source, previous *Snapshot, workers int) error {
 	investigator, _ := source.(Investigator)
 	if investigator != nil {
@@ -266,7 +269,7 @@ func divide(n, workers int, do func(worker, i int)) error {
 	return cmp.Or(errs...)
 }
 
-// findLines asks for the timestamps at the offsets of all groups that lag.
+// findLines gives a line to each log in which a group lags. It asks for the timestamps at the offsets of those groups.
 func (c *computation) findLines(source Source, workers int) error {
 	if !c.HasAges {
 		return nil
@@ -345,6 +348,7 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	return shard{groups: groups, data: data}
 }
 
+// index returns the index of a topic in Snapshot.topics, or ignoredTopic. It adds a new topic, and raises the topic's audience.
 func (c *computation) index(topic string, of audience) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -25,17 +25,18 @@ type Suspect struct {
 	IsShare    bool
 }
 
-// claim is the state on which a severe finding rests.
+// claim is the state of a group that leads to a severe finding. The finding is reported only if a second read agrees with
+// the claim. A claim with other values needs a new confirmation.
 type claim struct {
 	hasMembers bool
 	value      int64 // the number of deleted offsets, or the stuck offset
 }
 
-// check is the result of a second read.
+// check is a claim with the result of its second read.
 type check struct {
 	claim
-	isRefuted bool
-	failure   error // why the group was not read
+	isRefuted bool  // the second read has found another state
+	failure   error // why the group was not read again
 }
 
 // checks has the checks of one kind of finding, by group.
@@ -46,16 +47,17 @@ func (all checks) confirms(id string, c claim) bool {
 	return has && found.claim == c && !found.isRefuted && found.failure == nil
 }
 
+// errNotReread is the failure of a new claim until the source visits its group. It stays if the source skips the group without an error.
 var errNotReread = errors.New("the group has just changed")
 
-// inquiry collects and checks claims.
+// inquiry collects the claims for one kind of finding, and then checks them with one call of Reread.
 type inquiry struct {
-	checks, previous       checks
-	unconfirmed, confirmed []Suspect
+	checks, previous       checks    // of this computation, and of the previous one
+	unconfirmed, confirmed []Suspect // the groups to read; the previous computation has confirmed the claims of the latter
 }
 
 // add adds a claim. A confirmed claim stays valid if a later read fails.
-// Without members it is not checked again, so dead groups cost no requests.
+// A confirmed claim of a group without members is not checked again, so dead groups cost no requests.
 func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker, a.isShare}
 	if !q.previous.confirms(id, c.claim) {
@@ -71,7 +73,7 @@ func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 
 // run reads the groups again. The function holds reports whether a group still agrees with its claim.
 func (q *inquiry) run(source Rereader, began time.Time, holds func(shard int, again *Scanned) bool) checks {
-	suspects := append(q.unconfirmed, q.confirmed...) // the time may not suffice for all
+	suspects := append(q.unconfirmed, q.confirmed...) // unconfirmed claims come first, because the time may not suffice for all
 	if len(suspects) == 0 {
 		return q.checks
 	}
@@ -90,7 +92,8 @@ func (q *inquiry) run(source Rereader, began time.Time, holds func(shard int, ag
 	return q.checks
 }
 
-// confirmLosses reads the offsets again that are below the start of their log. Kafka Streams deletes records just after it has committed them.
+// confirmLosses reads the groups again that have an offset below the start of its log. The start is newer than the scan, so the group
+// may have committed meanwhile. That is common: Kafka Streams deletes records just after it has committed them.
 func (c *computation) confirmLosses(source Rereader, previous checks) checks {
 	if !c.hasDeletions {
 		return nil
@@ -115,7 +118,7 @@ func (c *computation) confirmLosses(source Rereader, previous checks) checks {
 	return q.run(source, c.Began, func(shard int, again *Scanned) bool { return !c.updateDeleted(&c.shards[shard], again) })
 }
 
-// deletedAfter returns the number of deleted offsets from that of an entry on.
+// deletedAfter returns the number of deleted offsets between an entry's offset and the start of its log.
 func (c *computation) deletedAfter(e entry) int64 {
 	if l := c.log(e.topic, e.partition); l != nil && e.offset >= 0 {
 		return max(l.Start-e.offset, 0)
@@ -123,7 +126,7 @@ func (c *computation) deletedAfter(e entry) int64 {
 	return 0
 }
 
-// updateDeleted replaces those offsets of a group that are below the start of their log.
+// updateDeleted replaces a group's offsets with those of its second read, but only those below the start of their log.
 func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) {
 	at, _ := s.search(again.ID)
 	a, entries := c.readEntries(s.data[s.groups[at].at:], nil)

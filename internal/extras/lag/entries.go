@@ -13,25 +13,25 @@ import (
 type entry struct {
 	topic     int64 // an index of Snapshot.topics
 	partition int64
-	offset    int64
+	offset    int64 // the committed one, or Uncommitted
 	committed int64 // in milliseconds since 1970; 0: unknown
 	role      role
-	shareLag  int64 // only in a share group
+	shareLag  int64 // the lag that the broker reports; only in a share group
 }
 
-// role says how the records of an entry count.
+// role says how the records after an entry's offset count. That depends on the group's members.
 type role int64
 
 const (
-	// roleRead: they are lag. A member has the partition, or the group has no members, or the assignment is unknown.
+	// roleRead: the records are lag. A member has the partition, or the group has no members, or the assignment is unknown.
 	roleRead role = iota
-	// roleUnassigned: they are lag and unassigned. The members subscribe to the topic, but none has the partition.
+	// roleUnassigned: the records are lag, and also unassigned. The members subscribe to the topic, but none has the partition.
 	roleUnassigned
-	// roleLeft: they are only unassigned. No member subscribes to the topic.
+	// roleLeft: the records are unassigned, but no lag. The group has left the topic: no member subscribes to the topic.
 	roleLeft
 	// roleRest stands for all partitions of a subscribed topic that have neither an offset nor a member. Their records are unassigned.
 	roleRest
-	// roleFailed: they are unknown, because the broker has failed for this partition of a share group.
+	// roleFailed: the lag is unknown, because the broker has failed for this partition of a share group.
 	roleFailed
 )
 
@@ -77,6 +77,7 @@ func withoutIgnored(entries []entry) []entry {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.topic == ignoredTopic })
 }
 
+// lacksAssignment is the reason for an unjudged group if Subscription.LacksAssignment holds.
 const lacksAssignment = "kcoord does not know which partitions its members have. " +
 	"They use an unknown protocol, or kcoord's account lacks the right Describe on the group or on its topics"
 
@@ -90,6 +91,7 @@ func (s *Subscription) roleOf(p entity.TopicPartition) role {
 	return roleRead
 }
 
+// setUnjudged notes why a group cannot be judged. An ignored group never makes a Snapshot incomplete, so it is skipped.
 func (c *computation) setUnjudged(id string, of audience, reason string) {
 	if of == ignoredGroups {
 		return
@@ -111,7 +113,7 @@ func (c *computation) appendEntries(v *varints, a activity, entries []entry) {
 	}
 }
 
-// readEntries reuses the memory of spare.
+// readEntries is the reverse of appendEntries. It reuses the memory of spare.
 func (c *computation) readEntries(v varints, spare []entry) (a activity, entries []entry) {
 	a.read(&v, millis(c.Began))
 	entries = append(spare[:0], make([]entry, v.next())...)
@@ -126,7 +128,7 @@ func (c *computation) readEntries(v varints, spare []entry) (a activity, entries
 	return a, entries
 }
 
-// byTopic returns the entries of one topic after the other.
+// byTopic divides the entries of a group by their topic.
 func byTopic(entries []entry) iter.Seq[[]entry] {
 	return func(yield func([]entry) bool) {
 		for rest := entries; len(rest) > 0; {

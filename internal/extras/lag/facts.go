@@ -111,7 +111,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
 	}
 	if past := e.Pasts[g.ID]; past != nil {
-		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() { // the history knows better
+		// The history may have found another partition whose offset stands.
+		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() {
 			for p := range g.Late() {
 				if PositionOf(&p) == past.Position {
 					f.Slowest = p

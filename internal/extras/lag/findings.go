@@ -9,10 +9,10 @@ import (
 // finding is a finding of a group in a shard. It is small, because each of a million groups may have some.
 type finding struct {
 	group int32 // an index of shard.groups
-	rank  int32 // of its kind
+	rank  int32 // the result of diagnosis.Kind.Rank
 }
 
-// diagnose keeps the kinds of a shard's findings, so that the scrapes need not find them. All facts must be final.
+// diagnose keeps the kinds of a shard's findings, so that scrapes need not diagnose the groups again. All facts must be final.
 func (c *computation) diagnose(s *shard) {
 	for i, p := range s.groups {
 		g := s.group(p, c.topics)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// trendStep is the least distance in milliseconds between the two earlier lags that a group keeps. The trend begins
+	// trendStep is the shortest time in milliseconds between the two earlier lags that a group keeps. The trend begins
 	// at the older one, so it spans several of a consumer's commits.
 	trendStep = 30_000
 	// minTrend is the shortest span of a trend, in milliseconds.
@@ -27,40 +27,47 @@ type Group struct {
 	WithoutEnd  int // a broker has not reported their range
 	WithoutAge  int // records wait, but their age is unknown
 
-	unreadable  int64 // the number of partitions with a single old offset that kcoord may not read
+	unreadable  int64 // the number of late partitions with a lag of 1 that kcoord may not read; it may be a marker
 	withoutWait int64 // the number of partitions in which neither timestamps nor arrivals tell whether a record is late
 	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
 	arriving    int64 // records per minute, in the late partitions
 
 	offsets       int64 // the sum of Topic.OffsetSum
 	unassigned    int64 // the sum of Topic.Unassigned
-	neverAssigned int64 // the part of it in partitions without an offset
+	neverAssigned int64 // the part of unassigned that is in partitions without an offset
 
 	// Times are in milliseconds since 1970.
-	now          int64
-	slowest      slowest
-	quiet        int64 // the number of late partitions whose offset stands
-	stillSince   int64 // when the slowest offset last moved or the group got members, or later
-	triedSince   int64 // for diagnosis.Partition.TriedSince; 0: none
-	waitingSince int64 // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
-	lostSince    int64 // the first computation that found lost records; 0: none; or sinceUnknown
-	watchProblem error // why the broker's groups in its shard may be out of date
-	old, older   sample
+	now          int64   // when the computation knew the ends
+	slowest      slowest // the partition that is most likely stuck
+	quiet        int64   // the number of late partitions whose offset stands
+	stillSince   int64   // since then, the slowest offset has not moved, and the group has not gained its first member
+	triedSince   int64   // for diagnosis.Partition.TriedSince; 0: none
+	waitingSince int64   // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
+	lostSince    int64   // when a computation first found lost records, or sinceUnknown; 0: there are none
+	watchProblem error   // why the broker's groups in its shard may be out of date
+	old, older   sample  // two earlier lags; the trend begins at older
 
-	// late has a value of type slowest for each late partition, if the group may have consumers.
+	// late has an encoded value of type slowest for each late partition, if the group may have consumers.
 	late varints
-	// topics has a value of type Topic for each topic.
+	// topics has an encoded Topic for each topic.
 	topics varints
-	names  []string
+	names  []string // Snapshot.topics
 }
 
+// unknown returns the number of partitions whose lag is not fully known.
 func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
 
-// slowest is a partition that may be stuck. Its age is 0 if no record waits. The time is that of the earliest known commit of its offset.
+// slowest is a partition in which a group may be stuck. A Group keeps its most likely one, and all late ones.
 type slowest struct {
-	topic, partition, offset, record, records, age, committed int64
-	role                                                      role
-	pace                                                      pace
+	topic     int64 // an index of Snapshot.topics
+	partition int64
+	offset    int64 // the committed one
+	record    int64 // the offset of the first waiting record
+	records   int64 // the lag
+	age       int64 // how long that record has waited, in milliseconds; 0: no record waits
+	committed int64 // the time of the earliest known commit of this offset; 0: unknown
+	role      role
+	pace      pace
 }
 
 // appendTo appends the numbers that slowest.read reads. The commit time is relative to base.
@@ -79,7 +86,8 @@ func (p *slowest) position(names []string) Position {
 	return Position{timeline.Partition{Topic: names[p.topic], Number: int32(p.partition)}, p.offset}
 }
 
-// quietFor returns how long a record has waited while the offset stood, or 0 if that is not long.
+// quietFor returns how long a record has waited while the offset did not move. It returns 0 if that is less than diagnosis.Late,
+// or unknown.
 func (p *slowest) quietFor(now int64) int64 {
 	if d := min(p.age, now-p.committed); p.committed > 0 && d >= diagnosis.Late.Milliseconds() {
 		return d
@@ -87,7 +95,8 @@ func (p *slowest) quietFor(now int64) int64 {
 	return 0
 }
 
-// consider prefers a partition whose offset stands, because the one with the oldest record may well advance.
+// consider notes a partition with lag, and makes it Group.slowest if it is the most likely one to be stuck. It prefers a partition
+// whose offset stands, because the one with the oldest record may well advance.
 func (g *Group) consider(p slowest) {
 	quiet, longest := p.quietFor(g.now), g.slowest.quietFor(g.now)
 	if quiet > 0 {
@@ -117,11 +126,11 @@ func (g *Group) latePartitions(yield func(slowest) bool) {
 	}
 }
 
-// sample is an earlier lag.
+// sample is the lag of a group in one computation. Two samples give a trend.
 type sample struct {
-	at, records int64
+	at, records int64 // the time of the computation, and the lag
 	pause       int64 // the time since the group's latest commit; 0 if unknown
-	offsets     int64
+	offsets     int64 // the sum of the committed offsets
 }
 
 func (g *Group) sample() sample {
@@ -132,7 +141,8 @@ func (g *Group) sample() sample {
 	return s
 }
 
-// follow continues the trend and the clocks of the previous computation.
+// follow continues the trend, and the times stillSince, triedSince and waitingSince, from the same group in the previous computation.
+// That group is the zero value if there was none.
 func (g *Group) follow(previous *Group) {
 	if g.isShare { // the broker does not say when its members have changed
 		g.rebalanced = previous.rebalanced
@@ -148,7 +158,7 @@ func (g *Group) follow(previous *Group) {
 	if g.withoutWait == 0 && g.unreadable == 0 && g.BeyondEnd == 0 {
 		g.waitingSince = g.now - max(g.recordAge, g.waited)
 	}
-	if previous.partitions != g.partitions || previous.now == 0 { // a change of the sum would be no trend
+	if previous.partitions != g.partitions || previous.now == 0 { // the lags of different partitions cannot be compared
 		return
 	}
 	g.waitingSince = max(g.waitingSince, previous.waitingSince)
@@ -182,8 +192,8 @@ func (g *Group) follow(previous *Group) {
 // sinceUnknown is the time of a loss that may be older than the first computation.
 const sinceUnknown = -1
 
-// followLoss gives a loss a time only if an earlier computation has seen the group without it. Otherwise the time would move with
-// each pause of the readers. The flag says that the group may have lost records that do not count now.
+// followLoss sets lostSince. A loss gets a time only if an earlier computation has seen the group without it. Otherwise the time would
+// move whenever the readers pause. With mayBeHidden, the group may have lost records that Total.lost does not count now.
 func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
 	switch {
 	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:
@@ -252,7 +262,7 @@ func (g *Group) Change() (perMinute int64, isKnown bool) {
 	return int64(float64(g.records-g.older.records) * 60_000 / float64(span)), true
 }
 
-// IsOverdue is like IsLate, but uses the group's own time.
+// IsOverdue is like IsLate, but a record must also have waited for Rule.LateAfter.
 func (g *Group) IsOverdue() bool { return g.IsLate() && duration(g.recordAge) >= g.Rule.LateAfter }
 
 // Slowest returns the partition that is most likely stuck, or the zero value if no record of a known age waits.
@@ -284,7 +294,7 @@ func (g *Group) partition(p *slowest) diagnosis.Partition {
 	}
 }
 
-// Stalled returns how long the group's slowest offset has certainly not moved although it had members, and a record
+// Stalled returns how long the group's slowest offset has certainly not moved, while the group had members and a record
 // was waiting.
 func (g *Group) Stalled() time.Duration {
 	if g.Members == 0 {
@@ -304,5 +314,5 @@ func (g *Group) Rebalancing() time.Duration {
 // Unassigned returns the sum of Topic.Unassigned.
 func (g *Group) Unassigned() int64 { return g.unassigned }
 
-// At returns the time at which the durations end.
+// At returns the time of the group's computation. Its ages and other durations are measured at that time.
 func (g *Group) At() time.Time { return time.UnixMilli(g.now) }

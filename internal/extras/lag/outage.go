@@ -7,14 +7,14 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
 
-// outage is the latest time in which brokers did not answer. Consumers could not work then, so it does not make them late.
+// outage is the latest period in which brokers did not answer. Consumers could not work then, so it must not make them late.
 type outage struct {
-	first, last time.Time // of the computations that have seen it
-	isRunning   bool
+	first, last time.Time // the times of the first and the last computation that have seen it
+	isRunning   bool      // the latest computation has seen it
 }
 
 // follow returns the outage after one more computation. The watcher's problems continue an outage, but begin none, because
-// each start has them.
+// they also occur after each start of kcoord.
 func (o outage) follow(s *Snapshot, now time.Time) outage {
 	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
 	hasBrokerProblem := lacksEnds || s.BrokerUnknown != nil
@@ -34,7 +34,8 @@ func (o outage) explains(r diagnosis.Rebalance) bool {
 	return r.At.After(o.first) && r.At.Before(o.last.Add(diagnosis.Late))
 }
 
-// excuse lets the wait of a group's records begin when the outage has ended, unless its offset had stood before. A long outage
+// excuse removes the effects of an outage from a group's facts. It drops the rebalances that the outage explains. The group's
+// records count as waiting only from the outage's end, unless its offset had stood before. A long outage
 // excuses nothing, because it usually concerns only some partitions.
 func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause {

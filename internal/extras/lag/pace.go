@@ -2,10 +2,11 @@ package lag
 
 import "math"
 
-// pace has two earlier lags of a late partition, like Group.old and Group.older. A group's sum can fall while one of its partitions
-// never catches up.
+// pace is the trend of one late partition. It has two earlier lags, like Group.old and Group.older. The group's trend is not enough,
+// because its sum can fall while one of its partitions never catches up.
 type pace struct{ old, older earlierLag }
 
+// earlierLag is the lag of a partition at a time, which is in milliseconds since 1970.
 type earlierLag struct{ at, records int64 }
 
 // follow returns the pace after a computation. The zero value begins a new one.

@@ -36,8 +36,8 @@ func (r Rules) Of(group string) Rule {
 	return Rule{IsIgnored: toolOf(group) != ""}
 }
 
-// find returns the operator's rule. For the group of a console tool, a pattern with a time counts only if it names the tool.
-// Otherwise a time for all groups would bring those groups back.
+// find returns the operator's rule for a group. The groups of console tools are ignored by default. A rule that only sets
+// LateAfter applies to them only if its pattern names the tool. Otherwise a time for all groups would give them findings.
 func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {
@@ -49,7 +49,7 @@ func (r Rules) find(group string) (_ Rule, isListed bool) {
 	return Rule{}, false
 }
 
-// IsThrowaway reports whether a group is ignored only because it belongs to a console tool. It keeps the series of its lag.
+// IsThrowaway reports whether a group is ignored only because it belongs to a console tool. Such a group still has the metrics of its lag.
 func (s *Snapshot) IsThrowaway(g *Group) bool {
 	if !g.Rule.IsIgnored {
 		return false

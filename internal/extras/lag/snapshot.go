@@ -35,25 +35,26 @@ type Snapshot struct {
 	rules    Rules
 	outage   outage
 	evidence Evidence
-	unjudged map[string]string // the reasons that the scan has found, by group
+	unjudged map[string]string // why the scan could not get a group's offsets or assignment, by group
 	arrivals map[timeline.Partition]arrivals
-	losses   checks
-	stalls   checks
+	losses   checks // the second reads of groups that seem to have lost records
+	stalls   checks // the second reads of groups that seem to be stuck, or to have no members
 	shards   []shard
-	topics   []string
-	work     int // the number of groups, offsets and partitions
+	topics   []string // the encoded groups name a topic by its index in this list
+	work     int      // the number of groups, offsets and partitions
 }
 
 // shard contains groups as varints, because a million groups would take hundreds of megabytes as structs.
 type shard struct {
 	groups []position // sorted by id
-	data   []byte
-	now    int64 // the times in data are relative to this one
+	data   []byte     // see Group.appendTo; during a computation, see entry
+	now    int64      // the times in data are relative to this one
 
 	findings     []finding
-	watchProblem error // a BrokerError, or nil
+	watchProblem error // why the broker's groups may be out of date: a BrokerError, or nil
 }
 
+// position says where the numbers of a group begin.
 type position struct {
 	id string
 	at int // in shard.data
@@ -89,8 +90,8 @@ func (s *Snapshot) Groups() iter.Seq[Group] {
 	}
 }
 
-// Outlines is like Groups, but several times faster. An outline has only a group's exported fields, its state and its topics,
-// so it is no argument for Facts. It is valid until the next one.
+// Outlines is like Groups, but several times faster. An outline is a Group with only its exported fields, its state and its topics,
+// so do not pass it to Facts. The next outline overwrites it.
 func (s *Snapshot) Outlines() iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
 		var g Group
@@ -119,7 +120,7 @@ func (s *shard) search(id string) (int, bool) {
 	return slices.BinarySearchFunc(s.groups, id, func(p position, id string) int { return strings.Compare(p.id, id) })
 }
 
-// varints is a sequence of numbers.
+// varints is a sequence of numbers, encoded with binary.AppendVarint. Reading removes them from its front.
 type varints []byte
 
 func (v *varints) add(numbers ...int64) {

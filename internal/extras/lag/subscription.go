@@ -28,11 +28,11 @@ func (m Member) lacksAssignment() bool {
 // concurrent use.
 type Subscription struct {
 	members       []Member
-	mayReadAny    bool
-	topics        map[string]bool
+	mayReadAny    bool            // the topics are not all known, so the group has left none
+	topics        map[string]bool // true: a member reads it; HasLeft adds the results of patterns
 	patterns      []string
 	assigned      []entity.TopicPartition // sorted
-	knowsAssigned bool                    // the group has members, and they have no other partitions
+	knowsAssigned bool                    // the group has members, and assigned lists all their partitions
 }
 
 // SubscriptionOf returns the subscription of a group with these members.

@@ -8,15 +8,16 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
 )
 
-// subtraction turns the entries of one group after the other into lags.
+// subtraction computes the lags of one shard: it subtracts the offset of each entry from the end of its log.
+// It handles one group at a time, and reuses its memory for the next.
 type subtraction struct {
 	*computation
-	group        Group
+	group        Group        // the current one
 	wasLate      []lateOffset // the late partitions in the previous computation, sorted
 	foundLate    int          // findLate has returned the items of wasLate before this index
-	isLossUnsure bool         // the group's offsets could not be read again
+	isLossUnsure bool         // the group's offsets could not be read again, so no records count as lost
 	hasLeftLoss  bool         // the group has lost records in a topic that it has left
-	partitions   varints      // of the current topic
+	partitions   varints      // Topic.data of the current topic
 
 	hasUnassigned bool // in any group so far
 }
@@ -76,7 +77,8 @@ type lateOffset struct {
 
 func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset) }
 
-// recall notes the earliest known commit of each late offset. A consumer may commit the same offset again and again.
+// recall fills wasLate from the previous computation. A consumer may commit the same offset again and again, so only
+// an earlier computation knows when that offset was first committed.
 func (s *subtraction) recall(previous *Group) {
 	s.wasLate, s.foundLate = s.wasLate[:0], 0
 	for p := range previous.latePartitions {
@@ -85,7 +87,7 @@ func (s *subtraction) recall(previous *Group) {
 	slices.SortFunc(s.wasLate, compareLate)
 }
 
-// findLate returns nil if a partition was not late. It must be called only once for each partition.
+// findLate returns the item of wasLate for a partition, or nil if it was not late. It must be called only once for each partition.
 func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 	rest := s.wasLate[s.foundLate:]
 	if len(rest) == 0 {
@@ -105,7 +107,9 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 func (s *subtraction) addTopic(entries []entry) {
 	g, topic := &s.group, entries[0].topic
 	unknownBefore := g.unknown()
-	t := Topic{uncommitted: int64(s.filled[topic])} // also those without a member, because a stuck consumer may have left
+	// Each partition with records counts as uncommitted until an entry has its offset. That includes partitions without a member,
+	// because a stuck consumer may have left.
+	t := Topic{uncommitted: int64(s.filled[topic])}
 	s.partitions = s.partitions[:0]
 	for i := range entries {
 		e := &entries[i]
@@ -194,7 +198,7 @@ func (s *subtraction) lagOf(e *entry, l *log) (one Total) {
 	return one
 }
 
-// after returns the records after the offset of an entry.
+// after returns the lag from an entry's offset on, whatever the entry's role is.
 func (s *subtraction) after(e *entry, l *log, w timeline.Waiting) Total {
 	if s.group.isShare {
 		return OfShare(e.offset, e.shareLag, l.Range, l.line, s.now)
@@ -206,7 +210,8 @@ func (s *subtraction) after(e *entry, l *log, w timeline.Waiting) Total {
 	return t
 }
 
-// noteWait counts a partition with lag in the group, and returns its value for Total.recordAge.
+// noteWait adds the wait in a partition with lag to the group's fields, and considers the partition as its slowest.
+// It returns the partition's value for Total.recordAge.
 func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge int64) {
 	g := &s.group
 	isLate := w.likely >= diagnosis.Late.Milliseconds()

@@ -44,9 +44,9 @@ type Topic struct {
 	Name string
 	Total
 
-	uncommitted, unknown       int64   // in partitions
+	uncommitted, unknown       int64   // the partitions with records but no offset, and those whose lag is not fully known
 	unassigned, unassignedLost int64   // in records
-	offsets                    int64   // the sum
+	offsets                    int64   // the sum of the committed offsets
 	data                       varints // for each partition its number, lag, age and offset
 }
 
@@ -96,7 +96,7 @@ func (t Topic) Offsets() iter.Seq2[int32, int64] {
 // OffsetSum returns the sum of the committed offsets in the partitions whose end is known.
 func (t Topic) OffsetSum() int64 { return t.offsets }
 
-// keptPartition is an item of Topic.data.
+// keptPartition is an item of Topic.data. Only Cache.KeepPartitions keeps such items.
 type keptPartition struct {
 	number int32
 	lag    Total

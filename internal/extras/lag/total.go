@@ -7,16 +7,17 @@ import (
 
 // Total is the lag in some partitions. The zero value has no partitions.
 type Total struct {
-	partitions int64
-	records    int64 // the sum
+	partitions int64 // the number of partitions whose lag in records is known
+	records    int64 // the sum of their lags
 	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
-	lost       int64 // the sum
-	maybeLost  int64 // the sum
+	lost       int64 // see Lost
+	maybeLost  int64 // see MaybeLost
 	// recordAge is like age, but leaves out the partitions in which only a marker may wait. It is 0 if unknown.
 	// In a Snapshot, the observed arrival of a record overrules its timestamp.
 	recordAge int64
 }
 
+// unknownAge is the age of waiting records whose timestamps are not known.
 const unknownAge = -1
 
 // Of returns the lag of an offset at a time. The line may be nil. An offset beyond the end has an unknown age, because
@@ -25,6 +26,7 @@ func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
 	return totalOf(offset, &log, line, waitingAt(offset, &log, line, at))
 }
 
+// waitingAt describes the records that wait from an offset on. Without a line, their age is unknown.
 func waitingAt(offset int64, log *Range, line *timeline.Line, at int64) timeline.Waiting {
 	if first := max(offset, log.Start); line == nil || first >= log.End {
 		return timeline.Waiting{First: first}
@@ -32,6 +34,7 @@ func waitingAt(offset int64, log *Range, line *timeline.Line, at int64) timeline
 	return line.Waiting(offset, at)
 }
 
+// totalOf is like Of, for a caller that already has the result of waitingAt.
 func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) Total {
 	if offset > log.End {
 		return Total{partitions: 1, age: unknownAge}

@@ -62,7 +62,7 @@ func (k Kind) IsSevere() bool {
 	return k == LostRecords || k == CommitsRefused || k == Stuck || k == NoMembers
 }
 
-// Finding is something that needs attention. Explain returns its text, because most findings are only counted.
+// Finding is a problem of a group that needs attention. Explain returns its text, because most findings are only counted.
 type Finding struct {
 	Kind  Kind
 	Since time.Time // it may have begun earlier; zero: unknown
@@ -85,8 +85,8 @@ func Urgency(f *Facts, findings []Finding) int {
 		class = 0
 	case has(NoMembers):
 		class = 1
-	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == WentPastRefused, worst == Deleted: // consumers are stopped for a reset
-		class = 2
+	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == WentPastRefused, worst == Deleted:
+		class = 2 // an accident counts without consumers too, because operators stop them for a reset
 	}
 	return class*len(kinds) + worst.Rank()
 }
@@ -156,7 +156,7 @@ func IsStalled(f *Facts, now time.Time) bool {
 
 func later(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-// earlier ignores a zero time.
+// earlier returns the earlier of two times. It ignores a zero time.
 func earlier(a, b time.Time) time.Time {
 	switch {
 	case a.IsZero():
@@ -247,12 +247,13 @@ func (f *Facts) triedSince(now time.Time) (since time.Time) {
 	return later(since, arrived)
 }
 
-// isBlocked ignores a transaction that may have just begun, because its records may have old timestamps.
+// isBlocked reports whether an open transaction has held the slowest partition for too long. It ignores a transaction that may
+// have just begun, because its records may have old timestamps.
 func (f *Facts) isBlocked(now time.Time) bool {
 	return f.Blocker != nil && !f.Blocker.Started.IsZero() && now.Sub(f.Blocker.Started) >= f.late()
 }
 
-// desertedSince returns the time since which nobody has read the records that wait.
+// desertedSince returns the time since which a late group has had no consumers. Such a group gets the finding NoMembers.
 func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) {
 	if !f.isLate(f.Age, now) || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= maxAbsence+f.LateAfter {
 		return since, false
@@ -278,15 +279,16 @@ func (r *Retention) EndsSoon(now time.Time) bool {
 	return r.Time > 0 && !r.Since.IsZero() && !r.soonFrom().After(now)
 }
 
+// soonFrom returns the time from which EndsSoon holds.
 func (r *Retention) soonFrom() time.Time { return r.Since.Add(r.Time - min(r.Time/4, 24*time.Hour)) }
 
 // storm describes repeated rebalances. The zero value means that there are none.
 type storm struct {
-	since    time.Time
-	total    int
-	by       Client // the client that has caused the most
-	byClient int
-	cause    string // of that client's latest one
+	since    time.Time // the time of the first one within RebalanceWindow
+	total    int       // the number of rebalances since then
+	by       Client    // the client that has caused the most
+	byClient int       // the number that it has caused
+	cause    string    // of that client's latest one
 }
 
 // latestRun returns the rebalances since the group was last empty.
@@ -299,6 +301,7 @@ func latestRun(all []Rebalance) []Rebalance {
 	return all
 }
 
+// storm returns the repeated rebalances of the group. They no longer count after half a RebalanceWindow without any.
 func (f *Facts) storm(now time.Time) (s storm) {
 	all := f.Past.Rebalances
 	if f.LateAfter > 0 { // the operator expects the group to come and go
@@ -328,23 +331,23 @@ func (f *Facts) storm(now time.Time) (s storm) {
 	return s
 }
 
-// doubt is a reason for the finding NotJudged.
+// doubt is a reason for the finding NotJudged. Facts.explainDoubt has its text.
 type doubt int
 
 const (
-	noDoubt doubt = iota
-	lacksFacts
-	lacksEnds
-	isBeyondEnd
-	lacksCommits
-	lacksAges
-	lacksRead
-	lacksPast
-	lacksProgress
-	lacksTimes
-	lacksTrend
-	lacksRecordRetention
-	lacksOffsetRetention
+	noDoubt              doubt = iota
+	lacksFacts                 // Facts.Unjudged has the reason
+	lacksEnds                  // the end of a partition is unknown
+	isBeyondEnd                // an offset is higher than the end of its partition
+	lacksCommits               // a partition has records, but no offset
+	lacksAges                  // records wait, but their age is unknown
+	lacksRead                  // only a read could tell a last record from a marker, and kcoord may not read
+	lacksPast                  // the history was not read yet
+	lacksProgress              // the members have just changed, and have not moved a late offset yet
+	lacksTimes                 // it is unknown when a late group last had consumers
+	lacksTrend                 // it is unknown whether a late group catches up
+	lacksRecordRetention       // the retention time of a late topic is unknown
+	lacksOffsetRetention       // the retention time of the group's offsets is unknown
 )
 
 // doubt returns the most important reason why findings may be missing.

@@ -5,6 +5,16 @@
 // Some findings are inexact. After a restart, deleted markers and aborted records can count as lost records. At the first
 // look, records with old timestamps can make an idle consumer stuck until its next commit. A share group without members is
 // never judged. A polling watch does not name the transaction that blocks a group without offsets.
+//
+// These terms are used:
+//
+//   - A group is late if a record has waited for Late, or for the group's Facts.LateAfter if that is longer.
+//   - An offset stands if it does not move although a record waits.
+//   - A group is stuck if it has consumers, and a late offset stands. It is deserted if it is late and its consumers have gone.
+//     In both cases it is stalled. After maxAbsence, a deserted group is abandoned instead.
+//   - An outsider is a consumer that commits without being a member, because it assigns its partitions itself.
+//   - Grace is the time that new members get to move an offset, before their group counts as stuck.
+//   - The first look is a computation of the lag without an earlier one, so it has not seen any record arrive.
 package diagnosis
 
 import (
@@ -115,7 +125,7 @@ type Retention struct {
 // Client is a member of a group.
 type Client struct{ ID, Host string }
 
-// Past is what the history adds to the facts. The zero value adds nothing.
+// Past has the facts from a group's history. The zero value means that there are none.
 type Past struct {
 	Progress
 	Reset Reset

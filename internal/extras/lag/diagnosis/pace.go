@@ -25,7 +25,8 @@ func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	return true, true
 }
 
-// keepsPace reports whether only timestamps make the group late, while its history shows that it reads its lag in less than the time Late.
+// keepsPace reports whether a group seems late only because its records have old timestamps. Its history must show that it is
+// fast enough to read its lag within the time Late.
 func (f *Facts) keepsPace(now time.Time) bool {
 	if f.Past.Earlier.IsZero() || f.isLate(f.Waited, now) || !f.hasConsumers(now) || f.isStanding(now) {
 		return false

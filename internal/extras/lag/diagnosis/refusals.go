@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// minRefusals is more than a fenced zombie needs to notice its fate.
+	// minRefusals is the number of refused commits from which they count as lasting. A fenced zombie stops after fewer.
 	minRefusals = 3
 	// Within these times, another instance may commit the same partitions. A stale member must also outlast a rebalance.
 	refusalGrace, staleGrace = 5 * time.Second, longRebalance
 )
 
-// isRefused reports whether the refusals of the group's commits last.
+// isRefused reports whether kcoord keeps refusing the group's transactional commits. The few refusals of a zombie do not count.
 func (f *Facts) isRefused(now time.Time) bool {
 	r := &f.Refusals
 	switch {
@@ -48,7 +48,7 @@ func (f *Facts) explainRefusals() (text, command string) {
 	return text, membercheck.CureCommand(f.Group)
 }
 
-// explainPastRefused says only what kcoord knows. The argument where may be empty.
+// explainPastRefused explains the finding WentPastRefused. The argument where names a partition, or is empty.
 func explainPastRefused(group, where string) (text, command string) {
 	return "may have skipped the records of refused commits" + where + ". kcoord cannot tell whether the application has processed them.", membercheck.CureCommand(group)
 }

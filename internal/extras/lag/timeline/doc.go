@@ -12,5 +12,13 @@
 // A Finder keeps the answers, so an offset that does not move rarely needs another request. They outlast the deletion of
 // their records, and then tell whether a group has lost records or only markers.
 //
+// These terms are used:
+//
+//   - A line is all that a Finder knows about the timestamps in one partition.
+//   - A read is a Fetch from an offset. A reading is the result of all reads for one offset of a group.
+//   - A search by time is a ListOffsets for a timestamp. Its answer becomes knots.
+//   - A knot is an offset with bounds for its time. Ages between two knots are interpolated.
+//   - A round is the set of requests that are in flight at once.
+//
 // All times are in milliseconds since 1970.
 package timeline

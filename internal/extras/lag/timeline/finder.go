@@ -76,19 +76,19 @@ type Finder struct {
 	lines      map[Partition]*Line         // the latest ones
 	running    map[Partition]chan struct{} // closed when the partition's search has ended
 	swept      int64                       // when unused lines were last dropped
-	partitions int                         // in a round; 0: firstPartitions
+	partitions int                         // the most that a round may name; 0: firstPartitions
 	budget     budget
 }
 
-// search is a query in progress.
+// search is a query in progress, with the Line that it fills. It takes part in rounds until it has no more questions.
 type search struct {
 	*Line
 	Query
-	rounds, reads int
-	readSize      int32
-	stable        int64 // reads end here
+	rounds, reads int   // so far; reads is set to maxReads to end the reading early
+	readSize      int32 // the bytes that the next read asks for
+	stable        int64 // the last stable offset, as far as it is known; reads end there
 	hasFailed     bool  // a search by time has failed
-	hasEnded      bool
+	hasEnded      bool  // its Line no longer changes
 }
 
 // Find returns a Line for each query. If ctx ends or a broker fails, some Lines cannot answer all questions. The searches
@@ -138,8 +138,8 @@ func (f *Finder) known(p Partition, log Log, now int64) *Line {
 	return l
 }
 
-// start begins those searches whose partitions are free. It returns the others, and the channels of the searches that
-// run for all of these partitions.
+// start begins each search whose partition has no running one, and returns the others as waiting. The channels in running are
+// closed when the new searches, and those that the others wait for, have ended.
 func (f *Finder) start(searches []*search, now int64) (waiting []*search, running map[chan struct{}]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -183,7 +183,7 @@ func (f *Finder) start(searches []*search, now int64) (waiting []*search, runnin
 
 // run sends rounds of requests. It finishes partitions before it begins others, so that early callers get some results.
 func (f *Finder) run(searches []*search) {
-	// If the time is too short for all partitions, it is not always the same ones that miss out.
+	// The time may be too short for all partitions. A random order keeps the same ones from always missing out.
 	rand.Shuffle(len(searches), func(i, j int) { searches[i], searches[j] = searches[j], searches[i] })
 	for open, until := slices.Clone(searches), time.Now().Add(searchFor*time.Millisecond); len(open) > 0 && time.Now().Before(until); {
 		r, rest := f.plan(open)
@@ -196,12 +196,12 @@ func (f *Finder) run(searches []*search) {
 
 // round has the requests that are in flight at once, and their results. A request can name a partition only once.
 type round struct {
-	searches []*search // those that are not finished
-	times    []map[Partition]int64
-	spans    map[Partition]Span
+	searches []*search             // those that are not finished
+	times    []map[Partition]int64 // the searches by time, one map for each request
+	spans    map[Partition]Span    // the reads
 
-	found  []map[Partition]Record // for each of times
-	chunks map[Partition]Chunk
+	found  []map[Partition]Record // the answers to times
+	chunks map[Partition]Chunk    // the answers to spans
 	took   time.Duration
 }
 
@@ -228,7 +228,7 @@ func (f *Finder) plan(open []*search) (r *round, rest []*search) {
 			}
 			r.times[i][s.Partition] = at
 		}
-		// The reads of this round may leave some of the bytes that they have reserved.
+		// A search that got no budget tries again, because the reads of this round may need fewer bytes than they have reserved.
 		wantsRead := offset >= 0 && len(r.spans) > 0
 		if wantsRead {
 			s.reads++

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// youth is added to ages before they are compared, so that the precision for small ages is absolute.
+	// youth is added to an age before Finder.Precision applies to it. Otherwise an age near 0 would allow no error at all.
 	youth = 10_000
 	// maxSkew is how far a producer's clock may be ahead.
 	maxSkew = 60_000
@@ -19,11 +19,11 @@ const (
 	maxSpare = 32
 )
 
-// Line is the knowledge about one partition. It does not change after Find has returned it.
+// Line has the known timestamps of one partition. It does not change after Find has returned it.
 type Line struct {
 	log       Log
-	now       int64
-	precision float64
+	now       int64   // the time of its query
+	precision float64 // Finder.Precision
 
 	first    int64     // no record before this offset has a timestamp
 	knots    []knot    // the offsets and both bounds ascend
@@ -31,7 +31,7 @@ type Line struct {
 	deniedAt int64     // when the latest read was refused; 0: it was not
 }
 
-// knot bounds the time of an offset. Both bounds are inclusive.
+// knot bounds the time of an offset, which is the highest timestamp up to that offset. Both bounds are inclusive.
 type knot struct{ offset, low, high int64 }
 
 // MayWait reports whether a record may wait from an offset on, and before an end.
@@ -54,7 +54,8 @@ type Waiting struct {
 	IsRecord bool // a read has found a record at First
 }
 
-// Waiting needs only one lookup, because it runs for each offset of each group.
+// Waiting describes the records from an offset on, with their age at a time. It runs for each offset of each group, so it looks up
+// the reading only once.
 func (l *Line) Waiting(offset, at int64) Waiting {
 	r := l.reading(offset)
 	w := Waiting{First: r.next, IsRecord: r.time != 0}
@@ -159,6 +160,7 @@ func (l *Line) around(offset int64) (before, after knot) {
 	return before, after
 }
 
+// isPrecise reports whether the bounds of a timestamp are close enough for its age at a time.
 func (l *Line) isPrecise(low, high, at int64) bool {
 	return float64(high-low) <= l.precision*float64(at-high+youth)
 }
@@ -178,7 +180,7 @@ func (l *Line) split(low, high, at int64) (int64, bool) {
 	return min(max(at-int64(age), low+1), high), true
 }
 
-// learn adds the answer to a search for a timestamp.
+// learn turns the answer to a search by time into knots. All records before the found one are older than the asked time.
 func (l *Line) learn(asked int64, r Record) {
 	if r.Offset < 0 {
 		l.add(knot{l.log.End - 1, 0, asked - 1})

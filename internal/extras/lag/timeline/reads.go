@@ -46,7 +46,7 @@ type reading struct {
 	since   int64 // when the record was found; until then, when the offset was first asked for
 	askedAt int64 // Line.now of the latest query for the offset
 	lost    int64 // the deleted offsets at which a record may have waited
-	untimed int8  // the reads that found waiting records, but no usable timestamp
+	untimed int8  // the number of reads that found waiting records, but no usable timestamp
 
 	hasLostRecord bool // a read had found a record at one of the lost offsets
 }
@@ -54,7 +54,7 @@ type reading struct {
 // restart forgets all reads of the offsets that the log still has.
 func (r *reading) restart(start int64) { r.next, r.time, r.untimed = max(r.offset, start), 0, 0 }
 
-// deleteBefore follows a new start of the log.
+// deleteBefore notes that the broker has deleted the offsets before a new start of the log.
 func (r *reading) deleteBefore(start int64) {
 	switch {
 	case r.untimed > 0 && r.offset < start: // next is already behind the first record that waits
@@ -66,7 +66,7 @@ func (r *reading) deleteBefore(start int64) {
 	}
 }
 
-// reading returns what is known about the records from an offset on.
+// reading returns the reading of an offset, or a new one if the Line has none.
 func (l *Line) reading(offset int64) reading {
 	if i, isFound := l.readingIndex(offset); isFound {
 		return l.readings[i]
@@ -75,7 +75,8 @@ func (l *Line) reading(offset int64) reading {
 	return reading{offset: offset, next: next, lost: next - offset}
 }
 
-// readingIndex runs for each offset of each group, so it avoids the callback of slices.BinarySearchFunc.
+// readingIndex searches the readings for an offset. It runs for each offset of each group, so it avoids the callback of
+// slices.BinarySearchFunc.
 func (l *Line) readingIndex(offset int64) (i int, isFound bool) {
 	from, to := 0, len(l.readings)
 	for from < to {
@@ -192,8 +193,11 @@ const (
 	minReadCost = 1 << 10
 )
 
-// budget limits the bytes that a Finder reads. The zero value has spent nothing.
-type budget struct{ spent, at int64 }
+// budget limits the bytes that a Finder reads, like a leaky bucket. The zero value has spent nothing.
+type budget struct {
+	spent int64 // in bytes; it falls by readRate in each millisecond
+	at    int64 // when it was last lowered
+}
 
 // take reserves bytes, and reports whether the budget has them.
 func (b *budget) take(size int32, isStalled bool, now int64) bool {
