@@ -34,6 +34,7 @@ const longOpen = 10 * time.Second
 // directly before the open one. Consumers do not read markers, so their offset may be that of the marker.
 func hasReached(offset, stable int64) bool { return offset == stable || offset+1 == stable }
 
+// blockerFinder finds the open transactions that consumers wait for, and their names.
 type blockerFinder struct {
 	inspector *inspect.Inspector
 	brokers   Brokers
@@ -85,6 +86,7 @@ func (p *Partition) next() int64 {
 	return p.Log.Start
 }
 
+// block notes that a transaction blocks a partition. Details.Blocking has each transaction only once.
 func (d *Details) block(p entity.TopicPartition, by Blocking) {
 	for _, b := range d.Blocking {
 		if b.ProducerID == by.ProducerID && b.TransactionalID == by.TransactionalID {
@@ -96,8 +98,8 @@ func (d *Details) block(p entity.TopicPartition, by Blocking) {
 	d.Blocking = append(d.Blocking, &by)
 }
 
-// blockersAt returns the open transactions at the positions of late groups. After an error, some are missing or have no name. The
-// commits of a group then show that it is stuck.
+// blockersAt returns the open transactions at the positions of late groups. After an error, some are missing or have no name.
+// A blocked group is then still found to be stuck, because its offset does not move.
 func (f blockerFinder) blockersAt(ctx context.Context, snapshot *lag.Snapshot) map[lag.Position]*diagnosis.Blocker {
 	stable, _ := f.brokers.StableOffsets(ctx, snapshot.LateEnds)
 	if len(stable) == 0 {
@@ -182,7 +184,7 @@ func (f blockerFinder) ownTxns(ctx context.Context, producers []int64) (map[int6
 	return known, nil
 }
 
-// nameAtBroker completes the transactions that the broker coordinates.
+// nameAtBroker adds the transactional id and the start to those transactions that the broker coordinates.
 func (f blockerFinder) nameAtBroker(ctx context.Context, all []*Blocking) error {
 	unnamed := map[int64][]*Blocking{}
 	for _, b := range all {

@@ -21,14 +21,14 @@ const (
 // brokerGroups shares the list of the broker's groups between calls.
 type brokerGroups struct {
 	mu         sync.Mutex
-	latest     *BrokerList // never changes
-	took       time.Duration
-	listedAt   time.Time
+	latest     *BrokerList   // never changes
+	took       time.Duration // to get the latest list
+	listedAt   time.Time     // when that list was complete
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
 }
 
-// get returns a recent list, or nil if ctx ends before there is one.
+// get returns a recent list. If the next one is not ready in time, it returns a stale one, or nil.
 func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *BrokerList {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,7 +45,7 @@ func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *Broker
 	return b.await(ctx)
 }
 
-// getNew is like get, but its list has been completed within minReuse.
+// getNew returns a list that has been completed within minReuse, or nil if ctx ends first.
 func (b *brokerGroups) getNew(ctx context.Context, list func() *BrokerList) *BrokerList {
 	b.mu.Lock()
 	defer b.mu.Unlock()

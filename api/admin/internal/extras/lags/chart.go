@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// A range is divided into minSteps to maxSteps parts. Groups with many partitions get fewer, so that the brokers are
+	// The time of a chart is divided into minSteps to maxSteps parts. Groups with many partitions get fewer, so that the brokers are
 	// asked for about maxEnds ends.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
 	// These timeouts limit the waits for the brokers. An unfinished search continues in the background.
@@ -140,6 +140,7 @@ func eventsOfRange(ctx context.Context, node *coordinator.Node, id string, since
 	return events, inspect.Status(err)
 }
 
+// sampleOf returns the current offsets in the form of a sample from the history.
 func sampleOf(offsets []Partition, now int64) history.Event {
 	current := history.Event{At: time.UnixMilli(now), Kind: history.Progress}
 	for _, o := range offsets {

@@ -30,7 +30,7 @@ type logHistory interface {
 	SampleSpacing(age time.Duration) time.Duration
 }
 
-// measure returns the lag at some points, and the reason if some are unknown.
+// measure returns the lag at some points. If it is unknown or incomplete at some of them, it also returns the most important reason.
 //
 // The stored samples before and after a point bound the end of a partition. While the brokers have the records, they tell the exact
 // end. Otherwise it is interpolated.
@@ -58,9 +58,9 @@ func (s *Service) measure(ctx context.Context, past logHistory, points []point, 
 type chart struct {
 	points       []point
 	read         map[string]bool // the topics that the group reads now
-	now          int64
-	hasAges      bool
-	hasAllRanges bool // a partition without a range does not exist
+	now          int64           // in milliseconds since 1970
+	hasAges      bool            // the lag in seconds is turned on
+	hasAllRanges bool            // the brokers have answered, so a partition without a range does not exist
 	partitions   []*chartPartition
 	// uncommitted are the partitions that have records, but no offset at the last point.
 	uncommitted []timeline.Partition
@@ -68,10 +68,10 @@ type chart struct {
 
 // chartPartition is a partition with a current range or with samples.
 type chartPartition struct {
-	timeline.Query
-	hasRange bool
-	line     *timeline.Line // nil without a range
-	stored   []storedLag    // one for each point
+	timeline.Query                // the questions to the brokers
+	hasRange       bool           // the brokers have reported Query.Log
+	line           *timeline.Line // nil without a range
+	stored         []storedLag    // one for each point
 }
 
 func (c *chart) topics() []string {
@@ -139,6 +139,7 @@ func (c *chart) findPartitions(ctx context.Context, past logHistory, logs lag.Ra
 	return failure
 }
 
+// findLines sends the partitions' questions to the brokers, and keeps the answers in their lines.
 func (c *chart) findLines(ctx context.Context, finder *timeline.Finder) {
 	var asked []*chartPartition
 	var queries []timeline.Query
@@ -152,6 +153,7 @@ func (c *chart) findLines(ctx context.Context, finder *timeline.Finder) {
 	}
 }
 
+// askForEnds adds the times at which only the brokers know the exact end to each partition's questions.
 func (c *chart) askForEnds() {
 	for _, q := range c.partitions {
 		for i, p := range c.points {
@@ -162,7 +164,8 @@ func (c *chart) askForEnds() {
 	}
 }
 
-// isSettled reports whether the brokers cannot improve the stored end at a point.
+// isSettled reports whether the stored samples give the best possible end at a point. That is so if they agree, if the offset had
+// reached the higher one, or if the brokers have deleted those records.
 func (q *chartPartition) isSettled(point int, offset int64) bool {
 	s := q.stored[point]
 	return s.isKnown && s.high <= max(s.low, offset, q.Log.Start)
@@ -185,6 +188,7 @@ func (p point) lacks(partition timeline.Partition) bool {
 	return !has
 }
 
+// askForAges adds the offsets that had lag to each partition's questions. It needs the answers to askForEnds.
 func (c *chart) askForAges() {
 	for _, q := range c.partitions {
 		for i, p := range c.points {
@@ -203,7 +207,7 @@ func (c *chart) offsetIn(q *chartPartition, point int) (offset int64, isCurrent 
 	return o.offset, has && q.hasRange && !q.stored[point].isFormer && !restore.IsOtherTopic(o.topicID, q.Log.TopicID)
 }
 
-// endAt returns the end that the current log had at a point, as far as it matters for an offset.
+// endAt returns the end that the current log had at a point. If the offset had no lag then, the end may be inexact.
 func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, unknown string) {
 	at, s := c.points[point].at, q.stored[point]
 	switch {
@@ -257,6 +261,7 @@ func (c *chart) lagAt(q *chartPartition, point int) (_ lag.Total, unknown string
 	return total, ""
 }
 
+// measure sums the lag of all partitions at a point, or says why it is unknown.
 func (c *chart) measure(point int) (m ChartPoint, unknown string) {
 	p := c.points[point]
 	m.At = p.at

@@ -17,15 +17,16 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// suspects are the parts of a snapshot that need more facts.
+// suspects are the groups and topics of a snapshot that may have a finding. Investigate gathers more facts only for them.
 type suspects struct {
-	lateTopics map[string]bool
+	lateTopics map[string]bool // some group is late in them, so their retention time matters
 	// late has the late groups whose history matters.
 	late   []string
 	silent []silentGroup
 
-	hasMembersAtBroker, hasIdleAtBroker bool
-	mirrorProblems                      map[string]string
+	hasMembersAtBroker bool              // a group of the broker has members, so it may be rebalancing
+	hasIdleAtBroker    bool              // a late group of the broker has no members, so its offsets may expire
+	mirrorProblems     map[string]string // the results of lastingProblem, by group
 }
 
 func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
@@ -135,6 +136,7 @@ func (s nodeSource) findRefusals() map[string]membercheck.Refusals {
 	return found
 }
 
+// findAbsent returns the groups that have an accident or refused commits, but do not exist.
 func (s nodeSource) findAbsent(snapshot *lag.Snapshot, e *lag.Evidence) map[string]bool {
 	absent := map[string]bool{}
 	add := func(id string) {

@@ -16,7 +16,7 @@ import (
 // Judge gives groups their lag and their findings.
 type Judge struct {
 	Node      *coordinator.Node
-	Snapshot  *lag.Snapshot // the shared one; nil: there is none yet
+	Snapshot  *lag.Snapshot // the shared snapshot, from the lag.Cache; nil: there is none yet
 	Unwatched *lag.Snapshot // from a BrokerList; may be nil
 	Rules     lag.Rules     // for the groups that Snapshot lacks
 }
@@ -33,7 +33,7 @@ type Verdict struct {
 
 	isShared bool // Lag is from the shared snapshot
 	facts    diagnosis.Facts
-	at       time.Time
+	at       time.Time // the time at which the facts hold
 }
 
 // StartJudge gets the shared snapshot in the background. The returned function waits for it.
@@ -86,7 +86,7 @@ func (j Judge) VerdictOf(l *inspect.Listed, d *Details) Verdict {
 	return v
 }
 
-// RefusalsOf judges a group that does not exist. Its other findings belong to the history.
+// RefusalsOf judges a group that does not exist. It considers only refused commits, because the other findings belong to the history.
 func (j Judge) RefusalsOf(id string) Verdict {
 	v := Verdict{facts: diagnosis.Facts{Group: id}, at: time.Now()}
 	if j.Snapshot != nil {

@@ -21,7 +21,7 @@ const (
 	pausePerLog    = time.Millisecond
 	// maxLogInterval applies if samples are rarer. A loss of records is certain only if kcoord saw the log's start before.
 	maxLogInterval = time.Minute
-	// scanRest is how many times longer than a scan of all groups the time until the next scan is.
+	// After a slow scan of all groups, the next one waits for scanRest times as long as it took.
 	scanRest = 200
 	// maxIdleTopics is the number of unchanged topics that get a sample in one round. They take turns.
 	maxIdleTopics = 100
@@ -35,13 +35,14 @@ type logSampler struct {
 	node       *coordinator.Node
 	logs       *Logs
 	topics     map[string]*sampledTopic
-	nextScan   time.Time
-	nextSample time.Time
+	nextScan   time.Time // when findTopics is due
+	nextSample time.Time // when samples are stored again; earlier rounds only note the starts of the logs
 }
 
+// sampledTopic is a topic whose ranges the logSampler stores. It is idle while they do not change.
 type sampledTopic struct {
-	latest   history.LogSample
-	storedAt int64 // the time of the latest stored sample
+	latest   history.LogSample // it may not have been stored
+	storedAt int64             // the time of the latest stored sample
 }
 
 // SampleLogs adds the ranges of logs to the history, and gives their starts to the tracker of accidents. It runs until the
@@ -68,7 +69,8 @@ func (s *Service) SampleLogs(ctx context.Context) {
 	}
 }
 
-// round returns the number of partitions that it has found. It logs no failure, because the chart names the missing ends.
+// round asks the brokers for the ranges of all topics once, and returns the number of their partitions.
+// It logs no failure, because the chart names the missing ends.
 func (s *logSampler) round(ctx context.Context, began time.Time) (partitions int) {
 	if !began.Before(s.nextScan) {
 		s.findTopics()

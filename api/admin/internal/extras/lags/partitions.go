@@ -32,7 +32,9 @@ type Partition struct {
 	Lag          lag.Total
 	IsReadDenied bool // markers count as lag
 
-	unread, lost int64 // also in a topic that the group has left
+	// These are the records after the offset that still exist, and those that were deleted. Unlike Lag, they also count in a topic
+	// that the group has left.
+	unread, lost int64
 }
 
 // Lost is like lag.Topic.Lost.
@@ -137,7 +139,7 @@ func (l *Logs) Measure(ctx context.Context, groups ...[]Partition) (lag.Ranges, 
 	return l.measureWith(ctx, map[string]bool{}, groups)
 }
 
-// measureWith also returns the ranges of some further topics. It changes that set.
+// measureWith is like Measure, but also returns the ranges of some further topics. It adds the groups' topics to that set.
 func (l *Logs) measureWith(ctx context.Context, topics map[string]bool, groups [][]Partition) (lag.Ranges, error) {
 	for p := range eachPartition(groups) {
 		topics[p.Topic] = true
@@ -174,7 +176,7 @@ func eachPartition(groups [][]Partition) iter.Seq[*Partition] {
 	}
 }
 
-// measure accepts a nil line.
+// measure sets the log and the lag. Without a line, the age of waiting records is unknown.
 func (p *Partition) measure(log lag.Range, line *timeline.Line, now int64) {
 	p.Log = &log
 	if p.Offset < 0 {
@@ -217,6 +219,7 @@ func (l *Logs) linesOf(ctx context.Context, logs lag.Ranges, groups [][]Partitio
 	return lines
 }
 
+// findSome answers the queries for single groups, within a time limit.
 func (l *Logs) findSome(ctx context.Context, queries []timeline.Query) []*timeline.Line {
 	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout/2)
 	defer cancel()

@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	// The past of a group is the part of its facts that comes from its history: see lag.Past.
 	// maxPasts is the number of groups whose history one computation reads. The others keep their previous result.
 	maxPasts = 200
 	// pastReaders run at once, because each read waits for the sync of its shard.
@@ -30,8 +31,8 @@ const (
 func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
 	type candidate struct {
 		id        string
-		readAt    int64
-		isUnusual bool
+		readAt    int64 // the order of the reads: -1 if unusual and unread, 0 if unread, and otherwise the time of the last read
+		isUnusual bool  // it has had many recent rebalances
 		past      *lag.Past
 	}
 	unusual, err := s.node.OftenRebalancedGroups(context.WithoutCancel(ctx)) // every result needs it, and only the first call is slow

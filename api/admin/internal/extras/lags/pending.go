@@ -20,15 +20,16 @@ import (
 
 // A consumer asks for stable offsets when it gets its partitions. It reads nothing while a transaction has a pending offset for one of them.
 
-// maxPolledPending is the number of polled groups that one computation asks for pending offsets. Each needs a request.
+// maxPolledPending is the number of polled groups that one computation asks for pending offsets. The watcher does not
+// see the transactions of a group that it polls, so each needs a request.
 const maxPolledPending = 50
 
-// silentGroup is a group whose members do not commit some partition.
+// silentGroup is a group with members that commits nothing in some partition. A pending offset may be the cause.
 type silentGroup struct {
 	id         string
 	isAtBroker bool
-	standing   entity.TopicPartition // zero: a partition has no offset at all
-	pending    []lag.Pending
+	standing   entity.TopicPartition // the late partition whose offset stands; zero: a partition has no offset at all
+	pending    []lag.Pending         // the offsets that open transactions have committed for the group
 }
 
 func silentGroupOf(g *lag.Group) (_ silentGroup, isSilent bool) {
@@ -77,7 +78,8 @@ func (s nodeSource) pendingBlockers(ctx context.Context, groups []silentGroup) m
 	return blockers
 }
 
-// blocks ignores the short transactions with which other members commit their partitions.
+// blocks reports whether a transaction with a pending offset explains a silent group. It does if it has the standing partition, or has
+// been open for long. The short transactions with which other members commit their partitions do not count.
 func blocks(b *diagnosis.Blocker, hasStandingPartition bool) bool {
 	isLong := !b.Started.IsZero() && time.Since(b.Started) >= diagnosis.Late
 	return hasStandingPartition || isLong

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
 )
 
-// maxJumps is the number of resets, deletions and the like that get points of their own. The latest ones count.
+// A jump is a sudden change of offsets, such as a reset or a deletion. Only the latest maxJumps get points of their own.
 const maxJumps = 20
 
 // position is a committed offset.
@@ -32,7 +32,7 @@ type point struct {
 // Between two samples, the offsets of a busy group are unknown, and the older sample would show lag that never was. So
 // there are points between events only if the next sample is overdue, which means that the offsets have not moved.
 type plot struct {
-	since, until int64
+	since, until int64                // the time that the chart covers
 	step         int64                // points between events are at its multiples, so that later calls ask for the same ones
 	spacing      func(at int64) int64 // the usual distance between the samples of a busy group
 	isWatching   bool                 // the history goes on after a give-back
@@ -100,12 +100,13 @@ func (p *plot) choose(events []history.Event) []point {
 	return p.points
 }
 
+// isAboutConsumers reports whether an event shows the activity of consumers. All other events are samples or jumps.
 func isAboutConsumers(e history.Event) bool {
 	return e.Kind == history.Rebalanced || e.Kind == history.Committed
 }
 
-// addFirstStep draws a commit as a step if it shows that no offset had moved since the previous event. A tool's reset can be
-// stored as such a commit.
+// addFirstStep adds a point directly before a commit and one at it, if no offset had moved since the previous event.
+// The history can store a tool's reset as such a commit.
 func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 	before, after := apply(nil, e)
 	if len(before) == 0 || !maps.EqualFunc(before, p.current.offsets, isSameOffset) {
@@ -148,7 +149,7 @@ func nearbyGap(sampled []int64, at int64) int64 {
 
 func isSameOffset(a, b position) bool { return a.offset == b.offset }
 
-// fill adds points with the current offsets before a time.
+// fill repeats the current offsets at each multiple of the step, up to but excluding the time next.
 func (p *plot) fill(next int64) {
 	for at := (max(p.current.at, p.since-1)/p.step + 1) * p.step; at < min(next, p.until+1) && len(p.current.offsets) > 0; at += p.step {
 		p.add(point{at, p.current.offsets})

@@ -16,10 +16,11 @@ import (
 
 const (
 	readCommitted = 1
-	// maxRecords and maxPlain limit the work for the batches of one partition.
+	// maxRecords limits the records of one partition, and maxPlain the decompressed bytes of one batch.
 	maxRecords, maxPlain = 10_000, 16 << 20
 )
 
+// The spans are the parts of partitions to read, and the chunks are the results.
 type (
 	spans  = map[timeline.Partition]timeline.Span
 	chunks = map[timeline.Partition]timeline.Chunk

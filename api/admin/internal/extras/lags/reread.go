@@ -58,8 +58,8 @@ type OffsetReader interface {
 	AddOffsets(context.Context, *inspect.Group) error
 }
 
-// ConfirmLosses reads a group's offsets again if Measure has found some below the start of their log, because they are older than
-// that start. After an error, no records count as lost.
+// ConfirmLosses reads a group's offsets again if Measure has found some below the start of their log. The offsets were read before
+// that start, so the group may have committed meanwhile. After an error, no records count as lost.
 func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.Group, partitions []Partition) error {
 	if !slices.ContainsFunc(partitions, func(p Partition) bool { return p.isBelowStart() }) {
 		return nil
@@ -90,6 +90,8 @@ func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.
 	return nil
 }
 
+// isBelowStart reports whether the broker has deleted the record at the offset. The start offset of a share group can be stale,
+// so it never counts.
 func (p *Partition) isBelowStart() bool {
 	return p.Log != nil && !p.isShare && p.Offset >= 0 && p.Offset < p.Log.Start
 }

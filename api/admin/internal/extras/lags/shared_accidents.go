@@ -21,7 +21,7 @@ type SharedAccident struct {
 	DismissCommand string
 }
 
-// joinAccidents divides the accidents by the rules of an undo of many groups.
+// joinAccidents fills SharedAccidents. It joins the accidents that one undo of many groups would reverse together.
 func (v *Survey) joinAccidents() {
 	accidents := v.Snapshot.Accidents()
 	var changes []restore.GroupChange

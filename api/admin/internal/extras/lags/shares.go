@@ -18,8 +18,8 @@ const oldBrokerPause = 10 * time.Minute
 // shareGroups has the broker's share groups for the lag of all groups. Their progress is not in __consumer_offsets, so the watcher lacks them.
 type shareGroups struct {
 	lists       brokerGroups
-	latest      atomic.Pointer[BrokerList]
-	pausedUntil time.Time // only list uses it, and one call of list runs at a time
+	latest      atomic.Pointer[BrokerList] // the result of the latest refresh
+	pausedUntil time.Time                  // the end of oldBrokerPause; it needs no lock, because one call of list runs at a time
 }
 
 // sharePatience is how long a computation waits for share groups that exist or may exist.

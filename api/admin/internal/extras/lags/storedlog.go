@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
-// storedLog has the ranges of one log over time. Its times and ends ascend.
+// storedLog has the history's samples of one log. The three lists have one item for each sample, and its times and ends ascend.
 type storedLog struct {
 	topicID             [16]byte
 	times, starts, ends []int64
@@ -37,13 +37,13 @@ func storedLogsOf(samples []history.LogSample, partition int32) (all storedLogs)
 
 func (l *storedLog) lastEnd() int64 { return l.ends[len(l.ends)-1] }
 
-// storedLag is the history's knowledge about one partition at one point.
+// storedLag describes a partition at one point of a chart, as far as the stored samples show it.
 type storedLag struct {
 	// isFormer means that the partition may have had another log then, so that the brokers cannot tell its end.
 	isFormer bool
 	// isKnown means that the other fields are valid.
 	isKnown   bool
-	start     int64
+	start     int64 // of the log, in the sample before the point
 	low, high int64 // the ends in the samples before and after the point
 	end       int64 // an estimate between them
 	age       int64 // of the first record that waited, in milliseconds
@@ -69,7 +69,9 @@ func (all storedLogs) lagAt(at int64, o position, spacing func(at int64) int64) 
 	return s
 }
 
-// lagAt requires a time from the first sample to the last one.
+// lagAt compares an offset with the samples around a time.
+//
+// REQUIRES: the time is neither before the first sample nor after the last one.
 func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) storedLag {
 	after, isExact := slices.BinarySearch(l.times, at)
 	before := after
@@ -95,8 +97,8 @@ func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) stored
 	return s
 }
 
-// followsHole reports whether samples are missing before the one with an index. All samples are further apart than usual in a
-// large cluster, or if the history was trimmed to its share.
+// followsHole reports whether samples are missing before sample i. It also compares with the distances of the earlier samples,
+// because all samples are further apart than usual in a large cluster, or after the history was trimmed.
 func (l *storedLog) followsHole(i int, spacing func(at int64) int64) bool {
 	usual := max(spacing(l.times[i-1]), minLogInterval.Milliseconds())
 	if i >= 3 {

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	defaultLimit = 50
+	defaultLimit = 50 // the groups on a page
 	maxLimit     = 1000
-	maxWorst     = 5
-	maxAttention = 20
+	maxWorst     = 5  // the groups in the list for one kind of finding, or of one topic's readers
+	maxAttention = 20 // the groups in Survey.Attention, and the items of Survey.SharedAccidents
 	// patience is how long a survey waits for the lag and for the broker's groups.
 	patience = 150 * time.Millisecond
 	// steps is the number of parts in which the shards are listed. It bounds the memory of a survey.
@@ -76,9 +76,9 @@ type Survey struct {
 	Readers         map[string]*Top
 	SharedAccidents []SharedAccident // the latest first
 
-	isJoined    map[string]bool // the groups of SharedAccidents
-	query       Query           // its search is in lower case
-	annotate    func(*inspect.Listed)
+	isJoined    map[string]bool       // the groups of SharedAccidents
+	query       Query                 // its search is in lower case
+	annotate    func(*inspect.Listed) // see inspect.Inspector.Annotator
 	topicTotals topicTotals
 	topics      []lag.Topic // of the current group
 }
@@ -147,7 +147,7 @@ func newSurvey(q Query) *Survey {
 	return v
 }
 
-// recentFacts waits briefly. Each result is nil if it is not ready by then.
+// recentFacts waits briefly for the lag and for the broker's groups. Each result is nil if it is not ready by then.
 func (s *Service) recentFacts(ctx context.Context, node *coordinator.Node) (*lag.Snapshot, *BrokerList) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -183,7 +183,7 @@ func (v *Survey) addBrokerGroups() (counted []string) {
 	return counted
 }
 
-// addShard skips the groups that kcoord has taken after they were counted as the broker's.
+// addShard adds the groups of one shard. It skips those that kcoord has taken after they were counted as the broker's.
 func (v *Survey) addShard(groups []group.Listed, counted []string) {
 	var r Row // one allocation for all groups
 	for _, l := range groups {

@@ -18,6 +18,7 @@ type TopicTotal struct {
 	lag.Sum
 }
 
+// topicTotals sums the lag of the groups that a survey selects, by topic.
 type topicTotals map[string]*TopicTotal
 
 func (all topicTotals) add(t lag.Topic) {

@@ -34,8 +34,10 @@ func (s *Service) ListAtBroker(ctx context.Context, f inspect.GroupFilter, withL
 	return &BrokerList{BrokerGroups: groups, Unwatched: s.Logs.snapshotOf(ctx, unwatched, s.Cache.Rules(), s.Inspector.ReadAgain)}
 }
 
+// readAgain asks the broker for the current state of some groups, like inspect.Inspector.ReadAgain.
 type readAgain func(context.Context, []*inspect.Group) ([]*inspect.Group, error)
 
+// snapshotOf computes the lag of some of the broker's groups once. It returns nil if there are none.
 func (l *Logs) snapshotOf(ctx context.Context, unwatched []*inspect.Group, rules lag.Rules, again readAgain) *lag.Snapshot {
 	if len(unwatched) == 0 {
 		return nil
@@ -43,7 +45,7 @@ func (l *Logs) snapshotOf(ctx context.Context, unwatched []*inspect.Group, rules
 	return lag.Compute(unwatchedSource{ctx, l, unwatched, again}, rules, l.HasAges())
 }
 
-// unwatchedSource is a lag.Source for one call.
+// unwatchedSource is a lag.Source for groups that were just read from the broker. It serves one call, so it keeps that call's context.
 type unwatchedSource struct {
 	ctx    context.Context
 	logs   *Logs
@@ -77,7 +79,7 @@ func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(
 	return s.again.visit(s.ctx, s.groups, suspects, visit)
 }
 
-// visit reads the suspects among some groups.
+// visit reads those groups again that are suspects, and visits each one that could be read.
 func (read readAgain) visit(ctx context.Context, among []*inspect.Group, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	isSuspect := make(map[string]bool, len(suspects))
 	for _, g := range suspects {
