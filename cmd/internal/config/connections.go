@@ -24,7 +24,7 @@ func connectionKeys() []Key {
 			"The highest number of connections from one IP address. With 0, only the hosts in `max.connections.per.ip.overrides` can connect."),
 		{
 			Name: "max.connections.per.ip.overrides", parse: parseOverrides,
-			Allowed: "a comma-separated list of HOST:COUNT, or empty",
+			Allowed: "a comma-separated list of HOST:COUNT, or empty", form: hostList,
 			Doc: "Exceptions from `max.connections.per.ip`, such as `app1:100,10.0.0.7:0,::1:200`. " +
 				"A name stands for its first address. It is looked up at the start and at each reload.",
 		},

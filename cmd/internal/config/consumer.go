@@ -13,7 +13,7 @@ import (
 func consumerGroupKeys() []Key {
 	keys := []Key{
 		{
-			Name: "group.coordinator.rebalance.protocols", Default: "classic,consumer,streams", Allowed: "a comma-separated list of classic, consumer, share, streams",
+			Name: "group.coordinator.rebalance.protocols", Default: "classic,consumer,streams", Allowed: "a comma-separated list of classic, consumer, share, streams", form: plainList,
 			Doc:   "Without `consumer`, kcoord refuses the requests of consumer groups. The other values have no effect.",
 			parse: parseProtocols,
 		},
@@ -32,7 +32,7 @@ func consumerGroupKeys() []Key {
 		integer("group.consumer.max.size", maxInt32, 1, maxInt32, func(c *Config) *int { return &c.Group.Consumer.MaxSize },
 			"The highest number of members in a consumer group."),
 		{
-			Name: assignorsKey, Default: "uniform,range", Allowed: "a comma-separated list of uniform, range and Java classes",
+			Name: assignorsKey, Default: "uniform,range", Allowed: "a comma-separated list of uniform, range and Java classes", form: plainList,
 			Doc: "The available assignors. The first one is the default. kcoord ignores Java classes other than Kafka's own two, and logs a warning.",
 			parse: func(c *Config, s string) error {
 				c.Group.Consumer.Assignors, _ = parseAssignors(s)
@@ -76,7 +76,8 @@ func migrationPolicyKey() Key {
 	}
 	return Key{
 		Name: "group.consumer.migration.policy", Default: "bidirectional", Allowed: "one of bidirectional, upgrade, downgrade, disabled",
-		Doc: "In which direction groups with members can change between the classic and the consumer protocol.",
+		choices: []string{"bidirectional", "upgrade", "downgrade", "disabled"},
+		Doc:     "In which direction groups with members can change between the classic and the consumer protocol.",
 		parse: func(c *Config, s string) error {
 			policy, ok := policies[strings.ToLower(s)]
 			if !ok {

@@ -176,10 +176,9 @@ func markedName(k *Key) string {
 
 // choices returns a sentence with the allowed words of a key, unless its description names all except the default.
 func choices(k *Key) string {
-	list, ok := strings.CutPrefix(k.Allowed, "one of ")
 	isNew := func(word string) bool { return word != k.Default && !strings.Contains(k.Doc, "`"+word+"`") }
-	if !ok || !slices.ContainsFunc(strings.Split(list, ", "), isNew) {
+	if !slices.ContainsFunc(k.choices, isNew) {
 		return ""
 	}
-	return " Values: " + list + "."
+	return " Values: " + strings.Join(k.choices, ", ") + "."
 }

@@ -45,12 +45,12 @@ var renewsTickets = regexp.MustCompile(`\brenewTGT\s*=\s*["']?(?i:true)\b`)
 
 // doubt explains why a valid value is probably not what its author meant. Otherwise it returns "".
 func (k *Key) doubt(value string) string {
-	hasHost := strings.Contains(k.Allowed, "HOST")
+	hasHost := k.form.hasHosts()
 	hasNames := k.Name == legacyClientsName || k.Name == nodePrincipalsKey
 	switch {
 	case k.Name == lagRulesName:
 		return doubtLagRules(value)
-	case k.isPattern:
+	case k.form == onePattern:
 		return DoubtPattern(value)
 	case k.Secret && secretVariable.MatchString(value), !k.Secret && shellVariable.MatchString(value), hasHost && strings.Contains(value, "$"):
 		return "seems to contain a variable, but kcoord does not expand variables: write the value itself"

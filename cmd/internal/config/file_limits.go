@@ -31,7 +31,7 @@ var (
 // checkListSize limits the lists that cost far more than their bytes: patterns are compiled, and addresses are compared
 // in pairs.
 func (k *Key) checkListSize(list string) error {
-	if k.isAddressList && strings.Count(list, ",") >= maxAddresses {
+	if k.form == addressList && strings.Count(list, ",") >= maxAddresses {
 		return textfile.Exceeded("the list has more than the limit of %d addresses", maxAddresses)
 	}
 	var splitRules func(string) []string

@@ -28,11 +28,26 @@ type Key struct {
 	Literal        bool // the value is a number, or true or false
 	Secret         bool // the value is never shown
 
-	isPattern     bool
-	isAddressList bool  // maxAddresses limits its length
-	limit         limit // zero if no value is more generous than another
-	parse         func(*Config, string) error
+	form    form
+	choices []string // the allowed words, if there is a fixed set
+	limit   limit    // zero if no value is more generous than another
+	parse   func(*Config, string) error
 }
+
+// form is the shape of a key's value.
+type form int
+
+const (
+	oneValue    form = iota
+	onePattern       // a regular expression
+	oneAddress       // HOST:PORT
+	plainList        // its entries have no hosts
+	hostList         // each entry has a host
+	addressList      // each entry has HOST:PORT, and maxAddresses limits their number
+)
+
+func (f form) isList() bool   { return f == plainList || f == hostList || f == addressList }
+func (f form) hasHosts() bool { return f == oneAddress || f == hostList || f == addressList }
 
 // apply checks a setting and stores its value in c.
 func (k *Key) apply(c *Config, s Setting) error {
@@ -189,7 +204,7 @@ func choice[T ~string](name string, field func(*Config) *T, doc string, values .
 		words = append(words, string(v))
 	}
 	return Key{
-		Name: name, Default: words[0], Allowed: "one of " + strings.Join(words, ", "), Doc: doc, Unsupported: field == nil,
+		Name: name, Default: words[0], Allowed: "one of " + strings.Join(words, ", "), choices: words, Doc: doc, Unsupported: field == nil,
 		parse: func(c *Config, s string) error {
 			i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, s) })
 			if i < 0 {
@@ -210,7 +225,7 @@ func address(name, def string, field func(*Config) *string, doc string) Key {
 		allowed += " or empty"
 	}
 	return Key{
-		Name: name, Default: def, Allowed: allowed, Doc: doc,
+		Name: name, Default: def, Allowed: allowed, Doc: doc, form: oneAddress,
 		parse: func(c *Config, s string) error {
 			if s == "" && def == "" {
 				*field(c) = ""
@@ -237,9 +252,16 @@ func text(name, allowed string, field func(*Config) *string, doc string) Key {
 	}}
 }
 
+// textList returns a key for a list that its user splits.
+func textList(name string, field func(*Config) *string, doc string) Key {
+	k := text(name, "a comma-separated list, or empty", field, doc)
+	k.form = plainList
+	return k
+}
+
 // pattern returns a key for a regular expression that must match a whole name. An empty value leaves the field nil.
 func pattern(name string, field func(*Config) **regexp.Regexp, doc string) Key {
-	return Key{Name: name, Allowed: "a regular expression (RE2) such as .* or connect-.*, or empty", Doc: doc, isPattern: true, parse: func(c *Config, s string) error {
+	return Key{Name: name, Allowed: "a regular expression (RE2) such as .* or connect-.*, or empty", Doc: doc, form: onePattern, parse: func(c *Config, s string) error {
 		var code int16
 		if *field(c), code = txn.Pattern(&s); code != 0 {
 			return errValue

@@ -14,7 +14,7 @@ const lagRulesName = "lag.rules"
 
 func lagRulesKey() Key {
 	return Key{
-		Name: lagRulesName, Allowed: "a comma-separated list of PATTERN=TIME, PATTERN=ignore and PATTERN=ignore-topic, or empty",
+		Name: lagRulesName, Allowed: "a comma-separated list of PATTERN=TIME, PATTERN=ignore and PATTERN=ignore-topic, or empty", form: plainList,
 		Doc: "Sets how far a group may fall behind before kcoord reports it as late. " +
 			"`ignore` leaves a group out of findings and metrics, and `ignore-topic` does so for a topic. Example: `s3-.*=2h,test-.*=ignore`. " +
 			"A pattern is a regular expression for a whole name. The first match counts.",

@@ -33,7 +33,7 @@ func legacyCommitKeys() []Key {
 		return nil
 	}
 	return []Key{policy, {
-		Name: legacyGroupsName, Allowed: "a comma-separated list of GROUP=POLICY, or empty; the policies are deny, warn and allow",
+		Name: legacyGroupsName, Allowed: "a comma-separated list of GROUP=POLICY, or empty; the policies are deny, warn and allow", form: plainList,
 		Doc: "Exceptions from `transaction.offset.commit.legacy` for groups or patterns, such as `old-app=allow,reports-.*=warn`. " +
 			"An exact name wins, and then the first matching pattern. Stop a refused application before you exempt its group.",
 		parse: parseLegacyGroups,
@@ -87,7 +87,7 @@ func legacyClientKeys() []Key {
 			"`deny` acts like Kafka 4: kcoord does not announce these versions, and closes a connection that uses one. "+
 			"`kcoord clients list --old` shows the clients.", "allow", "warn", "deny")
 	return []Key{policy, {
-		Name: legacyClientsName, Allowed: "a comma-separated list of CLIENT-ID=POLICY, or empty; the policies are allow, warn and deny",
+		Name: legacyClientsName, Allowed: "a comma-separated list of CLIENT-ID=POLICY, or empty; the policies are allow, warn and deny", form: plainList,
 		Doc:   "Exceptions from `legacy.clients` for single client ids, such as `netscaler=allow,billing=warn`. The entry `=allow` applies to clients without an id.",
 		parse: parseLegacyClients,
 	}}

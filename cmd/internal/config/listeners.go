@@ -77,8 +77,8 @@ func listenerKeys() []Key {
 			"The addresses that kcoord gives to clients, if they differ from `listeners`."),
 		{
 			Name: "listener.security.protocol.map", parse: parseProtocolMap,
-			Allowed: "a comma-separated list of NAME:PROTOCOL, or empty; the protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL",
-			Doc:     "The protocols of listeners that are not named after their protocol.",
+			Allowed: "a comma-separated list of NAME:PROTOCOL, or empty; the protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL", form: plainList,
+			Doc: "The protocols of listeners that are not named after their protocol.",
 		},
 	}
 }
@@ -86,7 +86,7 @@ func listenerKeys() []Key {
 // endpoints returns a key for a list of NAME://HOST:PORT.
 func endpoints(name string, field func(*Config) *[]namedAddress, doc string) Key {
 	return Key{
-		Name: name, Allowed: "a comma-separated list of NAME://HOST:PORT with different names, or empty", Doc: doc, isAddressList: true,
+		Name: name, Allowed: "a comma-separated list of NAME://HOST:PORT with different names, or empty", Doc: doc, form: addressList,
 		parse: func(c *Config, s string) error {
 			seen := map[string]bool{}
 			for _, entry := range split(s, ",") {

@@ -31,7 +31,7 @@ func (p Ports) Empty() bool { return len(p.Nodes) == 0 && p.Rest == nil }
 // ports returns a key for a list of ID=HOST:PORT. The ID * stands for all other brokers.
 func ports(name string, field func(*Config) *Ports, doc string) Key {
 	return Key{
-		Name: name, Allowed: "a comma-separated list of ID=HOST:PORT, or empty; one ID can be *", Doc: doc, isAddressList: true,
+		Name: name, Allowed: "a comma-separated list of ID=HOST:PORT, or empty; one ID can be *", Doc: doc, form: addressList,
 		parse: func(c *Config, s string) error {
 			p, err := parsePorts(s)
 			if err != nil {
@@ -92,7 +92,7 @@ func WithoutScheme(address string) string { return scheme.ReplaceAllString(addre
 // upstream returns the key for the addresses of brokers.
 func upstream(doc string) Key {
 	return Key{
-		Name: "upstream.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", Doc: doc, isAddressList: true,
+		Name: "upstream.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", Doc: doc, form: addressList,
 		parse: func(c *Config, s string) error {
 			c.Upstreams = nil
 			for _, one := range split(strings.TrimSuffix(s, ","), ",") {

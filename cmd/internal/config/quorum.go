@@ -66,11 +66,11 @@ func quorumKeys() []Key {
 		address("quorum.advertise", "", func(c *Config) *string { return &c.Quorum.Advertise },
 			"The address at which the other nodes reach the quorum port. Empty: the value of `quorum.listen`."),
 		{
-			Name: "quorum.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", parse: parseBootstrapServers, isAddressList: true,
+			Name: "quorum.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", parse: parseBootstrapServers, form: addressList,
 			Doc: "The quorum ports of some nodes. A node asks them for the leader when it is new, or when the voters have changed in its absence.",
 		},
 		{
-			Name: "quorum.voters", Allowed: "a comma-separated list of ID@HOST:PORT without duplicates, or empty", parse: parseVoters, isAddressList: true,
+			Name: "quorum.voters", Allowed: "a comma-separated list of ID@HOST:PORT without duplicates, or empty", parse: parseVoters, form: addressList,
 			Doc: "All voters of a static quorum, as ID@HOST:PORT. Empty: the quorum is dynamic, so voters can be added and removed.",
 		},
 		boolean("quorum.auto.join.enable", false, func(c *Config) *bool { return &c.Quorum.AutoJoin },
@@ -84,7 +84,7 @@ func quorumKeys() []Key {
 		integer("quorum.snapshot.max.bytes.per.second", 64<<20, 1024, math.MaxInt, func(c *Config) *int { return &c.Quorum.SnapshotRate },
 			"How fast a node sends snapshots to nodes that are new or far behind."),
 		{
-			Name: nodePrincipalsKey, Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", parse: parseNodePrincipals,
+			Name: nodePrincipalsKey, Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", form: plainList, parse: parseNodePrincipals,
 			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`. If it is empty and authorization is on, only this node's own subject is accepted. If it is empty and authorization is off, every trusted certificate is accepted.",
 		},
 	}

@@ -68,9 +68,9 @@ func (f sslFamily) keys(clientAuth ...string) []Key {
 			"The trusted certificates themselves, instead of a file."),
 		text(p+"protocol", "a TLS version or empty", func(c *Config) *string { return &f.of(c).Protocol },
 			"The highest TLS version for connections that kcoord opens: `TLSv1.2` or `TLSv1.3`. Empty: `TLSv1.3`."),
-		text(p+"enabled.protocols", "a comma-separated list, or empty", func(c *Config) *string { return &f.of(c).EnabledProtocols },
+		textList(p+"enabled.protocols", func(c *Config) *string { return &f.of(c).EnabledProtocols },
 			"The allowed TLS versions. Empty: `TLSv1.2,TLSv1.3`."),
-		text(p+"cipher.suites", "a comma-separated list, or empty", func(c *Config) *string { return &f.of(c).CipherSuites },
+		textList(p+"cipher.suites", func(c *Config) *string { return &f.of(c).CipherSuites },
 			"The allowed cipher suites, by Java's names. Empty: Go's defaults."),
 		Key{
 			Name: p + "endpoint.identification.algorithm", Default: "https", Allowed: "https or empty",
@@ -92,6 +92,6 @@ func (f sslFamily) keys(clientAuth ...string) []Key {
 
 func storeType(name string, field func(*Config) *string) Key {
 	k := choice(name, field, "The format of the store. Empty: kcoord detects it.", "", "PEM", "PKCS12", "JKS")
-	k.Allowed = "PEM, PKCS12, JKS or empty"
+	k.Allowed, k.choices = "PEM, PKCS12, JKS or empty", nil // the manual could not show the empty choice
 	return k
 }

@@ -77,7 +77,7 @@ func TestUnits(t *testing.T) {
 
 func TestAllListsCanBeYAMLLists(t *testing.T) {
 	for _, k := range table {
-		if k.isPattern || strings.Contains(k.Allowed, "list") {
+		if k.form == onePattern || strings.Contains(k.Allowed, "list") {
 			if settings, err := parseYAML("a.yaml", k.Name+": [a, b]"); err != nil || len(settings[0].Value) != len("a,b") {
 				t.Errorf("%s: %v, %v", k.Name, settings, err)
 			}

@@ -161,11 +161,11 @@ func (y *yamlFile) addList(key string, n *yaml.Node, items []*yaml.Node) error {
 	}
 	switch {
 	case k == nil || len(entries) < 2:
-	case k.isPattern:
+	case k.form == onePattern:
 		return y.add(key, anyOf(entries), n)
 	case k.Name == nodePrincipalsKey: // a principal may contain commas
 		return y.add(key, strings.Join(entries, ";"), n)
-	case !strings.Contains(k.Allowed, "list"):
+	case !k.form.isList():
 		return y.errorAt(n, "%s has a list of values: set only one", key)
 	}
 	return y.add(key, strings.Join(entries, ","), n)
