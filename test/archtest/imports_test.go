@@ -89,7 +89,7 @@ var rules = []rule{
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
 	{of: []string{"cmd/internal/config"}, only: []string{"api/ssl", "api/kafka/login", "cmd/internal/properties", "cmd/internal/timearg", "internal/suggest", "internal/yamltext", "internal/topicregex", "internal/extras/lag", "internal/extras/lag/diagnosis", "internal/membercheck", "coordinator/group", "coordinator/txn", "internal/textfile"}, why: "settings are only data"},
 	{
-		of: []string{"cmd/internal/cli/..."},
+		of: []string{"cmd/internal/cli/...", "cmd/internal/extras/history"},
 		never: []string{
 			"cmd/internal/server", "cmd/internal/cli/backups", "cmd/internal/cli/groups", "cmd/internal/cli/logs", "cmd/internal/cli/offsets",
 			"cmd/internal/cli/quorum", "cmd/internal/cli/txns", "cmd/internal/cli/versions",

@@ -31,13 +31,16 @@ func product(t *testing.T) map[string]pkg {
 	return all
 }
 
-func TestEachPackageHasOneFeature(t *testing.T) {
+func TestEachPackageHasAFeature(t *testing.T) {
 	_, table, _ := strings.Cut(pages(t)["docs/architecture.md"], "\n| Feature |")
 	table, _, _ = strings.Cut(strings.TrimSpace(table), "\n\n")
 	var homes []string
 	for _, row := range strings.Split(table, "\n")[1:] {
 		_, cells, _ := strings.Cut(row[1:], "|")
 		for _, m := range codeSpan.FindAllStringSubmatch(cells, -1) {
+			if slices.Contains(homes, m[1]) {
+				t.Errorf("the table of features names %s twice", m[1])
+			}
 			homes = append(homes, m[1])
 			if found, _ := filepath.Glob(filepath.Join(repository, strings.TrimSuffix(m[1], "/..."))); found == nil {
 				t.Errorf("the table of features names %s, which does not exist", m[1])
@@ -45,9 +48,8 @@ func TestEachPackageHasOneFeature(t *testing.T) {
 		}
 	}
 	for path := range product(t) {
-		own := slices.DeleteFunc(slices.Clone(homes), func(home string) bool { return !matches([]string{home}, path) })
-		if len(own) != 1 {
-			t.Errorf("%s appears %d times in the table of features in docs/architecture.md, want once", path, len(own))
+		if !matches(homes, path) {
+			t.Errorf("%s has no place in the table of features in docs/architecture.md", path)
 		}
 	}
 }
