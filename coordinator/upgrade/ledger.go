@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -147,7 +149,7 @@ func (l *ledger) finalized() (Finalized, error) {
 	return f, nil
 }
 
-// This method returns a copy of the ledger that contains version f. l is nil for new data.
+// with returns a copy of the ledger that contains version f. l is nil for new data.
 func (l *ledger) with(f Finalized) *ledger {
 	out := &ledger{Format: ledgerFormat, Epoch: f.Epoch, Version: f.Version.String(), Features: map[string]int16{}, PrefersCluster: true}
 	if l != nil {
@@ -221,24 +223,9 @@ func (l *ledger) write(closing context.Context, b storage.Backend) error {
 	if err != nil {
 		return err
 	}
-	durable := make(chan error, 1)
-	// Open the log for each write, because that recovers it after a failed one. Writes are rare, so the time does not
-	// matter.
-	log, err := b.Open(LedgerShard, func(_ storage.Offset, err error) {
-		select {
-		case durable <- err:
-		default:
-		}
-	})
-	if err == nil {
-		err = log.Append([]storage.Record{{Key: ledgerKey, Value: value, Time: time.Now()}})
-	}
-	if err == nil {
-		select {
-		case err = <-durable:
-		case <-closing.Done():
-			err = errClosing
-		}
+	err = wait.Store(closing, b.Open, LedgerShard, []storage.Record{{Key: ledgerKey, Value: value, Time: time.Now()}})
+	if errors.Is(err, context.Canceled) {
+		err = errClosing
 	}
 	if err != nil {
 		return fmt.Errorf("the finalized version could not be stored: %w", err)

@@ -3,12 +3,14 @@ package upgrade
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )
@@ -44,7 +46,8 @@ func Undo(current, checkpoint stoppedLog, index storage.Index, shards map[storag
 	for id, log := range shards {
 		records, err := u.lostRecords(id, log)
 		if err == nil {
-			err = appendDurably(current, id, records)
+			steps := slices.Collect(slices.Chunk(records, 1)) // the records have different times, and a step has one
+			err = wait.Store(context.Background(), current.Open, id, steps...)
 		}
 		if err != nil {
 			return false, err
@@ -223,24 +226,5 @@ func (u *undo) writeLedger() error {
 	if err := cmp.Or(err, readErr); err != nil {
 		return err
 	}
-	return appendDurably(u.current, LedgerShard, []storage.Record{{Key: ledgerKey, Value: value, Time: written}})
-}
-
-// appendDurably makes each record a step, because their times differ.
-func appendDurably(b storage.Backend, id storage.ShardID, records []storage.Record) error {
-	log, err := b.Open(id, func(storage.Offset, error) {})
-	if err != nil {
-		return err
-	}
-	end := log.End() + storage.Offset(len(records))
-	for step := range slices.Chunk(records, 1) {
-		if err := log.Append(step); err != nil {
-			return err
-		}
-	}
-	log, err = b.Open(id, func(storage.Offset, error) {}) // waits for the appended records
-	if err == nil && log.End() < end {
-		return fmt.Errorf("a write to shard %d has failed", id)
-	}
-	return err
+	return wait.Store(context.Background(), u.current.Open, LedgerShard, []storage.Record{{Key: ledgerKey, Value: value, Time: written}})
 }

@@ -3,6 +3,7 @@ package datafolder
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -51,7 +53,8 @@ func Reshard(folder string, shards, txnShards int, o pebblelog.Options) (err err
 	if unreadable != nil {
 		return unreadable
 	}
-	if _, err := os.Stat(filepath.Join(folder, watchFile)); err != nil || !IsUsed(folder) || old <= 0 || old == shards && oldTxn == txnShards && unfinished == 0 {
+	isDone := old == shards && oldTxn == txnShards && unfinished == 0
+	if _, err := os.Stat(filepath.Join(folder, watchFile)); err != nil || !IsUsed(folder) || old <= 0 || isDone {
 		return nil
 	}
 	used := max(old, shards, unfinished)
@@ -132,21 +135,11 @@ func moveHistory(b storage.Backend, used, shards int, deletes bool) error {
 // appendAll waits until the records are durable.
 func appendAll(b storage.Backend, shard storage.ShardID, records []storage.Record) error {
 	const recordsPerStep = 256
-	var failure error
-	log, err := b.Open(shard, func(_ storage.Offset, err error) { failure = cmp.Or(failure, err) })
-	if err != nil {
-		return err
-	}
-	for some := range slices.Chunk(records, recordsPerStep) {
-		for i := range some { // the records of a step have one time
-			some[i].Time = some[0].Time
-		}
-		if err := log.Append(some); err != nil {
-			return err
+	steps := slices.Collect(slices.Chunk(records, recordsPerStep))
+	for _, step := range steps {
+		for i := range step { // the records of a step have one time
+			step[i].Time = step[0].Time
 		}
 	}
-	if _, err := b.Open(shard, func(storage.Offset, error) {}); err != nil { // it waits for the records
-		return err
-	}
-	return failure
+	return wait.Store(context.Background(), b.Open, shard, steps...)
 }

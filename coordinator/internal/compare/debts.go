@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -168,5 +168,5 @@ func (l *debtLog) write(id txn.ProducerID, debts []debt) (err error) {
 			return err
 		}
 	}
-	return shards.Store(l.closing, l.backend, debtShard, record)
+	return wait.Store(l.closing, l.backend.Open, debtShard, []storage.Record{record})
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/room"
-	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/varint"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -18,7 +18,8 @@ const proofShard = upgrade.LedgerShard - 9
 // proofKey does not begin with a type of Kafka's records, so indexes treat the record as an orphan.
 const proofKey = "kcoord.drain"
 
-// proof is stored as varints: the epoch, the number of producers, and their ids. A later release may append more.
+// proof names the producers whose records may still arrive after a drain. It is stored as varints: the epoch, the number of
+// producers, and their ids. A later release may append more.
 type proof struct {
 	epoch      int32
 	unanswered map[txn.ProducerID]bool
@@ -69,5 +70,5 @@ func (d *Drainer) take() (p *proof, _ error) {
 
 // store durably replaces the proof. The value nil deletes it.
 func (d *Drainer) store(value []byte) error {
-	return shards.Store(d.closing, d.o.Backend, proofShard, recordOf(value))
+	return wait.Store(d.closing, d.o.Backend.Open, proofShard, []storage.Record{recordOf(value)})
 }

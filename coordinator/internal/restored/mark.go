@@ -2,13 +2,14 @@ package restored
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -31,8 +32,8 @@ const maxStep = 256 << 10
 // Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The log is
 // complete up to the time until, which may be zero. The function prepare must succeed before the first mark is written.
 func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bool, prepare func() error) (names int, err error) {
-	d := newDurability()
-	log, err := b.Open(shard, d.report)
+	durable := wait.NewDurable[storage.Offset]()
+	log, err := b.Open(shard, durable.Report)
 	if err != nil {
 		return 0, err
 	}
@@ -61,7 +62,7 @@ func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bo
 		}
 		step, size = step[:0], 0
 	}
-	return len(all), d.await(end)
+	return len(all), durable.Await(context.Background(), end)
 }
 
 // namesOf returns the names that a log keeps from the broker, with the Data of their marks.
@@ -91,31 +92,4 @@ func namesOf(log storage.Log, served []byte) (map[string][]byte, error) {
 		}
 		return nil
 	})
-}
-
-// durability follows the durable end of a log.
-type durability struct {
-	changed sync.Cond
-	end     storage.Offset
-	err     error
-}
-
-func newDurability() *durability { return &durability{changed: sync.Cond{L: new(sync.Mutex)}} }
-
-func (d *durability) report(end storage.Offset, err error) {
-	d.changed.L.Lock()
-	defer d.changed.L.Unlock()
-	if d.err == nil {
-		d.end, d.err = end, err
-	}
-	d.changed.Broadcast()
-}
-
-func (d *durability) await(end storage.Offset) error {
-	d.changed.L.Lock()
-	defer d.changed.L.Unlock()
-	for d.err == nil && d.end < end {
-		d.changed.Wait()
-	}
-	return d.err
 }

@@ -2,6 +2,7 @@ package topicids
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,11 +16,12 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )
 
-// topicShard holds one record for each topic name, the marks and the absences. Kafka's clients never see it. Releases before
-// 0.7.0 replicate it whole, and ignore the records that they do not know.
+// topicShard holds one record for each topic name, the marks (see marks.go) and the absences (see absent.go). Kafka's clients
+// never see it. Releases before 0.7.0 replicate it whole, and ignore the records that they do not know.
 const topicShard = upgrade.LedgerShard - 1
 
 // topicKeyPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.
@@ -55,6 +57,7 @@ type topicLog struct {
 	mu        sync.RWMutex
 	log       storage.Log
 	end       storage.Offset // after the appended records; log.End goes back when a write fails
+	durable   *wait.Durable[storage.Offset]
 	byName    map[string]storedTopic
 	marks     map[string][][16]byte     // the marked ids of each name
 	absent    map[string]storedTopic    // see absent.go
@@ -98,33 +101,37 @@ func (l *topicLog) open(backend storage.Backend) error {
 	})
 }
 
-// sync makes all appended records durable, or fails.
+// sync waits until all appended records are durable. After a failure it opens the log again, so that later writes can succeed.
 //
 // REQUIRES: mu held.
 func (l *topicLog) sync() error {
-	end := l.end
-	if err := l.reopen(); err != nil {
-		return err
-	}
-	if l.end < end {
-		return errors.New("the write has failed")
-	}
-	return nil
-}
-
-// reopen waits for all appended records, and recovers the log after a failed append.
-func (l *topicLog) reopen() error {
-	log, err := l.backend.Open(topicShard, func(storage.Offset, error) {})
-	if err == nil {
-		l.log, l.end = log, log.End()
+	err := l.durable.Await(context.Background(), l.end)
+	if err != nil {
+		_ = l.reopen() // if this fails, the next sync fails too, and tries again
 	}
 	return err
 }
 
+func (l *topicLog) reopen() error {
+	durable := wait.NewDurable[storage.Offset]()
+	log, err := l.backend.Open(topicShard, durable.Report)
+	if err == nil {
+		l.log, l.end, l.durable = log, log.End(), durable
+		durable.Report(l.end, nil) // the backend reports only new records
+	}
+	return err
+}
+
+// append does not wait for the disk. If it fails, the next sync fails too.
+//
 // REQUIRES: mu held.
 func (l *topicLog) append(key string, value []byte) error {
 	l.end++
-	return l.log.Append([]storage.Record{{Key: []byte(key), Value: value, Time: time.Now()}})
+	err := l.log.Append([]storage.Record{{Key: []byte(key), Value: value, Time: time.Now()}})
+	if err != nil {
+		l.durable.Report(0, err)
+	}
+	return err
 }
 
 func (l *topicLog) get(name string) (storedTopic, bool) {
@@ -182,7 +189,6 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := map[string]storedTopic{}
-	var err error
 	for name, id := range ids {
 		l.endAbsence(name, l.byName[name].id) // an earlier topic of the name may have one
 		var value []byte
@@ -190,11 +196,9 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 			next[name] = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster, isCurrent: true}
 			value = next[name].encode()
 		}
-		if err = l.append(topicKeyPrefix+name, value); err != nil {
-			break
-		}
+		_ = l.append(topicKeyPrefix+name, value) // sync returns the error
 	}
-	if err = errors.Join(err, l.sync()); err != nil {
+	if err := l.sync(); err != nil {
 		return fmt.Errorf("%w: storing topic ids: %w", shard.ErrFailed, err)
 	}
 	maps.DeleteFunc(l.forgotten, func(_ string, t forgottenTopic) bool { return time.Since(t.at) > keepForgotten })

@@ -1,7 +1,6 @@
 package topicids
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -78,16 +77,14 @@ func (l *topicLog) unmarkSetAside(topics []setaside.Topic) error {
 // writeMarks waits until the records are durable.
 //
 // REQUIRES: mu held.
-func (l *topicLog) writeMarks(topics []setaside.Topic, value []byte) (err error) {
+func (l *topicLog) writeMarks(topics []setaside.Topic, value []byte) error {
 	if len(topics) == 0 {
 		return nil
 	}
 	for _, t := range topics {
-		if err = l.append(markKeyPrefix+t.Label(), value); err != nil {
-			break
-		}
+		_ = l.append(markKeyPrefix+t.Label(), value) // sync returns the error
 	}
-	if err = errors.Join(err, l.sync()); err != nil {
+	if err := l.sync(); err != nil {
 		return fmt.Errorf("%w: storing the ids of deleted topics: %w", shard.ErrFailed, err)
 	}
 	return nil

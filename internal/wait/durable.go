@@ -1,0 +1,83 @@
+package wait
+
+import (
+	"context"
+	"sync"
+)
+
+// The type parameters in this file stand for the types of package storage, which this layer cannot import.
+
+// Durable tells when the records of one open log are durable.
+type Durable[Offset ~int64] struct {
+	changed chan struct{}
+
+	mu  sync.Mutex
+	end Offset // after the last durable record
+	err error  // the first failure; later reports do not count
+}
+
+// NewDurable returns a Durable for one call of storage.Backend.Open.
+func NewDurable[Offset ~int64]() *Durable[Offset] {
+	return &Durable[Offset]{changed: make(chan struct{}, 1)}
+}
+
+// Report is the callback for storage.Backend.Open. It does not block.
+func (d *Durable[Offset]) Report(end Offset, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.err != nil {
+		return
+	}
+	if d.err = err; err == nil {
+		d.end = end
+	}
+	Signal(d.changed)
+}
+
+// Await waits until the log has reported that all records below end are durable. A later failure, such as the end of a term,
+// does not change that. After an error, the records may or may not be written. Only one goroutine may wait at a time.
+func (d *Durable[Offset]) Await(ctx context.Context, end Offset) error {
+	for {
+		d.mu.Lock()
+		reported, err := d.end, d.err
+		d.mu.Unlock()
+		if reported >= end {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case <-d.changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// appender is the part of storage.Log that Store needs.
+type appender[Offset, Record any] interface {
+	End() Offset
+	Append([]Record) error
+}
+
+// Store appends steps to a log that no state machine runs, and waits until they are durable. No step may be empty.
+// The argument open is storage.Backend's method Open. Store opens the log each time, because that recovers it after a
+// failed write.
+func Store[Shard, Record any, Offset ~int64, Log appender[Offset, Record]](
+	ctx context.Context, open func(Shard, func(Offset, error)) (Log, error), shard Shard, steps ...[]Record,
+) error {
+	durable := NewDurable[Offset]()
+	log, err := open(shard, durable.Report)
+	if err != nil || len(steps) == 0 {
+		return err
+	}
+	end := log.End() // not after the appends: it goes back when a write fails
+	for _, step := range steps {
+		if err := log.Append(step); err != nil {
+			return err
+		}
+		end += Offset(len(step))
+	}
+	return durable.Await(ctx, end)
+}
