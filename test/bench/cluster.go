@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/quantile"
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -67,12 +69,15 @@ func (b *bench) clusterSettings() rig.Settings {
 	}.WithHeartbeats(heartbeatTurns * b.turn)
 }
 
+const user = "alice" // of all members; also the password
+
 // startSecuredBrokers starts brokers with SASL and ACLs, like those of most clusters. Each client of kcoord then has a
 // connection to a broker too.
 func (b *bench) startSecuredBrokers(count int) rig.Brokers {
 	kafka := rig.NewSecured(b.t, count, nil)
 	b.startAsProduction(kafka.Brokers)
-	b.grantRights(kafka)
+	kafka.Grant(b.t, "kcoord", rig.AccountRights...)
+	kafka.Grant(b.t, user, rig.OnTopic(topic, kmsg.ACLOperationRead), rig.OnGroup("*", kmsg.ACLOperationRead))
 	return kafka.Brokers
 }
 

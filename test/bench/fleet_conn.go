@@ -66,8 +66,11 @@ func (c *fleetConn) close() {
 
 // greet also logs in. After a failed login, the server closes the connection.
 func (c *fleetConn) greet() error {
-	handshake, password := loginRequests()
-	for _, req := range []kmsg.Request{&kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.1.0"}, handshake, password} {
+	for _, req := range []kmsg.Request{
+		&kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: "4.1.0"},
+		&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"},
+		&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00" + user + "\x00" + user)},
+	} {
 		if err := c.do(req, nil); err != nil {
 			return err
 		}

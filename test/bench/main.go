@@ -44,15 +44,9 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"transactions", "transactions with records through a gateway, beside Kafka", (*bench).transactions, false},
 	{"forwarding", "Produce and Fetch through kcoord and plain proxies, without and with TLS", (*bench).forwarding, false},
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
-	{"backup", "save and restore, and commits during a save", (*bench).backup, false},
-	{"mirror", "OffsetCommit without and with the mirror", (*bench).mirror, false},
 	{"age", "age of the mirror while all groups are busy", (*bench).mirrorAge, false},
-	{"bulk", "a reset of all groups, and the deletion of a topic", (*bench).bulk, false},
-	{"history", "OffsetCommit, start and disk space with the history, and the views of the page", (*bench).history, false},
 	{"watch", "the first read, CPU time and memory of kcoord watch, and its views", (*bench).watch, false},
 	{"scrape", "time and CPU of /metrics by number of groups; also with -against", (*bench).scrapes, false},
-	{"security", "OffsetCommit with PLAINTEXT, SASL and TLS", (*bench).security, false},
-	{"dump", "kcoord log dump and kafka-dump-log with a segment of __consumer_offsets", (*bench).dump, false},
 })
 
 type options struct {
@@ -63,7 +57,7 @@ type options struct {
 	storedGroups, storedIDs      numbers
 	cappedPartitions, capMiB     int
 	rounds, repeats, failovers   int
-	turn, simulate               time.Duration
+	turn                         time.Duration
 	warmup, minorWarmup          time.Duration // the second is for loads that are no headline figures
 	against                      string
 	settings                     rig.Settings
@@ -119,23 +113,22 @@ func parseOptions(args []string) (options, error) {
 		storedGroups: numbers{100_000, 1_000_000}, storedIDs: numbers{10_000, 100_000}, settings: rig.Settings{},
 	}
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale; the mode bulk has 20 times as many")
-	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node, quorum and scrape; the mode history uses the first and the last, and sustained, watch and age the last")
+	flags.IntVar(&o.groups, "groups", 1000, "groups that commit or fetch, except in the mode scale")
+	flags.Var(&o.sizes, "sizes", "ascending `numbers` of groups that commit in the modes node, quorum and scrape; sustained, watch and age use the last")
 	flags.Var(&o.storedGroups, "stored-groups", "`numbers` of groups in the mode capped")
 	flags.Var(&o.storedIDs, "stored-ids", "`numbers` of transactional ids in the mode capped")
 	flags.IntVar(&o.cappedPartitions, "stored-partitions", 1, "offsets of each group in the mode capped")
 	flags.IntVar(&o.capMiB, "cap", 768, "memory of each kcoord in the mode capped, in `MiB`")
 	flags.IntVar(&o.connections, "connections", 64, "connections to each server; each has one request in flight")
-	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start, failover and backup")
+	flags.IntVar(&o.offsets, "offsets", 1_000_000, "stored offsets for start and failover")
 	flags.IntVar(&o.members, "members", 100_000, "stored members in the mode consumers; a thousandth converge, and a hundredth are assigned")
-	flags.IntVar(&o.segmentMB, "segment", 1000, "size of the segment in the mode dump, and of the log in the mode watch, in `MB`")
+	flags.IntVar(&o.segmentMB, "segment", 1000, "size of the log in the mode watch, in `MB`")
 	flags.Var(&o.partitions, "partitions", "`numbers` of partitions in a request; only the mode commits uses more than the first number")
 	flags.IntVar(&o.rounds, "rounds", 7, "rounds of each load")
-	flags.IntVar(&o.repeats, "repeats", 3, "restarts, saves, dumps, later scrapes, and failovers in the mode capped")
+	flags.IntVar(&o.repeats, "repeats", 3, "restarts, lists, later views, later scrapes, and failovers in the mode capped")
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
 	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; 75 % longer in the modes node and quorum")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "shortest warm-up of Kafka with each load; kcoord gets a twentieth")
-	flags.DurationVar(&o.simulate, "simulate", 30*24*time.Hour, "for how long the groups commit in the simulation of the mode history")
 	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\", and joins the mode forwarding")
 	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {
 		key, value, ok := strings.Cut(pair, "=")
@@ -222,11 +215,9 @@ func run(t rig.T, o options, out io.Writer) error {
 
 func (b *bench) check(err error) { rig.Check(b.t, err) }
 
-const nameFormat = "bench%03d"
-
 // newName returns a prefix for groups and transactional ids. No two servers or loads share one, and all have the same
 // length, because the length affects the size of records.
 func (b *bench) newName() string {
 	b.names++
-	return fmt.Sprintf(nameFormat, b.names)
+	return fmt.Sprintf("bench%03d", b.names)
 }

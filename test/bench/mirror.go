@@ -3,39 +3,10 @@
 package main
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
-
-// mirror compares two kcoords that differ only in the mirror. Its backlog outlasts the other server's short turns, so
-// it works at its full rate during all of its own.
-func (b *bench) mirror() {
-	upstream := b.startUpstream()
-	start := func(name, enable string) *server {
-		n := b.newKcoord(upstream)
-		n.Settings["offsets.mirror.enable"] = enable
-		n.Start()
-		n.AwaitReady()
-		return &server{name: name, address: n.Address, processes: []process{n}}
-	}
-	servers := []*server{start("mirror off", "false"), start("mirror on", "true")}
-
-	short := *b // differences of a few percent need many short turns
-	short.rounds, short.turn = 15*b.rounds, b.turn*2/5
-
-	short.report(servers, short.commitLoad(b.partitions[0], 0))
-
-	rig.Retry(b.t, "a mirrored offset", func() error {
-		group := newGroup(fmt.Sprintf(nameFormat, short.names), 0).name // the last prefix is that of the second server
-		offset, err := upstream.Direct.Offset(group, topic)
-		if err == nil && offset < 0 {
-			err = fmt.Errorf("the broker has no offset of %s", group)
-		}
-		return err
-	})
-}
 
 // awaitMirror waits until the broker has all commits, as long as the mirror makes progress.
 func (b *bench) awaitMirror(s *server) {

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 // runTiny runs the command with sizes that are too small to measure anything.
 func runTiny(t *testing.T, args ...string) (string, error) {
 	o, err := parseOptions(append(strings.Fields(
-		"-sizes 4,8 -stored-groups 20,40 -stored-ids 20,40 -groups 4 -connections 2 -offsets 400 -members 200 -segment 1 -rounds 1 -repeats 1 -failovers 1 -simulate 1h -turn 20ms -warmup 20ms -set quorum.fetch.timeout.ms=2000",
+		"-sizes 4,8 -stored-groups 20,40 -stored-ids 20,40 -groups 4 -connections 2 -offsets 400 -members 200 -segment 1 -rounds 1 -repeats 1 -failovers 1 -turn 20ms -warmup 20ms -set quorum.fetch.timeout.ms=2000",
 	), args...))
 	rig.Check(t, err)
 	var out strings.Builder
@@ -72,8 +72,8 @@ func TestAgainstAnotherKcoord(t *testing.T) {
 }
 
 func TestFailedModeStopsNoOther(t *testing.T) {
-	out, err := runTiny(t, "-against", t.TempDir()+"/missing", "commits", "backup")
-	if err == nil || !strings.HasSuffix(err.Error(), "failed: commits") || !strings.Contains(out, "| save | restore |") {
-		t.Errorf("want a table of backup, and a failure of commits only; got %v", err)
+	out, err := runTiny(t, "-against", t.TempDir()+"/missing", "commits", "failover")
+	if err == nil || !strings.HasSuffix(err.Error(), "failed: commits") || !strings.Contains(out, "| SIGKILL | SIGTERM |") {
+		t.Errorf("want a table of failover, and a failure of commits only; got %v", err)
 	}
 }

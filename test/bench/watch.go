@@ -4,6 +4,8 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"time"
 
@@ -61,6 +63,40 @@ func (b *bench) watch() {
 	}
 	b.openViews(n, clients)
 	results.add("Peak memory with the list and the page (MiB)", 0, watch.peakMiB())
+}
+
+// openViews measures the views of the page.
+func (b *bench) openViews(n *rig.Node, clients offsetClients) {
+	results := &table{title: "View, " + formatCount(clients.size()) + " groups", columns: []string{"first (s)", "later (s)"}}
+	id := clients[0].groups[0].name
+	for _, view := range [][2]string{
+		{"Now", "/?wait=true"}, {"Now, with a search", "/?wait=true&q=" + id[:len(id)-1]}, {"Group", "/group?wait=true&range=30d&id=" + id},
+		{"Transactions", "/transactions?wait=true"}, {"Versions", "/versions?to=3.9"},
+	} {
+		url := "http://" + n.Settings["http"] + view[1]
+		began := time.Now()
+		rig.Retry(b.t, "a complete "+view[1], func() error { return getComplete(url) })
+		results.add(view[0], 0, time.Since(began).Seconds())
+		for range b.repeats {
+			began = time.Now()
+			b.check(getComplete(url))
+			results.add(view[0], 1, time.Since(began).Seconds())
+		}
+	}
+	results.print(b.out)
+}
+
+func getComplete(url string) error {
+	resp, err := (&http.Client{Timeout: time.Minute}).Get(url)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err == nil && (resp.StatusCode != http.StatusOK || strings.Contains(string(body), "data-incomplete")) {
+		err = fmt.Errorf("%s is incomplete: %s", url, resp.Status)
+	}
+	return err
 }
 
 func (b *bench) offsetsLogMB(broker *rig.Broker) (mb float64) {

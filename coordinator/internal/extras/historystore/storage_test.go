@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/extras/history"
@@ -20,24 +22,18 @@ import (
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
-// The mode history of test/bench sets these flags.
+// These flags make TestSimulation as large as a real cluster.
 var (
 	simulatedTime   = flag.Duration("simulate", time.Hour, "how long the groups of TestSimulation commit")
 	simulatedGroups = flag.Int("groups", 10, "groups in TestSimulation")
-	simulatedFolder = flag.String("folder", "", "the log of TestSimulation, with 50 shards of each kind; it stays")
 	isEveryMinute   = flag.Bool("every-minute", false, "in TestSimulation, also commit each minute where thinning drops most samples")
 )
 
 // TestSimulation lets groups of ten partitions commit until the real time is reached. Each group has about one rewind
-// a day. The test prints the sizes.
+// a day. The test prints the sizes, and then reads the offsets after a restart.
 func TestSimulation(t *testing.T) {
 	end := time.Now()
-	w := &world{folder: *simulatedFolder, options: options(coordinator.HistoryConfig{})}
-	if w.folder == "" {
-		w.folder = t.TempDir()
-	} else {
-		w.options.Shards, w.options.TxnShards = 50, 50
-	}
+	w := &world{folder: t.TempDir(), options: options(coordinator.HistoryConfig{})}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(end.Add(-*simulatedTime)))
 		w.T = t
@@ -45,6 +41,7 @@ func TestSimulation(t *testing.T) {
 		defer w.close()
 		time.Sleep(time.Second) // so that commits and rounds do not coincide
 		random, offsets := rand.New(rand.NewPCG(1, 2)), make([][10]int64, *simulatedGroups)
+		id := func(i int) string { return fmt.Sprintf("simulated-%07d", i) }
 		var peak int64
 		for round := 0; time.Now().Before(end); round++ {
 			interval := time.Minute
@@ -65,9 +62,7 @@ func TestSimulation(t *testing.T) {
 					offsets[i][p] = max(offsets[i][p]+direction*int64(interval.Seconds()*(100+200*random.Float64())), 0)
 				}
 				replies.Add(1)
-				c := commitOf(fmt.Sprintf("simulated-%07d", i), offsets[i][:]...)
-				c.Topics[0].Topic = "bench"
-				w.Group(c, func(_ group.Response, err error) {
+				w.Group(commitOf(id(i), offsets[i][:]...), func(_ group.Response, err error) {
 					replies.Done()
 					if err != nil {
 						t.Error(err)
@@ -79,12 +74,21 @@ func TestSimulation(t *testing.T) {
 			peak = max(peak, folderSize(w.folder, ""))
 		}
 		age()
-		samples := w.read("simulated-0000000", only(history.Progress))
+		samples := w.read(id(0), only(history.Progress))
 		first, last := samples[0], samples[len(samples)-1]
 		if first.At.After(end.Add(-*simulatedTime+2*time.Hour)) || last.Changes[9].After.Offset != offsets[0][9] {
 			t.Errorf("the samples are from %s to %+v", first.At, last)
 		}
 		fmt.Printf("simulation: folder %d, peak %d, history %d, samples %d\n", folderSize(w.folder, ""), peak, w.HistoryStats().Bytes, len(samples))
+
+		w.close()
+		w.open()
+		for i := range offsets {
+			fetch := group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: id(i), MemberEpoch: -1}}
+			if got := ask[*kmsg.OffsetFetchResponseGroup](w, fetch).Topics; len(got) != 1 || got[0].Partitions[0].Offset != offsets[i][0] {
+				t.Errorf("after a restart, %s has %+v, want the offsets %v", id(i), got, offsets[i])
+			}
+		}
 	})
 }
 
