@@ -46,18 +46,14 @@ func (b *bench) cluster() {
 	}
 	defer results.print(b.out) // also after a failure, because the rows take minutes
 	for column, executable := range []string{b.against, ""} {
-		own, owner := *b, newScope(b.t)
-		own.t = owner
-		ok := owner.run(func() {
-			if name := results.columns[column]; name == "Kafka" {
+		name := results.columns[column]
+		b.separately(name, func(own *bench) {
+			if name == "Kafka" {
 				own.serveFleet(results, column, own.startBrokerTrio())
 			} else {
 				own.serveFleet(results, column, own.startQuorumTrio(name, executable))
 			}
 		})
-		if !ok {
-			b.t.Fatalf("%s has failed", results.columns[column])
-		}
 	}
 }
 

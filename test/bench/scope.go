@@ -37,6 +37,15 @@ func (s *scope) run(f func()) bool {
 	return !s.Failed()
 }
 
+// separately runs a part of a mode, and then ends the processes that this part has started. If it fails, so does the mode.
+func (b *bench) separately(name string, part func(own *bench)) {
+	own, owner := *b, newScope(b.t)
+	own.t = owner
+	if !owner.run(func() { part(&own) }) {
+		b.t.Fatalf("%s has failed", name)
+	}
+}
+
 // returns calls a function, and reports whether it returned instead of calling Fatal.
 func returns(f func()) (ok bool) {
 	var running sync.WaitGroup

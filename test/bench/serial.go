@@ -37,11 +37,7 @@ func (b *bench) serial() {
 		results.columns = append(results.columns, formatCount(connections)+" connections")
 	}
 	for column, connections := range counts {
-		own, owner := *b, newScope(b.t) // each column gets a new quorum
-		own.t = owner
-		if !owner.run(func() { own.measureSerial(results, column, connections) }) {
-			b.t.Fatalf("the load with %s has failed", results.columns[column])
-		}
+		b.separately("the load with "+results.columns[column], func(own *bench) { own.measureSerial(results, column, connections) })
 	}
 }
 
