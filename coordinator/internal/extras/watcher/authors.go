@@ -100,7 +100,8 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 			return !has
 		}
 		isMatch := (len(n.Marks) == 0) == (len(entries) == 0) && n.mayHaveWritten(at.time()) && !slices.ContainsFunc(entries, lacks)
-		if isMatch && (found == nil || found.Outcome == history.InFlight && n.Outcome == history.Accepted) {
+		isBetter := found == nil || (found.Outcome == history.InFlight && n.Outcome == history.Accepted)
+		if isMatch && isBetter {
 			found = n
 			if n.Outcome == history.Accepted {
 				break
@@ -121,7 +122,8 @@ func (a *authors) prune(current time.Time) {
 	for group := range a.byGroup {
 		a.remove(group, func(n *note) bool {
 			n.isOverdue = n.Outcome != history.InFlight && n.answered.Before(current)
-			return n.at.Before(oldest) || n.isOverdue && len(n.Marks) > 0
+			isOverdueCommit := n.isOverdue && len(n.Marks) > 0
+			return n.at.Before(oldest) || isOverdueCommit
 		})
 	}
 	for id, n := range a.open {

@@ -43,11 +43,13 @@ func (s *session) beginComparisons(ids []string) (all []*comparison) {
 		return nil
 	}
 	for _, id := range ids {
-		if g := s.find(id); s.isKcoords(id) || g != nil && now().since(g.refusedAt) < time.Minute { // brokers log each refusal
+		g := s.find(id)
+		wasJustRefused := g != nil && now().since(g.refusedAt) < time.Minute // brokers log each refusal
+		if s.isKcoords(id) || wasJustRefused {
 			continue
 		}
 		c := &comparison{id: id, partition: s.partitionOf(id), takenAt: now()}
-		if g := s.find(id); g != nil {
+		if g != nil {
 			c.copyGroup(g)
 		}
 		all = append(all, c)
@@ -125,7 +127,8 @@ func findDifferences(copied []entry, actual []cluster.Offset) (all []difference)
 		if len(copied) > 0 && compareEntries(copied[0], is) == 0 {
 			was, copied = copied[0], copied[1:]
 		}
-		if was.offset.offset != o.Offset || was.metadata != o.Metadata || o.LeaderEpoch >= 0 && was.leaderEpoch != o.LeaderEpoch {
+		hasOtherEpoch := o.LeaderEpoch >= 0 && was.leaderEpoch != o.LeaderEpoch
+		if was.offset.offset != o.Offset || was.metadata != o.Metadata || hasOtherEpoch {
 			all = append(all, difference{was, is})
 		}
 	}
@@ -211,7 +214,8 @@ func (c *comparison) dropChanged(g *group) {
 	c.differences = slices.DeleteFunc(c.differences, func(d difference) bool {
 		_, o := g.find(d.copied.topic, d.copied.partition)
 		if !d.copied.hasOffset() {
-			return isRevised || o != nil && o.offset >= 0 // it may have come and gone
+			hasCome := o != nil && o.offset >= 0
+			return hasCome || isRevised // after a revision, the offset may have come and gone
 		}
 		return o == nil || o.at != d.copied.at || o.offset != d.copied.offset.offset || o.committed != d.copied.committed
 	})

@@ -127,7 +127,8 @@ func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 				leaders = append(leaders, leader)
 			}
 			byLeader[leader] = append(byLeader[leader], p)
-			isDue[leader] = isDue[leader] || !began.Before(p.dueAt) || p.err == nil && p.ticket < ticket && p.Offset >= p.end
+			isAwaited := p.err == nil && p.ticket < ticket && p.Offset >= p.end // a waiter need not wait for the next tick
+			isDue[leader] = isDue[leader] || !began.Before(p.dueAt) || isAwaited
 		}
 	}
 	for _, leader := range leaders {
@@ -214,10 +215,12 @@ func (s *session) receive(ctx context.Context, f fetched) error {
 			}
 			epoch := f.topic.Leader(p.number).Epoch
 			isElected := p.verified >= 0 && p.verified != epoch // the coordinator has loaded its groups again
-			p.isSuspect = p.isSuspect || isElected || part.IsExhausted && !p.isStarved
+			isNewlyExhausted := part.IsExhausted && !p.isStarved
+			p.isSuspect = p.isSuspect || isElected || isNewlyExhausted
 			p.isStarved = p.Offset == before && p.Offset < part.End
 			p.err, p.verified, p.dueAt = nil, epoch, f.began.Add(tick/2)
-			if part.IsTruncated || p.Offset < p.end && p.Offset > before {
+			isCatchingUp := before < p.Offset && p.Offset < p.end
+			if part.IsTruncated || isCatchingUp {
 				p.dueAt = time.Time{}
 			} else if p.Offset >= p.end {
 				current = append(current, p)

@@ -120,7 +120,8 @@ func (s *session) readSurvivors(ctx context.Context, number int32, until int64, 
 		p.advance(b)
 		return nil
 	}))
-	if errors.Is(err, errEnough) || errors.Is(err, kerr.OffsetNotAvailable) && p.Offset >= until { // the log may end with hidden batches
+	endsWithHiddenBatches := errors.Is(err, kerr.OffsetNotAvailable) && p.Offset >= until
+	if errors.Is(err, errEnough) || endsWithHiddenBatches {
 		err = nil
 	}
 	return groups, survivorsEnd{p.Position, nextAt}, err

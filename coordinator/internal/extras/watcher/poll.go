@@ -41,7 +41,8 @@ type poller struct {
 func (s *session) pollIfDue(ctx context.Context) error {
 	waiters, ticket := s.waiting()
 	isForAll := func(one *waiter) bool { return one.isForAll && one.ticket > s.answered }
-	isDue := !time.Now().Before(s.pollAt) || s.pollTook < cheapPoll && slices.ContainsFunc(waiters, isForAll)
+	isWantedAndCheap := s.pollTook < cheapPoll && slices.ContainsFunc(waiters, isForAll)
+	isDue := !time.Now().Before(s.pollAt) || isWantedAndCheap
 	if !isDue && len(waiters) == 0 {
 		return nil
 	}

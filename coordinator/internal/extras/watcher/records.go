@@ -72,7 +72,9 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 	}
 	isOffset := t == groupmeta.TypeOffsetCommit || t == groupmeta.TypeLegacyOffsetCommit
 	isCommit := isOffset && r.Value != nil
-	if d.id == nil || string(id) != string(d.id) || d.step.g != nil && isCommit != (len(d.entries) > 0) {
+	isOtherGroup := d.id == nil || string(id) != string(d.id)
+	isOtherKindOfStep := d.step.g != nil && isCommit != (len(d.entries) > 0)
+	if isOtherGroup || isOtherKindOfStep {
 		d.end()
 		d.step, d.id = d.begin(id, r), id
 	}
@@ -190,7 +192,8 @@ var kindOfRecord = map[groupmeta.Type]kind{
 // memberRecord applies a record that is no offset.
 func (s *step) memberRecord(t groupmeta.Type, r *recordbatch.Record) error {
 	k := kindOfRecord[t]
-	if k == noKind || r.Value == nil && s.g.kind != k { // compaction can leave the tombstones of a former kind
+	deletesFormerKind := r.Value == nil && s.g.kind != k // compaction can leave such tombstones
+	if k == noKind || deletesFormerKind {
 		return nil
 	}
 	key, err := groupmeta.DecodeKey(r.Key)

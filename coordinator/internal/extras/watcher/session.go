@@ -148,7 +148,9 @@ func (s *session) find(id string) *group { return s.groups[s.shardOf(id)][id] }
 func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) step {
 	name := string(id)
 	g := s.find(name)
-	if g != nil && g.partition == p.number && r.Offset < g.through.Offset || g == nil && r.Value == nil {
+	isApplied := g != nil && g.partition == p.number && r.Offset < g.through.Offset
+	deletesUnknown := g == nil && r.Value == nil
+	if isApplied || deletesUnknown {
 		return step{}
 	}
 	if g != nil && g.partition != p.number && g.partition == entity.Partition(name, len(s.partitions)) && g.hasLoggedOffset() {
@@ -250,16 +252,20 @@ func (s *session) finish(st *step) {
 		s.partitions[g.partition].gap.isPassed = true
 	}
 	if len(st.events) > 0 && st.previous > 0 { // kcoord may have had the group since its previous change
-		if end := s.lastEnd(g); !end.At.Before(st.previous.time()) && !(g.handedOver > 0 && end.Kind == history.GivenBack) {
+		end := s.lastEnd(g)
+		isKnownHandover := g.handedOver > 0 && end.Kind == history.GivenBack
+		if !end.At.Before(st.previous.time()) && !isKnownHandover {
 			g.setEnd(end)
-			st.isQuiet = st.at <= g.quietUntil || g.partition == polled && !st.continues(end)
+			showsMirrorsWrites := g.partition == polled && !st.continues(end)
+			st.isQuiet = st.at <= g.quietUntil || showsMirrorsWrites
 		}
 	}
 	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the name again
 		g.isCopy = false
 	}
-	if g.wasOwn || g.isCopy || st.at <= max(g.quietUntil, s.progress.readUntil, s.progress.polledUntil) && g.partition != polled {
-		g.sampled = g.latest
+	isInHistory := g.partition != polled && st.at <= max(g.quietUntil, s.progress.readUntil, s.progress.polledUntil)
+	if g.wasOwn || g.isCopy || isInHistory {
+		g.sampled = g.latest // the change needs no sample
 	}
 	s.out.budget += len(st.entries)
 	if len(st.joined) > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/history/restore"
 )
 
 const (
@@ -34,9 +35,9 @@ var errFewerPartitions = errors.New("the brokers list only some partitions of __
 // isLasting reports whether the brokers refuse to serve the log.
 func isLasting(err error) bool {
 	e, isKafkas := errors.AsType[*kerr.Error](err)
-	return isKafkas && !e.Retriable && e != kerr.OffsetOutOfRange && e != kerr.UnknownServerError ||
-		errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, errNoRecords) || errors.Is(err, errStalled) ||
-		errors.Is(err, cluster.ErrBehindKcoord)
+	isFinalCode := isKafkas && !e.Retriable && e != kerr.OffsetOutOfRange && e != kerr.UnknownServerError
+	return isFinalCode || errors.Is(err, topiclog.ErrDenied) || errors.Is(err, cluster.ErrUnsupported) ||
+		errors.Is(err, errNoRecords) || errors.Is(err, errStalled) || errors.Is(err, cluster.ErrBehindKcoord)
 }
 
 // refresh finds the leaders, and chooses the source.
@@ -72,7 +73,8 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 		return topic, s.stall.reason
 	}
 	isRefused := slices.ContainsFunc(s.partitions, func(p *partition) bool { return isLasting(p.err) })
-	if err != nil || topic.Partitions > 0 && s.progress.source == sourceLog && !isRefused {
+	isKnownReadable := topic.Partitions > 0 && s.progress.source == sourceLog && !isRefused
+	if err != nil || isKnownReadable {
 		return topic, err
 	}
 	byLeader := map[int32][]*topiclog.Part{}
@@ -114,8 +116,8 @@ func (s *session) hasMetKcoord() bool {
 }
 
 func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
-	var none [16]byte
-	if id := s.progress.topicID; id != topic.ID() && id != none && topic.ID() != none || len(s.partitions) > topic.Partitions {
+	wasRecreated := restore.IsOtherTopic(s.progress.topicID, topic.ID()) || len(s.partitions) > topic.Partitions
+	if wasRecreated {
 		if err := s.leaveDeletedLog(ctx); err != nil {
 			return err
 		}
@@ -192,7 +194,10 @@ func (g *group) leaveLog() {
 
 func (s *session) usePolls(ctx context.Context, reason error) error {
 	was := s.progress.source
-	if (!s.isDecided || was != sourcePoll) && !errors.Is(reason, errNoRecords) || errors.Is(s.reason, errNoRecords) && errors.Is(reason, topiclog.ErrDenied) {
+	beginsToPoll := !s.isDecided || was != sourcePoll
+	isFault := !errors.Is(reason, errNoRecords)
+	isNewlyDenied := errors.Is(s.reason, errNoRecords) && errors.Is(reason, topiclog.ErrDenied)
+	if (beginsToPoll && isFault) || isNewlyDenied {
 		s.o.Log.Warn().Msgf("kcoord polls the broker's groups, so their history is sampled: %v", reason)
 	}
 	s.locked(func() {

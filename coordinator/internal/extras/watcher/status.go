@@ -100,10 +100,11 @@ func (s *session) problemOf(partitions []*partition) error {
 			failure, isBehind = cmp.Or(failure, p.err, s.failure), true
 		}
 	}
+	lacksPoll := len(s.partitions) == 0 && (s.failure != nil || s.polledAt.IsZero())
 	switch {
 	case s.isBlocked:
 		return errDiskFull
-	case !s.isDecided || len(s.partitions) == 0 && (s.failure != nil || s.polledAt.IsZero()):
+	case !s.isDecided || lacksPoll:
 		if s.failure == nil {
 			return errStarting
 		}

@@ -86,14 +86,16 @@ func (s *step) apply() {
 	}
 	if s.isRebalance(g) {
 		g.rebalanced = s.at
-		if isKnown := s.before.kind != noKind && s.before.generation != unknownGeneration || g.partition == polled; isKnown || !s.mayLackPast {
+		knowsFormerGeneration := s.before.kind != noKind && s.before.generation != unknownGeneration
+		if knowsFormerGeneration || g.partition == polled || !s.mayLackPast {
 			s.emit(s.event(g)).note = nil
 		}
 	}
 	if len(s.entries) > 0 {
 		s.commit()
 	}
-	if len(s.deleted) > 0 || s.isChanged && s.before.kind != noKind && !g.exists() {
+	endsGroup := s.isChanged && s.before.kind != noKind && !g.exists()
+	if len(s.deleted) > 0 || endsGroup {
 		s.deletion()
 	}
 }
@@ -210,7 +212,8 @@ func (s *step) streak(entries []entry) (streak uint8) {
 		_, o := s.g.find(entries[i].topic, entries[i].partition)
 		step := entries[i].offset.offset - o.offset
 		onlyErases := step == 0 && o.editTo(&entries[i].offset) == history.ErasesMetadata
-		if onlyErases || step != 0 && (step < 0 || o.habit.IsJump(step) || s.at.since(o.committed) > maxPause) {
+		movesAfterPause := step != 0 && s.at.since(o.committed) > maxPause
+		if step < 0 || o.habit.IsJump(step) || movesAfterPause || onlyErases {
 			s.g.streaks++
 			return s.g.streaks
 		}

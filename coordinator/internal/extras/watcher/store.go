@@ -286,7 +286,8 @@ type round struct {
 
 // stepRound does the part of a round that belongs to one tick.
 func (s *session) stepRound(ctx context.Context) error {
-	if s.isBlocked || !s.isDecided || !s.round.isRunning && time.Now().Before(s.round.dueAt) {
+	isBetweenRounds := !s.round.isRunning && time.Now().Before(s.round.dueAt)
+	if s.isBlocked || !s.isDecided || isBetweenRounds {
 		return nil
 	}
 	if !s.round.isRunning {
@@ -352,7 +353,8 @@ func (s *session) continueRound(ctx context.Context, most int, withSamples bool)
 
 // isSettled reports whether no start would read the records of a group's events again.
 func (s *session) isSettled(g *group) bool {
-	if g.partition == polled || !g.isStored && g.through == (topiclog.Position{}) {
+	wasNeverStored := !g.isStored && g.through == (topiclog.Position{})
+	if g.partition == polled || wasNeverStored {
 		return true
 	}
 	return !g.isDirty && g.lostSince == 0 && g.through.Offset <= s.progress.positions[g.partition].Offset

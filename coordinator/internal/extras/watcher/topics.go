@@ -115,7 +115,7 @@ func (s *session) identifyTopics(ctx context.Context, st *step, at time.Time) {
 			if n, has := st.g.searchTopic(name); has {
 				id = st.g.topics[n].id
 			}
-			if listed, _ := st.topics.ByName(name); id == none || listed.ID != none && listed.ID != id {
+			if listed, _ := st.topics.ByName(name); id == none || restore.IsOtherTopic(id, listed.ID) {
 				id = cmp.Or(s.findTopicID(ctx, name, at), id)
 				st.g.identifiedAt = s.now
 			}

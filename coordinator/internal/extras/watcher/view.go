@@ -203,7 +203,8 @@ func (g *group) appendOffsets(all []lag.Offset) []lag.Offset {
 
 func (g *group) readers(topics *kgroup.Catalog) (all []lag.Member) {
 	hasTopics := slices.ContainsFunc(g.members, func(m *member) bool { return len(m.topics) > 0 })
-	if g.hasHiddenMembers() || g.kind == streamsKind && len(g.members) > 0 && !hasTopics {
+	lacksDescription := g.kind == streamsKind && len(g.members) > 0 && !hasTopics
+	if g.hasHiddenMembers() || lacksDescription {
 		return []lag.Member{{MayReadAny: true}}
 	}
 	for _, m := range g.members {
