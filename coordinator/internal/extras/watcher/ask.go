@@ -20,11 +20,11 @@ type answer struct {
 	err      error
 }
 
-// question selects the requests of ask.
+// question tells ask which groups to look up. ask always fetches their offsets.
 type question struct {
 	ids       []string
 	stability cluster.Stability
-	// needsMembers gets the index of a group, and its offsets.
+	// needsMembers reports whether ask must also describe the group ids[i], which has these offsets.
 	needsMembers func(i int, offsets []cluster.Offset) bool
 }
 
@@ -66,7 +66,7 @@ func (w *Watcher) ask(ctx context.Context, q question) []answer {
 	return answers
 }
 
-// askCoordinator sets the answers at some indexes.
+// askCoordinator asks one coordinator for the groups with some indexes in q.ids, and sets their answers.
 func (q question) askCoordinator(ctx context.Context, broker kmsg.Requestor, indexes []int, answers []answer) {
 	var described []int
 	fetched, _ := cluster.FetchOffsets(ctx, broker, q.idsAt(indexes), q.stability) // the entries have the error
@@ -90,7 +90,7 @@ func (q question) idsAt(indexes []int) []string {
 	return ids
 }
 
-// asPolled converts an answer that has a presence.
+// asPolled converts an answer to the form that a poll of all groups returns. The answer must have a presence.
 func (a answer) asPolled(id string) *cluster.Group {
 	g := &cluster.Group{Offsets: a.offsets, Description: a.presence.Description()}
 	g.Group, g.GroupType = id, a.presence.Type

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// These constants limit the notes while the watcher is behind. The age also allows for the broker's clock.
+	// These constants limit the notes while the watcher is behind: their total weight, their number in one group, and their age. The age
+	// also allows for the broker's clock.
 	maxWeight  = 1 << 16
 	maxOfGroup = 1 << 10
 	maxNoteAge = time.Minute
@@ -20,10 +21,11 @@ const (
 	maxOutcomeWait = 2 * time.Second
 )
 
-// note is an announced request whose records have not been read yet.
+// note is a request that changes a group at the broker, and whose records the watcher has not read yet. The log names no senders, so
+// the event of these records takes its author from the note.
 type note struct {
 	history.Passage
-	at, answered time.Time
+	at, answered time.Time // when the request was announced, and when its outcome was
 	// isOverdue means that the watcher has reached the end of the log since the answer. Only a deletion is kept then, because
 	// Kafka 3 answers before it has replicated the tombstones.
 	isOverdue bool
@@ -41,7 +43,7 @@ func (n *note) mayHaveWritten(at time.Time) bool {
 // weight is 1 for a small request, and grows with its memory.
 func (n *note) weight() int32 { return int32(1 + len(n.Marks)/32) }
 
-// authors finds the announced requests of records. It is safe for concurrent use.
+// authors keeps the notes, and finds the one that has written some records. It is safe for concurrent use.
 type authors struct {
 	weight  atomic.Int32 // of byGroup
 	mu      sync.Mutex
@@ -49,6 +51,7 @@ type authors struct {
 	open    map[uint64]*note   // those without an outcome, by id
 }
 
+// announce adds the note of a request, or records its outcome. The note of an operator's plan ignores the limits.
 func (a *authors) announce(group string, p *history.Passage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -86,8 +89,8 @@ func (a *authors) remove(group string, isDone func(*note) bool) {
 	}
 }
 
-// take removes and returns the oldest request that has all the entries, or nil. No entries stand for a deletion. It prefers an
-// accepted request, so that a refused one cannot take its place.
+// take removes and returns the oldest note whose request has all the entries, or nil. Without entries, it looks for a deletion. It
+// prefers an accepted request to one in flight, which the broker may still refuse.
 func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	if a == nil || a.weight.Load() == 0 {
 		return nil
@@ -114,7 +117,8 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	return found
 }
 
-// prune removes the commits that were answered before the watcher was last current, and all requests that are too old.
+// prune removes the notes that no record will match: those that are too old, and commits that were answered before the time current.
+// The watcher has read the log up to that time.
 func (a *authors) prune(current time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

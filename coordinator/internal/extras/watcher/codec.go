@@ -16,7 +16,7 @@ var errUnreadable = errors.New("a stored record is damaged, or was written by a 
 
 func groupKey(id string) []byte { return append(history.WatchedGroups(), id...) }
 
-// progressKey is a key in shard 0.
+// progressKey is the key of the progress. Only shard 0 has it.
 func progressKey() []byte { return append(history.Watched.Prefix(), 'p') }
 
 // sequenceKey has a number above the sequence numbers of a shard's watched events, as a varint.
@@ -65,6 +65,7 @@ func relative[N ~int64](c *codec, n *N, base N) {
 	}
 }
 
+// flags handles several booleans as the bits of one number.
 func (c *codec) flags(all ...*bool) {
 	bits := 0
 	for i, f := range all {

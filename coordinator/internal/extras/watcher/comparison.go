@@ -17,12 +17,12 @@ type comparison struct {
 	id        string
 	partition *partition
 
-	// These fields describe the copy.
+	// These fields are a snapshot of the copy, from the time takenAt.
 	takenAt    millis
 	entries    []entry  // sorted; without negative offsets
 	memberIDs  []string // sorted
-	hasRecords bool     // other than offsets
-	revision   uint32
+	hasRecords bool     // the log has shown the group's own metadata, and not only offsets
+	revision   uint32   // see group.revision
 
 	answer         // the latest one
 	askedAt millis // the start of its request; 0 before the first one
@@ -32,12 +32,13 @@ type comparison struct {
 	membersDiffer bool
 }
 
-// difference has two offsets of one partition. Either may be history.None.
+// difference is a partition in which the snapshot (copied) and the coordinator (actual) disagree. Either offset may be history.None.
 type difference struct{ copied, actual entry }
 
 func (c *comparison) differs() bool { return len(c.differences) > 0 || c.membersDiffer }
 
-// beginComparisons copies the broker's groups among some ids. The watcher need not know them.
+// beginComparisons takes a snapshot of each group that the broker owns. A group without a copy gets an empty one, because the
+// coordinator may have a group that the log lacks.
 func (s *session) beginComparisons(ids []string) (all []*comparison) {
 	if s.progress.source != sourceLog {
 		return nil
@@ -101,6 +102,7 @@ func (w *Watcher) askAbout(ctx context.Context, all []*comparison, stability clu
 	}
 }
 
+// addAnswer keeps only the differences that all answers so far have shown.
 func (c *comparison) addAnswer(a answer, askedAt millis) {
 	found, membersDiffer := findDifferences(c.entries, a.offsets), c.hasOtherMembers(a.presence)
 	if c.askedAt > 0 {
@@ -178,7 +180,8 @@ func (w *Watcher) dropHidden(ctx context.Context, c *comparison, topics map[stri
 
 var errOtherSource = errors.New("kcoord has begun to read the broker's groups again")
 
-// keepUnexplained returns the comparisons that still differ. The session must have read the log since their answers.
+// keepUnexplained drops the differences that newer records explain, and returns the comparisons that still differ. The session must
+// have read the log since their answers.
 //
 // REQUIRES: mu held.
 func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {

@@ -52,7 +52,8 @@ func (s *session) correct(ctx context.Context, c *comparison) {
 	g.askedAt = c.askedAt
 }
 
-// heldAt returns the latest time up to which each differing offset is known to have been right, or 0.
+// heldAt returns the latest time up to which each differing offset is known to have been right, or 0. The correction's events begin
+// there, because the real changes may have happened at any time since.
 func (c *comparison) heldAt(g *group) (at millis) {
 	for _, d := range c.differences {
 		if held := max(d.copied.committed, g.askedAt); d.copied.hasOffset() && held > 0 {

@@ -30,7 +30,9 @@ func (s *session) notInFuture(at millis) millis {
 	return min(at, millis(s.o.History.LatestDate(shortError).UnixMilli()))
 }
 
-// dateOf returns the time of a record. A record that has just arrived cannot have expired, and no earlier read has seen it.
+// dateOf returns the time of a record. It corrects two wrong dates if the record has just arrived. Such a record cannot have
+// expired, so a date that old becomes the present. And no earlier read or poll has seen it, so a later date in the progress goes
+// back.
 //
 // REQUIRES: mu held.
 func (s *session) dateOf(p *partition, at millis) millis {
@@ -48,7 +50,8 @@ func (s *session) dateOf(p *partition, at millis) millis {
 	return at
 }
 
-// leaveFuture brings the dates of a group back to the present, before a change with the time at.
+// leaveFuture brings the dates of a group back to the present, before a change with the time at. Its next events are then dated
+// before its earlier ones, so it writes a history.Gap that says so.
 //
 // REQUIRES: mu held.
 func (s *session) leaveFuture(g *group, at millis) {

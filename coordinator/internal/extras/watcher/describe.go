@@ -27,16 +27,18 @@ const (
 	deniedPause = time.Minute
 )
 
-// describer runs its requests beside the session, so that a slow coordinator does not delay the log.
+// describer is the part of a session that asks the coordinators for these topics. It runs its requests on other goroutines, so that
+// a slow coordinator does not delay the log.
 type describer struct {
-	undescribed   map[string]bool // by group
+	undescribed   map[string]bool // the queue, by group
 	descriptions  chan []description
-	isDescribing  bool
-	describeAt    time.Time
-	denied        map[string]bool // by group
+	isDescribing  bool            // requests are in flight; their results arrive in descriptions
+	describeAt    time.Time       // the end of the back-off after a failure
+	denied        map[string]bool // the groups that return to the queue at retryDeniedAt
 	retryDeniedAt time.Time
 }
 
+// description is a coordinator's answer about the members of a group.
 type description struct {
 	group   string
 	members []cluster.Member

@@ -1,6 +1,23 @@
 // Package watcher follows the groups that the broker owns. It keeps their offsets and members in memory, and adds their
 // events and samples to the history. It only reads from the brokers.
 //
+// # Terms
+//
+//	session     everything in memory, from one load of the stored state until a failure
+//	copy        the watcher's state of one group (type group); "the mirror's copy" is kcoord's own group at the broker
+//	step        one change of a copy, usually the records of one request; a quiet step writes no events
+//	draft       the event of a step, before it has its author and its final kind
+//	note        a request that kcoord has forwarded or sent to the broker; it names the author of the matching records
+//	flush       one write of the new events, together with the copies of their groups
+//	round       the slow, periodic write of the other changed copies, with their samples
+//	waiter      a caller that waits until the watcher has read the broker's latest changes
+//	comparison  a check of one copy against the answers of the group's coordinator
+//	sweep       one comparison of each group
+//	suspect     a partition whose copies may be wrong, or a comparison whose difference needs a second answer
+//	doubted     an offset whose record has vanished from the log, so that kcoord may have missed later commits
+//
+// Start with session.loop. Records go from session.receive through decoder and step.apply to session.flush.
+//
 // # Sources
 //
 // The watcher reads __consumer_offsets. If it cannot, it polls the groups' coordinators instead. Both sources change a

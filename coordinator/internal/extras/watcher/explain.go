@@ -17,7 +17,8 @@ const (
 	minRetention = time.Hour
 )
 
-// facts caches the brokers' answers that explain deletions.
+// facts is the part of a session that caches the brokers' answers about topics and the retention time. They give offsets their topic
+// ids, and explain deletions.
 type facts struct {
 	settings      *cluster.SettingsCache // nil until the first use
 	topicIDs      map[string]topicFact
@@ -48,6 +49,7 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 	}
 }
 
+// explainExpiry turns a deletion into an expiry if the offsets were idle for the broker's retention time.
 func (s *session) explainExpiry(ctx context.Context, d *draft) {
 	const slack = time.Second // between the times of a change and its record
 	idle := d.At.Sub(d.idleSince.time()) + slack

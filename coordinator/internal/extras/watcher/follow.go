@@ -22,9 +22,9 @@ const (
 
 // follower is the part of a session that reads the log.
 type follower struct {
-	topic      topiclog.Topic
+	topic      topiclog.Topic // __consumer_offsets, with its leaders
 	partitions []*partition
-	refreshAt  time.Time
+	refreshAt  time.Time // when refresh is due
 	scanner    recordbatch.Scanner
 	receivedAt time.Time // of the latest response
 	now        millis    // while records are applied
@@ -48,23 +48,23 @@ type position struct {
 type partition struct {
 	number int32
 	position
-	// furthest may be ahead of the position after a load, because groups with events are stored at once.
-	furthest topiclog.Position
-	verified int32 // the latest leader epoch whose log is known to continue furthest
-	from     int64 // the position at which the first read began, or the start of the log
-	start    int64 // of the log
-	end      int64 // -1: unknown
-	pending  map[int64][]*group
-	gap      *gap // may be nil
+	// After a load, furthest may be ahead of the position, because groups with events are stored at once.
+	furthest topiclog.Position  // the highest position that the watcher has applied to any group
+	verified int32              // the latest leader epoch whose log is known to continue furthest; negative before the first response
+	from     int64              // the position at which the first read began, or the start of the log
+	start    int64              // of the log
+	end      int64              // of the log; -1: unknown
+	pending  map[int64][]*group // the groups with offsets in an open transaction, by producer id
+	gap      *gap               // may be nil
 
 	health
 
-	isBusy    bool
-	isStarved bool // the latest response had no batch, although the log goes on
-	dueAt     time.Time
-	err       error
+	isBusy    bool      // a request is in flight
+	isStarved bool      // the latest response had no batch, although the log goes on
+	dueAt     time.Time // of the next request
+	err       error     // of the latest request
 	ticket    uint64    // all was read for the waiters up to this one
-	currentAt time.Time // all was read that the broker had acknowledged before this time
+	currentAt time.Time // the watcher has read all records that the broker had acknowledged before this time
 }
 
 func newPartition(number int, at position) *partition {
@@ -77,14 +77,14 @@ func (p *partition) addPending(producer int64, g *group) {
 	}
 }
 
-// fetched is the result of one request to a leader.
+// fetched is one request to a leader, and then its result. parts[i] has the records of partitions[i].
 type fetched struct {
 	topic      topiclog.Topic
 	leader     int32
 	partitions []*partition
 	parts      []*topiclog.Part
 	began      time.Time
-	ticket     uint64
+	ticket     uint64 // the latest one when the request began // the waiters up to this ticket need no further read of this partition
 }
 
 // partitionOf returns the partition that has a group's records. If the topic gets more partitions, the brokers keep using
@@ -96,7 +96,7 @@ func (s *session) partitionOf(id string) *partition {
 	return s.partitions[entity.Partition(id, len(s.partitions))]
 }
 
-// reads reports whether a partition still belongs to the source.
+// reads reports whether the session still reads a partition. It drops all partitions when it changes to polls, or to a new log.
 func (s *session) reads(p *partition) bool {
 	return int(p.number) < len(s.partitions) && s.partitions[p.number] == p
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// gap lasts from a hole in a partition until the reader has reached the end of the log.
+// gap is the state of a partition whose log has lost records that the watcher never read. It lasts from the hole in the offsets
+// until the watcher has reached the end of the log.
 type gap struct {
 	until    millis // the time of the record after the latest hole
-	isPassed bool   // the reader has left the compacted part
+	isPassed bool   // the watcher has left the compacted part, so it misses no further records
 }
 
 func (p *partition) addHole(b *recordbatch.Scanned) {
@@ -33,6 +34,7 @@ func (s *session) groupsOf(p *partition) (all []*group) {
 	return all
 }
 
+// errEnough ends the read of readSurvivors early.
 var errEnough = errors.New("the reader has reached its position")
 
 // reread compares the groups of a partition with the records that the log still has, and begins a gap. It reads up to
@@ -94,7 +96,8 @@ type survivorsEnd struct {
 	nextAt millis // the time of the next record, or 0
 }
 
-// readSurvivors returns the groups as the log has them now, each up to its limit. It also returns the position at which it ends.
+// readSurvivors reads a partition from its start up to the offset until. A survivor is a group that is built only from the records
+// that the log still has. Each one gets the records before its limit, so that it can be compared with the group's copy.
 func (s *session) readSurvivors(ctx context.Context, number int32, until int64, limit func(id string) int64) (map[string]*group, survivorsEnd, error) {
 	groups, p := map[string]*group{}, newPartition(int(number), position{Position: topiclog.Position{Epoch: -1}})
 	d := decoder{finish: func(*step) {}, begin: func(id []byte, r *recordbatch.Record) step {
@@ -166,7 +169,7 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	}
 }
 
-// goBack gives a group the offsets of its survivor, and an event for those that differ.
+// goBack gives a group the offsets of its survivor after a truncation, and an event for those that differ.
 func (s *session) goBack(p *partition, g, survivor *group) {
 	var changes []history.Change
 	for t, kept := range survivor.all {

@@ -31,14 +31,15 @@ func (m millis) add(d time.Duration) millis { return m + millis(d.Milliseconds()
 // polled is the partition of a group whose state comes from polls.
 const polled = -1
 
-// group is the state of a group at the broker. A group that no longer exists stays until a round has passed its records.
+// group is the watcher's copy of a group at the broker. A group that no longer exists stays until a round has stored a position
+// after its records. Otherwise the next start would repeat its events.
 type group struct {
 	id string
 	membership
 	topics  []topicOffsets // sorted by name
 	pending []pendingOffsets
 
-	partition int32             // of __consumer_offsets
+	partition int32             // of __consumer_offsets, or polled
 	through   topiclog.Position // the stored state has all records before it
 
 	latest, sampled millis // the times of the latest change and the latest sample
@@ -46,15 +47,16 @@ type group struct {
 	handedOver      millis // when the watcher has read the mirror's last record during a give-back; not stored
 	askedAt         millis // the start of the latest poll or comparison that has got its offsets; not stored
 	refusedAt       millis // see wasRefused; not stored
-	// The history lacks this range. It has an end once a doubted offset has got its next record.
+	// The history lacks the commits in this range. lostSince is set when an offset becomes doubted, and lostUntil when such an offset
+	// gets its next record. endGap writes the event, and clears both.
 	lostSince, lostUntil millis
-	revision             uint32 // grows when members change or offsets are deleted; not stored
+	revision             uint32 // grows when members change or offsets are deleted, so that a comparison notices it; not stored
 	streaks              uint8  // the number of the latest streak: see step.streak
 
 	wasOwn   bool // kcoord had the group at its latest record
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
-	isDirty  bool
-	isStored bool
+	isDirty  bool // it has changed since it was stored
+	isStored bool // it has a record in the history's store
 	// lastJoinWasMirrors means that no client has joined since the mirror's member. It is not stored.
 	lastJoinWasMirrors bool
 	// identifiedAt is when the brokers last gave one of its topics an id that its records lack. It is not stored.
@@ -75,12 +77,12 @@ type offset struct {
 	partition, leaderEpoch int32
 	offset                 int64
 	committed              millis
-	at                     int64 // the offset of its record
+	at                     int64 // the offset of its record in __consumer_offsets; negative if there is none
 	metadata               string
 	habit                  history.Habit
-	reader                 *member // nil: unknown; see findReaders
-	streak                 uint8
-	isDoubted              bool
+	reader                 *member // the member that presumably commits it, or nil; see findReaders
+	streak                 uint8   // of its commit; see step.streak
+	isDoubted              bool    // its record has vanished from the log, and no later one has been read
 }
 
 // pendingOffsets are those of an open transaction.
@@ -90,7 +92,7 @@ type pendingOffsets struct {
 	note     *note // may be nil; not stored
 }
 
-// entry is an offset on its way into a group.
+// entry is an offset together with its topic. Steps, open transactions and comparisons keep their offsets in this form.
 type entry struct {
 	topic   string
 	topicID [16]byte
@@ -136,7 +138,7 @@ func (g *group) find(topic string, partition int32) (*topicOffsets, *offset) {
 	return nil, nil
 }
 
-// add adds a partition without an offset. The argument room is the number of further ones to expect.
+// add adds a partition without an offset. It reserves space for room further partitions of the topic.
 func (g *group) add(topic string, partition int32, room int) (*topicOffsets, *offset) {
 	i, has := g.searchTopic(topic)
 	if !has {

@@ -47,7 +47,7 @@ type member struct {
 	committer     history.Committer
 }
 
-// assignment has the name of its topic, or else the id.
+// assignment is a member's partitions of one topic. It has the name of the topic, or else only the id.
 type assignment struct {
 	topic      string
 	topicID    [16]byte
@@ -62,7 +62,7 @@ func (a *assignment) name(topics *kgroup.Catalog) string {
 	return t.Name
 }
 
-// anyMember stands for a member that has committed a partition without a known reader.
+// anyMember is the presumed sender of a commit if the group has members, but none is known to have the partition.
 var anyMember = newMember("?", "", "")
 
 func newMember(id, clientID, host string) *member {
@@ -134,11 +134,12 @@ func (g *group) findReaders(topics *kgroup.Catalog) {
 
 // turnover collects the changes of a group's members in one step.
 type turnover struct {
-	isChanged    bool
-	before       membership // without members
+	isChanged    bool       // the step has touched the membership; only then is before set
+	before       membership // the state before the step, without members
 	joined, left []*member
 }
 
+// begin must precede each change of the membership.
 func (t *turnover) begin(g *group) {
 	g.isStale = true
 	if !t.isChanged {

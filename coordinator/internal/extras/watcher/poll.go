@@ -30,11 +30,11 @@ const (
 
 // poller is the part of a session that asks the coordinators.
 type poller struct {
-	pollAt    time.Time
-	polledAt  time.Time // the start of the latest poll that has listed all groups
-	pollTook  time.Duration
-	pollPause time.Duration
-	answered  uint64 // the waiters up to this ticket have had their poll
+	pollAt    time.Time     // when the next poll of all groups is due
+	polledAt  time.Time     // the start of the latest poll that has listed all groups
+	pollTook  time.Duration // of the latest poll of all groups
+	pollPause time.Duration // between two such polls; see nextPause
+	answered  uint64        // the waiters up to this ticket have had their poll
 }
 
 // pollIfDue polls all groups if that is due, and otherwise those of waiters.
@@ -115,6 +115,8 @@ func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	return s.release(ctx, func(one *waiter) bool { return isDone[one] })
 }
 
+// pollAll polls the listed groups, and then the known ones that the list lacks. A failure at the brokers goes into s.failure. The
+// returned error ends the session.
 func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error {
 	for _, id := range l.taken {
 		if known := s.find(id); known != nil {
@@ -172,6 +174,7 @@ func nextPause(previous, took time.Duration) time.Duration {
 	return max(pollInterval, min(pollFactor*took, previous*3/2))
 }
 
+// pollListed polls groups from the broker's list, and returns the first failure.
 func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
@@ -331,7 +334,8 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 	}
 }
 
-// wasPolled reports whether a poll has already recorded an event of the log, including each of its steps back.
+// wasPolled reports whether a poll has already recorded an event of the log, including each offset that it moves back. After its
+// return to the log, the watcher reads the time of the polls again, and must not repeat their events.
 func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	const slack = 100 * time.Millisecond // a commit has its time before it is visible
 	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {

@@ -27,7 +27,8 @@ const (
 	recent = 10 * time.Second
 )
 
-// session is the watcher's state from a load until a failure.
+// session is the watcher's state from a load until a failure. The embedded types follower, poller, describer and facts are its
+// parts.
 type session struct {
 	*Watcher
 	groups   []map[string]*group // by shard
@@ -36,16 +37,16 @@ type session struct {
 	isDecided bool
 	reason    error // why the source is not the log
 	failure   error // of the latest attempt to find the source, or of the latest poll
-	isBlocked bool  // see lacksSpace
+	isBlocked bool  // the watcher pauses, because the disk is almost full
 
 	decoder decoder
 	out     outbox
 	round   round
-	written recentWrites
+	written recentWrites // see lacksSpace
 
 	catalog     *kgroup.Catalog // see followCatalog
 	stall       stall
-	hasCaughtUp bool   // see learnTopicIDs
+	hasCaughtUp bool   // the first read of all groups has ended; set by learnTopicIDs
 	tickedAt    millis // see forgetAnswersAfterJump
 
 	follower
@@ -142,7 +143,7 @@ func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
 
 func (s *session) find(id string) *group { return s.groups[s.shardOf(id)][id] }
 
-// beginRecord is decoder.begin for a partition.
+// beginRecord is decoder.begin for a partition. It returns the zero step for a record that must be skipped.
 //
 // REQUIRES: mu held.
 func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) step {
@@ -206,6 +207,8 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 }
 
+// lastEnd returns the latest event with which a group has ended in kcoord: a deletion, an expiry or a give-back. It is zero if there
+// is none.
 func (s *session) lastEnd(g *group) history.Event {
 	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
 	s.fatal = cmp.Or(s.fatal, err)
@@ -239,7 +242,7 @@ func (s *step) continues(end history.Event) bool {
 	return !slices.ContainsFunc(s.events, func(d draft) bool { return slices.ContainsFunc(d.Changes, differs) })
 }
 
-// finish is decoder.finish.
+// finish puts the events of an applied step into the outbox, unless they may show the mirror's writes. It is also decoder.finish.
 func (s *session) finish(st *step) {
 	g := st.g
 	if st.isChanged {

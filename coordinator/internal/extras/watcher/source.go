@@ -32,7 +32,7 @@ var errNoRecords = errors.New("the brokers have no records in __consumer_offsets
 // errFewerPartitions is a stale answer, because a topic never loses partitions.
 var errFewerPartitions = errors.New("the brokers list only some partitions of __consumer_offsets")
 
-// isLasting reports whether the brokers refuse to serve the log.
+// isLasting reports whether a retry would not help to read the log, so that the watcher should poll.
 func isLasting(err error) bool {
 	e, isKafkas := errors.AsType[*kerr.Error](err)
 	isFinalCode := isKafkas && !e.Retriable && e != kerr.OffsetOutOfRange && e != kerr.UnknownServerError
@@ -110,11 +110,13 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 	return topic, cmp.Or(err, errNoRecords)
 }
 
+// hasMetKcoord reports whether a read of the log has reached a kcoord in front of a broker, instead of the broker.
 func (s *session) hasMetKcoord() bool {
 	return errors.Is(s.reason, cluster.ErrBehindKcoord) ||
 		slices.ContainsFunc(s.partitions, func(p *partition) bool { return errors.Is(p.err, cluster.ErrBehindKcoord) })
 }
 
+// useLog makes the log the source, or updates its leaders and partitions if it already is.
 func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
 	wasRecreated := restore.IsOtherTopic(s.progress.topicID, topic.ID()) || len(s.partitions) > topic.Partitions
 	if wasRecreated {
@@ -192,6 +194,7 @@ func (g *group) leaveLog() {
 	}
 }
 
+// usePolls makes polls the source. The reason says why the log cannot be read.
 func (s *session) usePolls(ctx context.Context, reason error) error {
 	was := s.progress.source
 	beginsToPoll := !s.isDecided || was != sourcePoll

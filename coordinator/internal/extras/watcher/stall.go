@@ -24,24 +24,26 @@ var (
 	errDisagrees = errors.New("it repeatedly differs from the coordinators")
 )
 
-// health has the signs that a partition does not show its coordinator's state. All goroutines need the lock for it.
+// health has the signs that a partition does not show its coordinator's state. The sweeper changes it too, so even the session's
+// goroutine needs the lock for it.
 type health struct {
 	isSuspect     bool // its groups are compared soon
 	failingSince  time.Time
 	answeredAt    time.Time // when its coordinator first answered during the failure
-	disagreements int
+	disagreements int       // the corrections in a row; see noteDisagreement
 	disagreedAt   millis
 	stalled       error // why the watcher must poll
 }
 
-// stall is the latest reason to leave a log that the account may read.
+// stall says why and where the watcher last left a log that the account may read: a partition kept failing, or kept disagreeing with
+// its coordinator.
 type stall struct {
 	reason    error // nil after the return to the log
 	topicID   [16]byte
 	partition int32
 	offset    int64
 	began     time.Time
-	pause     time.Duration
+	pause     time.Duration // before the next attempt to read the log
 }
 
 // noteDisagreement counts a correction if its difference is newer than the previous one. So one loss counts once, however

@@ -64,6 +64,7 @@ func (s *session) countGroups(most int) (n int) {
 	return n
 }
 
+// currentAt returns the value of Status.CurrentAt.
 func (s *session) currentAt() time.Time {
 	if len(s.partitions) == 0 {
 		return s.polledAt
@@ -77,6 +78,7 @@ func (s *session) currentAt() time.Time {
 	return at
 }
 
+// readPart returns how much of the first read is done, between 0 and 0.99.
 func (s *session) readPart() float64 {
 	var done, all int64
 	for _, p := range s.partitions {

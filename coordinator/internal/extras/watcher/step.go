@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
-// step is one change of a group: a commit, or else deletions and changes of its members.
+// step is one change of a group: a commit, or else deletions and changes of its members. Deletions and changes of members take
+// effect as they are added. apply then commits the entries, and drafts the events.
 type step struct {
 	g  *group
 	at millis
@@ -19,17 +20,17 @@ type step struct {
 	authors  *authors // may be nil
 	// isRecent means that the step is new enough to get its topic ids from the brokers.
 	isRecent bool
-	// isQuiet means that the step has no events.
+	// isQuiet means that the step changes the copy without events, for example because the history already has them.
 	isQuiet bool
 	// mayLackPast means that earlier records of the group may be missing. So an unknown offset may not be new.
 	mayLackPast bool
 	// mayBeMember means that a member may have sent the commit, although the group has none now.
 	mayBeMember bool
 
-	entries            []entry
+	entries            []entry // the committed offsets
 	producer           int64
-	isPending, isOfTxn bool // the entries are added to a transaction, or their transaction commits
-	note               *note
+	isPending, isOfTxn bool  // the entries are added to a transaction, or their transaction commits
+	note               *note // the request that has written the records, or nil
 	deleted            []history.Change
 	formerIDs          map[string][16]byte // see replaceID
 	turnover
@@ -39,7 +40,7 @@ type step struct {
 	hasReplaced bool // it has replaced an offset whose record was in the log
 }
 
-// draft is an event that may lack facts from the brokers or from its sender.
+// draft is the event of a step before the flush. There, session.explain adds its author, and the cause of a deletion.
 type draft struct {
 	history.Event
 	g    *group
@@ -48,6 +49,7 @@ type draft struct {
 	idleSince millis
 }
 
+// emit adds a draft. A quiet step returns one that is thrown away, so that callers need no check.
 func (s *step) emit(e history.Event) *draft {
 	if s.isQuiet {
 		return new(draft)
@@ -73,7 +75,7 @@ func (s *step) remove(topic string, partition int32) {
 	}
 }
 
-// apply completes the step.
+// apply commits the entries, or adds them to their transaction, and drafts the step's events.
 func (s *step) apply() {
 	g := s.g
 	g.latest, g.isDirty = s.at, true
@@ -183,7 +185,8 @@ func (s *step) addTopicIDs() {
 	}
 }
 
-// The client ids of presumed senders. Consumers commit the leader epoch of their records, and most tools do not.
+// The log names no senders, so commits to a group without members get one of these made-up client ids. A change between them looks
+// like a new client: consumers commit the leader epoch of their records, and most tools do not.
 const withEpochs, withoutEpochs, inTransaction = "with leader epochs", "without leader epochs", "in a transaction"
 
 // commitOutside applies a commit to a group without members.
@@ -205,8 +208,9 @@ func (s *step) commitOutside(entries []entry) {
 // maxPause is the longest time between two commits of a running consumer. It is Flink's default timeout for a checkpoint.
 const maxPause = 10 * time.Minute
 
-// streak returns the number of the series of commits to which a commit belongs. It replaces the connection, which the log
-// does not name. A rewind, a jump, a long pause or the erasure of metadata begins a new streak.
+// streak returns the number of a commit's streak: a series of commits that look like the work of one running consumer. history.Habit
+// tells senders apart by their connection, which the log does not name, so this number replaces it. A rewind, a jump, a long pause
+// or the erasure of metadata begins a new streak.
 func (s *step) streak(entries []entry) (streak uint8) {
 	for i := range entries {
 		_, o := s.g.find(entries[i].topic, entries[i].partition)

@@ -25,10 +25,10 @@ const (
 	sampleBudget = 200_000 * sampleCost
 )
 
-// progress is the stored state of the watcher itself.
+// progress says how far the watcher has got. It is stored, and the next session continues from it.
 type progress struct {
 	source    history.Source
-	topicID   [16]byte
+	topicID   [16]byte   // of __consumer_offsets
 	positions []position // the stored groups have all earlier records
 	// An earlier read of the log has written the events up to readUntil. The latest event of a poll has the time polledUntil.
 	readUntil, polledUntil millis
@@ -37,13 +37,13 @@ type progress struct {
 // outbox collects the writes of the next flush.
 type outbox struct {
 	drafts      []draft
-	groups      map[*group]struct{}
+	groups      map[*group]struct{}         // those whose copies are stored
 	batches     map[int]*historystore.Batch // by shard
-	hasProgress bool
+	hasProgress bool                        // the progress has changed
 
-	budget   int // see sampleCost
-	sequence int64
-	changes  []history.Change
+	budget   int              // for samples of old records; see sampleCost
+	sequence int64            // of the next event
+	changes  []history.Change // a buffer for sample
 }
 
 func (o *outbox) add(drafts []draft) {
@@ -70,7 +70,8 @@ func (o *outbox) batch(shard int) *historystore.Batch {
 	return o.batches[shard]
 }
 
-// sampleBacklog takes a sample before a change at a time, if no round could have taken it.
+// sampleBacklog takes a sample before it applies an old record with the time at. Rounds sample only the latest state, so the history
+// would otherwise lack the time during which the watcher was behind.
 func (s *session) sampleBacklog(g *group, at millis) {
 	if age := s.now.since(at); age > recent && s.out.budget > 0 && at.since(g.sampled) >= s.o.History.MinSpacing(age) && at > g.latest+1 {
 		s.out.budget -= sampleCost * s.sample(g)
@@ -148,6 +149,7 @@ func (s *session) addEvents(ctx context.Context) {
 	}
 }
 
+// addState adds the copy of a group to its shard's batch.
 func (s *session) addState(g *group) {
 	if g.partition != polled {
 		if p := s.partitions[g.partition]; p.Offset > g.through.Offset {
@@ -276,12 +278,13 @@ func (g *group) weight() int {
 	return 1 + size/smallGroup
 }
 
-// round stores the changed groups with a sample, and then the positions at its start.
+// round stores the changed groups with a sample, a few in each tick. Ordinary commits have no events, so no flush stores them
+// earlier. At its end, it stores the positions that the partitions had at its start.
 type round struct {
 	isRunning bool
-	groups    []*group
-	positions []position
-	dueAt     time.Time
+	groups    []*group   // those that remain
+	positions []position // by partition; the stored groups have all earlier records
+	dueAt     time.Time  // of the next round
 }
 
 // stepRound does the part of a round that belongs to one tick.
@@ -351,7 +354,8 @@ func (s *session) continueRound(ctx context.Context, most int, withSamples bool)
 	return s.storeProgress(ctx)
 }
 
-// isSettled reports whether no start would read the records of a group's events again.
+// isSettled reports whether a deleted group can be forgotten. That requires that no start reads its records again, because it would
+// repeat their events.
 func (s *session) isSettled(g *group) bool {
 	wasNeverStored := !g.isStored && g.through == (topiclog.Position{})
 	if g.partition == polled || wasNeverStored {

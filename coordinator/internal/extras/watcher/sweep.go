@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// A sweep compares groupsPerRound groups in each round. It begins at most once in sweepInterval.
+	// A sweep compares each group once, and begins at most once in sweepInterval. The sweeper works in rounds of its own, which have
+	// nothing to do with the type round. Each compares up to urgentPerRound urgent groups, and groupsPerRound others.
 	roundPause     = 2 * time.Second
 	groupsPerRound = 200
 	urgentPerRound = 2000
@@ -23,9 +24,10 @@ const (
 // the session only under the lock.
 type sweeper struct {
 	s *session
-	// urgent has the groups of suspect partitions, and those that only the list or only the copy has.
+	// urgent has the groups of suspect partitions, and those that only the broker's list or only the watcher has. ordinary has the
+	// remaining groups of the current sweep.
 	urgent, ordinary []string
-	sweepAt, listAt  time.Time // the earliest times of the next ones
+	sweepAt, listAt  time.Time // the earliest times of the next sweep, and the next list of all groups
 }
 
 func (w *sweeper) run(ctx context.Context) {

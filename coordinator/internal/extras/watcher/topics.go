@@ -23,8 +23,8 @@ type topicFact struct {
 	isMissing bool
 	lacksLog  bool // __consumer_offsets is missing too
 	isDenied  bool
-	err       error // any other failure
-	at        time.Time
+	err       error     // any other failure
+	at        time.Time // of the answer
 }
 
 func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {

@@ -60,15 +60,18 @@ type Watcher struct {
 	waiters map[*waiter]struct{}
 }
 
-// waiter waits until the watcher has read all that the broker had acknowledged when the ticket was drawn.
+// waiter is a caller that waits until the watcher has read all that the broker had acknowledged before the call.
+//
+// Tickets order waits and reads without a clock. A waiter draws the next number, and each read notes the latest number before it
+// begins. So only a read with at least the waiter's ticket can end the wait.
 type waiter struct {
 	groups   []string // polls remove those that they have got
 	isForAll bool
 	// then runs at the end of the wait, on the session's goroutine and under the lock. Its changes are durable before the
 	// wait ends. It may be nil.
 	then   func(*session)
-	ticket uint64
-	err    error // the brokers refuse a poll
+	ticket uint64 // the latest one; see waiter
+	err    error  // the brokers refuse a poll
 	done   chan struct{}
 }
 
