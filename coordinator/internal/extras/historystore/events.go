@@ -24,7 +24,8 @@ func compareEvents(a, b event) int {
 // isMinor reports whether an event can be dropped without a gap in the positions.
 func isMinor(value []byte) bool {
 	e, ok := history.DecodeEvent(value)
-	return ok && (len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed) && !e.EndsLostTime() && e.Origin() != history.PastRefused
+	outdatesNoPosition := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed
+	return ok && outdatesNoPosition && !e.EndsLostTime() && e.Origin() != history.PastRefused
 }
 
 // addEvent appends an event after the chunk's previous one, which is zero for an empty chunk.

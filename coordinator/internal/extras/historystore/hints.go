@@ -143,7 +143,7 @@ func (k *Keeper) Unusual(ctx context.Context, withResets bool) (ids []string, er
 	defer h.mu.Unlock()
 	h.prune()
 	for id, g := range h.groups {
-		if g.hasRebalances(now, diagnosis.MinRebalances) || withResets && g.hasReset(now) {
+		if g.hasRebalances(now, diagnosis.MinRebalances) || (withResets && g.hasReset(now)) {
 			ids = append(ids, id)
 		}
 	}

@@ -158,7 +158,11 @@ func (r *reading) exactEvents() []history.Event {
 				return room < 0
 			})
 		}
-		for last := len(found) - 1; last > 0 && (changes > maxChanges || r.Last > 0 && last >= r.Last); last-- {
+		for last := len(found) - 1; last > 0; last-- {
+			isBeyondLast := r.Last > 0 && last >= r.Last
+			if changes <= maxChanges && !isBeyondLast {
+				break
+			}
 			changes -= changesPerEvent + len(found[last].Changes)
 			r.skipUntil(found[last].At)
 			found = found[:last]
@@ -180,7 +184,8 @@ func (r *reading) exactEvents() []history.Event {
 				found, changes = append(found, numbered{e, s.sequence}), changes+changesPerEvent+len(e.Changes)
 			}
 		}
-		if changes > maxChanges+maxChanges/4 || r.Last > 0 && len(found) > 2*r.Last {
+		isFarBeyondLast := r.Last > 0 && len(found) > 2*r.Last
+		if changes > maxChanges+maxChanges/4 || isFarBeyondLast { // the margins save a sort for each record
 			cut()
 		}
 	}

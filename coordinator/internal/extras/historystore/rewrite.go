@@ -39,7 +39,8 @@ func rewrite(name entity.Name, old []record, l limits) (records []record, droppe
 		records = slices.Concat(samples, minor, major, c.unknown)
 		excess := sizeOf(records) - l.share
 		// The latest sample is worth more than the oldest reset, unless it is huge.
-		canThin := len(c.samples) > 1 || len(c.samples) == 1 && sizeOf(samples) > l.share/2
+		hasHugeSample := len(c.samples) == 1 && sizeOf(samples) > l.share/2
+		canThin := len(c.samples) > 1 || hasHugeSample
 		switch {
 		case excess <= 0:
 			return records, c.dropped
@@ -82,7 +83,7 @@ func decode(name entity.Name, records []record) *contents {
 			c.unknown = append(c.unknown, *r)
 		case hasSamples(r.Stream):
 			c.samples = chunk.appendSamples(c.samples)
-		case r.Stream == minorEvents || r.Stream == history.Events && isMinor(r.value):
+		case r.Stream == minorEvents, r.Stream == history.Events && isMinor(r.value):
 			c.minor = r.appendEvents(c.minor)
 		default:
 			c.major = r.appendEvents(c.major)
