@@ -13,7 +13,7 @@ import (
 // Batch is what one step adds to the history of a shard's groups. The zero value is empty.
 type Batch struct {
 	records []history.Record
-	written []history.Written
+	written []history.Written        // the events among the records, for Keeper.Written
 	samples map[entity.Name][]sample // oldest first
 }
 
@@ -58,6 +58,8 @@ func (k *Keeper) Write(ctx context.Context, shard int, b *Batch) error {
 	return s.locked(ctx, func() error { return k.writeLocked(ctx, s, b) })
 }
 
+// writeLocked adds the batch's samples to the stored recent ones, and writes all records in one step. The caller holds the store's
+// lock, unless the batch has no samples.
 func (k *Keeper) writeLocked(ctx context.Context, s *store, b *Batch) error {
 	prefixes := make([][]byte, 0, len(b.samples))
 	for name := range b.samples {

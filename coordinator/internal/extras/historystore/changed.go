@@ -13,7 +13,8 @@ import (
 // maxChangeLogBytes limits the memory of a changeLog.
 const maxChangeLogBytes = 2 << 20
 
-// changeLog has the groups of the latest events. Events are numbered from 1 on, once somebody has asked for them.
+// changeLog has the group of each of the latest events, so that ChangedGroups need not read the history. It numbers the events from
+// 1 on, and stays empty until the first query.
 type changeLog struct {
 	mu    sync.Mutex
 	first int64 // the number of ids[0]; 0 until the first query
@@ -36,7 +37,8 @@ func (l *changeLog) add(name entity.Name) {
 	}
 }
 
-// since returns the groups of the events from a number on, and the number of the next event.
+// since returns the groups of the events from a number on, and the number of the next event. isKnown is false if the log does not
+// reach back that far.
 func (l *changeLog) since(number int64) (ids []string, next int64, isKnown bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 
 // The streams that the keeper writes. Each record is a chunk. The values are stored, so they never change.
 const (
-	recentSamples                = history.RecentSamples
-	olderSamples  history.Stream = 's'
-	minorEvents   history.Stream = 'm' // see isMinor
-	majorEvents   history.Stream = 'x'
+	recentSamples                = history.RecentSamples // one small record for each name, which each new sample rewrites
+	olderSamples  history.Stream = 's'                   // the full records of recentSamples, and the samples that a walk has packed
+	minorEvents   history.Stream = 'm'                   // packed events; see isMinor
+	majorEvents   history.Stream = 'x'                   // the other packed events
 )
 
 var allStreams = []history.Stream{history.Deletions, history.Events, minorEvents, majorEvents, olderSamples, recentSamples}

@@ -1,8 +1,18 @@
 // Package historystore samples the progress of groups, reads the history, and keeps it within its limits.
 //
-// The state machines write each exact event as one record, and never read it. Everything else happens here, in two
-// goroutines that pause in proportion to their work. They write through history.Put, so each change of a name's history
-// is one step of its shard: after a crash it has happened completely, or not at all.
+// The state machines write each exact event as one record, and never read it. A Keeper does everything else. One goroutine
+// samples and another one walks, and both pause in proportion to their work. They write through history.Put, so each change
+// of a name's history is one step of its shard: after a crash it has happened completely, or not at all.
+//
+// # Terms
+//
+//	name    a group, a transactional id, or another owner of records (see topicKind and dismissalKind)
+//	entry   an exact event or a sample
+//	chunk   one record with many entries of a name; to pack events is to move them from their own records into chunks
+//	thin    to delete old samples, so that the others are further apart
+//	share   the most that one name may take on disk
+//	trim    to drop entries that have not expired, until a name fits into its share
+//	major   an event that a restore must not miss, such as a reset; the others are minor
 //
 // # Samples
 //

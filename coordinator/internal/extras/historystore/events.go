@@ -21,7 +21,7 @@ func compareEvents(a, b event) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence))
 }
 
-// isMinor reports whether an event can be dropped without a gap in the positions.
+// isMinor reports whether an event can be dropped alone. A restore may then use an older position, but skips no records.
 func isMinor(value []byte) bool {
 	e, ok := history.DecodeEvent(value)
 	outdatesNoPosition := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed

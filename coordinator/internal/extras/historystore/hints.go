@@ -21,23 +21,23 @@ type hints struct {
 	prunedAt time.Time
 	expiries int // the number of groups with isExpiry
 
-	news        history.News
-	commitBytes int // of news.Commits
+	news        history.News // since the latest TakeNews
+	commitBytes int          // of news.Commits
 
 	loading sync.Mutex
 	loaded  int // the number of shards whose stored events were added
 }
 
-// hint has times in milliseconds since 1970.
+// hint has the times of a group's recent events, in milliseconds since 1970.
 type hint struct {
-	reset      int64
+	reset      int64                          // of the latest event that may be a mistake, including an expiry
 	isExpiry   bool                           // an expiry has added the group
 	rebalances [diagnosis.MinRebalances]int64 // the latest ones, oldest first
 }
 
 func (h *hint) hasReset(now int64) bool { return now-h.reset < diagnosis.ResetWindow.Milliseconds() }
 
-// hasRebalances reports whether the group has had so many recent rebalances.
+// hasRebalances reports whether the group has had at least count recent rebalances.
 func (h *hint) hasRebalances(now int64, count int) bool {
 	return now-h.rebalances[len(h.rebalances)-count] < diagnosis.RebalanceWindow.Milliseconds()
 }

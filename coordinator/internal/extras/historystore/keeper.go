@@ -46,17 +46,17 @@ type Keeper struct {
 	config atomic.Pointer[Config]
 
 	measured, grown  atomic.Int64 // the size on disk at the latest walk, and its growth since
-	samples, dropped atomic.Int64
-	latestRound      atomic.Int64 // how long it took, in nanoseconds
-	topicsSince      atomic.Int64
-	mustWalk         atomic.Bool
+	samples, dropped atomic.Int64 // see Stats
+	latestRound      atomic.Int64 // how long the latest round of samples took, in nanoseconds
+	topicsSince      atomic.Int64 // see Stats
+	mustWalk         atomic.Bool  // the settings are new, or the latest walk has failed
 	hints            hints
 	changes          changeLog
 	recording        recording
 
 	// Only the walking goroutine uses these fields.
-	grownBeforeWalk int64
-	warned          time.Time
+	grownBeforeWalk int64     // the part of grown that the running walk will measure
+	warned          time.Time // when a walk last logged that it has dropped events
 }
 
 // New returns the keeper of some shards. It reads nothing.

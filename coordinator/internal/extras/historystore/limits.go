@@ -2,16 +2,17 @@ package historystore
 
 import "time"
 
-// limits are the inputs of a rewrite. Times are in milliseconds.
+// limits say which entries of a name a rewrite keeps. Times and durations are in milliseconds.
 type limits struct {
 	now    int64
-	doubt  int64 // how far now may be ahead, for thinning
+	doubt  int64 // how far the clock may be ahead; samples count as younger by this, so that none is thinned too early
 	expiry int64 // older entries have expired
 	future int64 // later entries have a wrong date, and have expired too; 0: no limit
 	grace  int64 // how long expired entries may wait for a rewrite
 	share  int64 // the most that the name may take on disk
 }
 
+// limits returns the limits of this moment. Callers that need only the dates pass the share 0.
 func (k *Keeper) limits(share int64) limits {
 	const minFuture = 24 * time.Hour // a crash can hide some minutes of a jump
 	retention, now := k.config.Load().Retention, time.Now()

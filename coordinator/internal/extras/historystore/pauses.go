@@ -22,8 +22,8 @@ type pause struct{ since, until int64 }
 // recording says whether this node records a history, and since when that is so.
 type recording struct {
 	isOn    bool
-	since   atomic.Int64 // in milliseconds
-	changed chan struct{}
+	since   atomic.Int64  // in milliseconds
+	changed chan struct{} // tells keepPauses that since has moved back
 }
 
 // applyTo returns the stored pauses after this node has begun or ended one.

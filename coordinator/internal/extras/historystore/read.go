@@ -67,9 +67,9 @@ func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name,
 type reading struct {
 	history.Query
 	samples    []record
-	events     []record // all records with events, except those of single
-	single     []record // of the stream history.Events, which can be long until the next walk
-	singleSize int64
+	events     []record // chunks of events, and deletions
+	single     []record // the stream history.Events, which can be long until the next walk packs it
+	singleSize int64    // of single, on disk
 }
 
 func (r *reading) streams() []history.Stream {
@@ -92,6 +92,8 @@ func endOf(r *record) time.Time {
 	return time.UnixMilli(c.last).Add(history.RepeatWindow)
 }
 
+// add keeps a copy of a record if the query may select one of its entries. If there are too many single events, it drops the oldest
+// ones, and leaves their time out of the result.
 func (r *reading) add(rec record) {
 	if c, _ := rec.header(); !r.Overlaps(time.UnixMilli(c.first), endOf(&rec)) {
 		return
@@ -117,7 +119,7 @@ func (r *reading) add(rec record) {
 	}
 }
 
-// skipUntil leaves out the entries up to a time.
+// skipUntil leaves out all entries up to a time. A read must not return a sample from before an event that it has dropped.
 func (r *reading) skipUntil(t time.Time) {
 	if !t.Before(r.Since) {
 		r.Since = t.Add(time.Millisecond)

@@ -29,6 +29,7 @@ type contents struct {
 }
 
 // rewrite returns the records that replace those of a name, and how many events it has dropped to fit them into the share.
+// Unreadable chunks go first, then samples or minor events, whichever take more space, and major events last.
 func rewrite(name entity.Name, old []record, l limits) (records []record, dropped int) {
 	c := decode(name, old)
 	c.expire(l)
@@ -58,7 +59,8 @@ func rewrite(name entity.Name, old []record, l limits) (records []record, droppe
 	}
 }
 
-// portion returns how many of n events to drop. It is between an eighth and a half, because their sizes differ.
+// portion returns how many of n events to drop, if they take size bytes and excess bytes must go. That is only an estimate, because
+// their sizes differ. So it stays between an eighth and a half, and the caller measures again.
 func portion(n int, excess, size int64) int {
 	return max(int(int64(n)*min(max(excess, size/8), size/2)/size), 1)
 }
@@ -103,7 +105,8 @@ func (c *contents) expire(l limits) {
 	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return l.isExpired(s.at) }), l.now-l.doubt)
 }
 
-// dropMinor drops the oldest minor events. The first commit of a partition is no more of a loss than a sample.
+// dropMinor drops the n oldest minor events. The first commit of a partition does not count as dropped, because it says no more than
+// a sample.
 func (c *contents) dropMinor(n int) {
 	for _, stored := range c.minor[:n] {
 		e, _ := history.DecodeEvent(stored.value)
@@ -131,7 +134,7 @@ func (c *contents) key(stream history.Stream, at int64, sequence uint64) history
 	return history.Key{Stream: stream, Name: c.name, At: time.UnixMilli(at).UTC(), Sequence: sequence}
 }
 
-// packSamples leaves the latest sample among the recent ones.
+// packSamples returns the records of all samples. The latest one goes into recentSamples, and the others into olderSamples.
 func (c *contents) packSamples() (records []record) {
 	if len(c.samples) == 0 {
 		return nil
@@ -150,7 +153,8 @@ func (c *contents) packSamples() (records []record) {
 	return append(records, record{recentKey(c.name), recent.bytes()})
 }
 
-// packEvents packs the events that no longer need their own records.
+// packEvents returns the records of some events, with chunks in the given stream. An event keeps its own record if it is a deletion,
+// if its machine may still overwrite it, or if there are too few for a chunk.
 func (c *contents) packEvents(events []event, stream history.Stream, now int64) (records []record) {
 	var settled []event
 	for _, e := range events {

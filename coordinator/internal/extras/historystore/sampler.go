@@ -76,7 +76,7 @@ type sampler struct {
 	changes []history.Change
 }
 
-// take takes the samples of the next few groups.
+// take adds the samples of the next few groups to a batch, and returns the pause that must follow this work.
 func (s *sampler) take(batch *Batch) (pause time.Duration) {
 	for ; len(s.ids) > 0 && pause < stepPause; s.ids = s.ids[1:] {
 		id := s.ids[0]
@@ -111,7 +111,8 @@ func (s *sampler) write(ctx context.Context, batch *Batch) error {
 	return s.k.writeLocked(ctx, s.store, batch)
 }
 
-// extend returns the records that add a sample to the recent ones.
+// extend returns the records that add a sample to the recent ones. The last one replaces recent. If recent was full, or the clock
+// has gone back, a record for olderSamples comes first. The result is empty if the latest sample has the same time.
 func extend(recent record, next *sample) (records []record) {
 	c, _ := parseChunk(recent.value)
 	var latest sample

@@ -16,15 +16,16 @@ const maxShare = 16 << 20
 // four new names of each shard and day. Each further class has twice as many new names as the previous one, and each of
 // them gets a quarter as much. So all new names of a shard and day together weigh no more than eight established ones.
 type shares struct {
-	equal    int64
-	weighted int64 // for class 0
+	equal    int64 // the share that each name gets at least
+	weighted int64 // the share of class 0; each further class gets a quarter of the previous one
 }
 
 const classes = 16
 
 func (s shares) of(class int) int64 { return min(max(s.equal, s.weighted>>(2*class)), maxShare) }
 
-// census counts names by class and size, so that its memory does not depend on their number.
+// census counts the names of a walk by class and size, so that its memory does not depend on their number. divide computes the
+// shares from it.
 type census struct {
 	cells [classes][4 * 64]struct{ names, bytes int64 }
 	bytes int64
@@ -68,7 +69,8 @@ func largest(most int64, fits func(int64) bool) (n int64) {
 	return n
 }
 
-// arrival orders the new names of a shard: it is the time of a name's oldest entry, followed by a hash of its id.
+// arrival orders the new names of a shard, which are those that are not established yet. It is the time of a name's oldest entry,
+// followed by a hash of its id.
 type arrival int64
 
 const arrivalHashBits = 16

@@ -12,10 +12,11 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
-// usage describes the records of a name. It follows from their keys and headers. Times are in milliseconds.
+// usage says how much a name stores, and what a rewrite would save. It follows from keys and headers, so a walk decodes only the
+// names that it rewrites. Times are in milliseconds.
 type usage struct {
 	name           entity.Name
-	size           int64
+	size           int64 // on disk
 	entries        int
 	oldest, newest int64
 
@@ -46,7 +47,8 @@ func (u *usage) add(r *record, l limits) {
 	}
 }
 
-// isEstablished reports whether the name has been in use for some time.
+// isEstablished reports whether the name has been in use for some time. A flood of new names takes little from its share: see
+// shares.
 func (u *usage) isEstablished() bool {
 	return u.entries >= 8 && u.newest-u.oldest >= time.Hour.Milliseconds()
 }

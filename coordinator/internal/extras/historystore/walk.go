@@ -162,11 +162,11 @@ func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 type rewrites struct {
 	k    *Keeper
 	s    *store
-	done func(before, after *usage)
+	done func(before, after *usage) // is called for each name that is completely rewritten
 
 	names  []usage
-	shares []int64
-	size   int64
+	shares []int64 // one for each of names
+	size   int64   // of names, on disk
 }
 
 func (b *rewrites) add(ctx context.Context, u *usage, share int64) error {
