@@ -55,6 +55,16 @@ func TestUndoListsSubtleAccidents(t *testing.T) {
 	}
 }
 
+// TestUndoListsAccidentAfterSingleCommit has stories in which the consumer reconnects, commits once, and stops. Then a tool with
+// the same client id makes a small step. The undo must list both commits.
+func TestUndoListsAccidentAfterSingleCommit(t *testing.T) {
+	for _, seed := range []uint64{2128, 2553, 2838} {
+		if s := playStory(t.Errorf, seed, true); s.wasMissed || !s.wasRefused {
+			t.Errorf("seed %d: the undo has not listed the accident", seed)
+		}
+	}
+}
+
 // TestAccidentsDirectlyAfterRestart has each accident as the first change that a machine sees.
 func TestAccidentsDirectlyAfterRestart(t *testing.T) {
 	for seed := range slow.Pick[uint64](200, 2000) {

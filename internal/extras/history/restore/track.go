@@ -318,7 +318,8 @@ func (t track) findStrangers() {
 		isOther := m.Committer > history.SameCommitter || m.Committer == history.UnknownCommitter && m.event.Sender().Host != previous.event.Sender().Host
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter ||
 			previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
-		m.isStranger = isOther && wasSteady
+		// A stranger may be the consumer's last commit on a new connection, so it must not hide the next one.
+		m.isStranger = isOther && (wasSteady || previous.isStranger)
 	}
 }
 
