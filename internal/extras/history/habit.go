@@ -186,7 +186,7 @@ func (h *Habit) isEditOfTool(c *Commit) bool {
 	if relation == SameCommitter {
 		return c.By.isTool && c.Edit == ErasesMetadata
 	}
-	return h.isTool(c, relation) || !c.By.isMember && c.Edit == ErasesMetadata
+	return h.isTool(c, relation) || (!c.By.isMember && c.Edit == ErasesMetadata)
 }
 
 func (h *Habit) isTool(c *Commit, relation Relation) bool {
@@ -214,7 +214,8 @@ func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
 	} else if step := to - from; from >= 0 && step > MinJump && step>>((max(h.jumps, freeJumps)-freeJumps)/2)/JumpFactor > h.step.Records() {
 		cause |= isJump
 	}
-	if h.flags&awaitsAny != 0 || relation != SameCommitter && (h.flags&awaitsHandover != 0 || to < from) {
+	mustShowHandover := relation != SameCommitter && (h.flags&awaitsHandover != 0 || to < from)
+	if h.flags&awaitsAny != 0 || mustShowHandover {
 		cause |= needsContext
 	}
 	if isTool && cause != 0 && (relation != SameCommitter || to < from) {
@@ -245,7 +246,8 @@ func (h *Habit) Note(causes Cause) {
 	if causes&isJump != 0 {
 		h.jumps = min(h.jumps+1, most)
 	}
-	if causes&isJump != 0 || causes&isHandover != 0 && causes&LooksLikeTool != 0 {
+	isHandoverToTool := causes&isHandover != 0 && causes&LooksLikeTool != 0
+	if causes&isJump != 0 || isHandoverToTool {
 		flags = awaitsAny
 	}
 	if h.flags&hasMoved != 0 && causes != GoesBack {

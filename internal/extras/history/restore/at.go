@@ -33,9 +33,10 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	for _, p := range slices.SortedFunc(maps.Keys(later), Partition.Compare) {
 		t, isKnown := r.Targets[p]
 		_, hasOffset := current[p]
+		mayBeUnrecorded := !isKnown && listedAt.IsZero() // no event has listed all partitions
 		switch {
 		case isKnown && t.Offset >= 0:
-		case fallen[p] || !isKnown && listedAt.IsZero() || !hadOffsets:
+		case fallen[p] || mayBeUnrecorded || !hadOffsets:
 			if hasOffset {
 				r.Unknown = append(r.Unknown, p)
 			}
@@ -153,7 +154,9 @@ func IsNewer(events []history.Event, at time.Time) bool {
 	known, hasBegun := map[Partition]bool{}, false
 	for _, e := range events {
 		hasBegun = hasBegun || len(known) == 0 && e.Origin() == history.FirstCommit // further partitions may lack an event
-		if len(e.Changes) > 0 && e.At.Before(at) || slices.Contains(Changes, e.Kind) || e.Kind == history.Gap && e.At.After(at) {
+		hadOffsetsBefore := len(e.Changes) > 0 && e.At.Before(at)
+		isLaterGap := e.Kind == history.Gap && e.At.After(at)
+		if hadOffsetsBefore || isLaterGap || slices.Contains(Changes, e.Kind) {
 			return false
 		}
 		for _, c := range e.Changes {
@@ -186,7 +189,9 @@ func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 func LostTime(events []history.Event, at time.Time) history.Event {
 	var latest time.Time
 	for _, e := range events {
-		if e.EndsLostTime() && !at.After(e.At) || at.Before(e.At) && isUndatedChange(e) {
+		isLaterEnd := e.EndsLostTime() && !at.After(e.At)
+		isLaterUndated := at.Before(e.At) && isUndatedChange(e)
+		if isLaterEnd || isLaterUndated {
 			if e.Since.IsZero() {
 				e.Since = latest
 			}
@@ -201,7 +206,8 @@ func LostTime(events []history.Event, at time.Time) history.Event {
 
 // isUndatedChange reports whether an event has a span of time, in which the offsets did something else than advance.
 func isUndatedChange(e history.Event) bool {
-	if e.Since.IsZero() && e.Source != history.BrokerPoll || len(e.Changes) == 0 || isTopicDeletion(e) {
+	hasExactTime := e.Since.IsZero() && e.Source != history.BrokerPoll
+	if hasExactTime || len(e.Changes) == 0 || isTopicDeletion(e) {
 		return false
 	}
 	return e.GoesBack() || slices.ContainsFunc(e.Changes, losesOffset) || hasNoAuthor(e)

@@ -181,9 +181,11 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 		return false
 	}
 	last := o[len(o)-1].moves[p]
-	if o[len(o)-1].Origin() == history.PastRefused && c.Kind == history.Reset && 0 <= to && to < last.After.Offset &&
-		(last.Before.Offset < 0 || to <= last.Before.Offset) {
-		return true // without an earlier offset, only the operator knows where the refused records begin
+	resetsBack := c.Kind == history.Reset && 0 <= to && to < last.After.Offset
+	// Without an earlier offset, only the operator knows where the refused records begin.
+	isFarEnough := last.Before.Offset < 0 || to <= last.Before.Offset
+	if o[len(o)-1].Origin() == history.PastRefused && resetsBack && isFarEnough {
+		return true
 	}
 	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
 	skipsNothing := 0 <= to && to < last.Before.Offset

@@ -70,12 +70,14 @@ func (t track) link(current *history.Position) {
 		if i+1 < len(t) {
 			next := t[i+1]
 			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // despite a restart
-			m.next, m.wentOn = next.Before, isSame || next.event.IsCommit && next.Committer == history.SameCommitter
+			hasSameSession := next.event.IsCommit && next.Committer == history.SameCommitter
+			m.next, m.wentOn = next.Before, isSame || hasSameSession
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
 		}
 		// Any other committer would have had an event. But trimming keeps a Reset longer than the events after it.
-		m.wentOn = m.wentOn || m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
+		hasFurtherCommits := m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
+		m.wentOn = m.wentOn || hasFurtherCommits
 	}
 }
 
@@ -212,8 +214,10 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 		if usual == unknown && m.isOutsider && !isTool { // only a group that has had members records such a Reset
 			usual = members
 		}
-		m.isKeptByTool = usual == tools || usual == unknown && (m.Committer == history.SameCommitter || m.Committer == history.NewSession)
-		isVisitor := m.isOutsider && !isTool || !isConsumer(m)
+		keepsClientID := m.Committer == history.SameCommitter || m.Committer == history.NewSession
+		m.isKeptByTool = usual == tools || (usual == unknown && keepsClientID)
+		isVisitor := (m.isOutsider && !isTool) || !isConsumer(m)
+		isFirstKnownClient := usual == unknown && (m.isFirst() || m.isKeptByTool)
 		m.replacesMembers = usual == members && !isVisitor && m.event.Kind == history.Reset && m.event.Source != history.BrokerPoll
 		switch {
 		case m.event.Sender().IsMember():
@@ -224,7 +228,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 			// A member can come and go between two polls, but it would commit leader epochs as before.
 			m.isWhileEmpty = m.event.Source != history.BrokerPoll || m.isBack() || m.dropsEpoch()
 			m.isSecondTry = i > 0 && t[i-1].isWhileEmpty && t[i-1].After.Offset == m.Before.Offset
-		case isTool && (usual == unknown && (m.isFirst() || m.isKeptByTool) || !isVisitor):
+		case isTool && (isFirstKnownClient || !isVisitor):
 			usual = tools
 		case !isVisitor:
 			usual = assigned
@@ -315,9 +319,10 @@ func (t track) findStrangers() {
 			continue
 		}
 		// After a restart of kcoord, only the hosts can be compared.
-		isOther := m.Committer > history.SameCommitter || m.Committer == history.UnknownCommitter && m.event.Sender().Host != previous.event.Sender().Host
-		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter ||
-			previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
+		hasOtherHost := m.Committer == history.UnknownCommitter && m.event.Sender().Host != previous.event.Sender().Host
+		isOther := m.Committer > history.SameCommitter || hasOtherHost
+		wasSteadyBeforeRestart := previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
+		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter || wasSteadyBeforeRestart
 		// A stranger may be the consumer's last commit on a new connection, so it must not hide the next one.
 		m.isStranger = isOther && (wasSteady || previous.isStranger)
 	}
@@ -381,12 +386,15 @@ func (t track) excuseBursts() {
 // hasPassedLost reports whether the offset is known to have been below the start of its log. A start that kcoord saw just after
 // the commit counts only for a large step, because a consumer at the start of a log reads records just before their deletion.
 func (m *move) hasPassedLost() bool {
-	return m.start != nil && (m.start.WasSeenBefore || m.isLarge() && !m.isRereading && !m.followsTool)
+	isUnexplained := m.isLarge() && !m.isRereading && !m.followsTool
+	return m.start != nil && (m.start.WasSeenBefore || isUnexplained)
 }
 
 // isPastDeleted reports whether a move looks like the work of auto.offset.reset.
 func (m *move) isPastDeleted() bool {
-	return m.hasPassedLost() || m.start != nil && !m.isRereading || m.crossesStart && m.mayBePastDeleted()
+	passesStoredStart := m.start != nil && !m.isRereading
+	passesPresentStart := m.crossesStart && m.mayBePastDeleted()
+	return m.hasPassedLost() || passesStoredStart || passesPresentStart
 }
 
 // mayBePastDeleted reports whether the present start of the log can tell anything about a move. Retention later passes through
