@@ -14,7 +14,8 @@ type Committer struct {
 	session          uint16
 	isMember, isTool bool
 
-	// Only MayContinue uses these fields.
+	// Only MayContinue uses these fields. host is a hash. mayHaveReconnected means that the client has its own client id, and has not
+	// fetched offsets on this connection: see HasFetched.
 	host               uint16
 	mayHaveReconnected bool
 }
@@ -74,9 +75,9 @@ func (c *Commit) MayBeOrdinary(causes Cause) bool {
 // Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
 // cause cannot hide a rare one.
 type Habit struct {
-	client, session  uint16
-	step             Step // follows a larger step faster than a smaller one
-	handovers, jumps uint8
+	client, session  uint16 // of the latest Committer; client is 0 if that is unknown
+	step             Step   // the usual one; it follows a larger step faster than a smaller one
+	handovers, jumps uint8  // the two counters of recent events; a handover is a change of the committer
 	flags            habitFlags
 }
 
@@ -99,19 +100,20 @@ func IsJump(step, usual int64) bool { return step > MinJump && step/JumpFactor >
 type habitFlags uint8
 
 const (
-	byMember habitFlags = 1 << iota
-	isDated             // see Context.IsDated
-	hasClientTime
-	hasMoved // the latest commit has moved the offset, or is a tool's Edit
-	isNoted  // the latest commit has an event
+	byMember      habitFlags = 1 << iota // the latest committer was a member
+	isDated                              // see Context.IsDated
+	hasClientTime                        // see Commit.HasClientTime
+	hasMoved                             // the latest commit has moved the offset, or is a tool's Edit
+	isNoted                              // the latest commit has an event
 	// The commit after an event shows whether the sender keeps committing, and at which pace. So the limits do not apply to it.
 	awaitsHandover // record the next commit if it has another committer
 	awaitsAny      // record the next commit in any case
 )
 
+// period is the time in which each counter of a Habit goes down by one.
 const period = 30 * time.Minute
 
-// The limits of Habit.handovers.
+// A handover gets an event only while Habit.handovers is below the limit for its kind.
 const (
 	maxNewSessions = 8 // also limits the commits of a tool on one connection
 	maxNewClients  = 16
@@ -133,9 +135,9 @@ const (
 	GoesBack Cause = 1 << iota
 	// LooksLikeTool means that a tool's client id has taken over, or a client that is no member has taken over from one.
 	LooksLikeTool
-	isHandover
-	isJump
-	needsContext // the whole commit is recorded, but no counter grows
+	isHandover   // another committer has taken over, or a tool commits again
+	isJump       // the step is much larger than the usual one
+	needsContext // restore.Judge needs the whole commit, but no counter grows
 )
 
 // Follow returns the habit after a commit has changed the offset, and the causes for an event. The argument committed
@@ -189,11 +191,14 @@ func (h *Habit) isEditOfTool(c *Commit) bool {
 	return h.isTool(c, relation) || (!c.By.isMember && c.Edit == ErasesMetadata)
 }
 
+// isTool reports whether a commit has a tool's client id, or comes from outside a group whose members have committed before. Tools
+// use no transactions.
 func (h *Habit) isTool(c *Commit, relation Relation) bool {
 	isOutsider := c.HadMembers && (h.flags&byMember != 0 || relation == UnknownCommitter)
 	return !c.IsPending && (c.By.isTool || isOutsider)
 }
 
+// causeOf returns the causes for an event of a commit that moves the offset.
 func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
 	relation := h.relationTo(c.By.client, c.By.session, c.By.isMember)
 	isTool := h.isTool(c, relation)

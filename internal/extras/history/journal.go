@@ -27,11 +27,11 @@ type Journal struct {
 	runs     []run // the least recently repeated one first
 }
 
-// run is a series of events that differ only in their times and positions.
+// run is a series of events that differ only in their times and positions. Repeat counts the later ones in one record.
 type run struct {
 	signature [sha256.Size]byte
-	key       Key // of the latest record
-	rec       Record
+	key       Key    // of the latest record
+	rec       Record // the latest record
 	began     time.Time
 	count     int
 }

@@ -58,7 +58,8 @@ func OrderedTimes(events []Event) []time.Time {
 	return times
 }
 
-// orderWatched moves the watcher's events before each later event with the origin ClockWentBack.
+// orderWatched lowers the times of the watcher's events that were written before a Gap with the origin ClockWentBack, so that they
+// do not sort after it.
 func orderWatched(events []Event, times []time.Time) {
 	for i := range events {
 		mark := &events[i]

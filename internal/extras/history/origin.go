@@ -43,9 +43,9 @@ const (
 type reversal uint8
 
 const (
-	noUndo reversal = iota
-	undoOfOne
-	anyUndo // also that of many groups
+	noUndo    reversal = iota // no undo can
+	undoOfOne                 // only the undo of one group
+	anyUndo                   // also the undo of many groups
 )
 
 // origins describes each Origin. Never reword a phrase: events and saved plans contain it.

@@ -48,7 +48,7 @@ func (h *Habit) LimitUsual(records int64) {
 	}
 }
 
-// IsSettledWith is like IsOf, but it is false while restore.Judge needs the next commit.
+// IsSettledWith is like IsOf, but it is false while restore.Judge needs the next commit to judge the latest one.
 func (h Habit) IsSettledWith(c Committer) bool {
 	return h.IsOf(c) && h.flags&(awaitsHandover|awaitsAny) == 0
 }
