@@ -50,6 +50,7 @@ func ChangesOf(group string, events []history.Event, isSelected func(Partition) 
 	return found
 }
 
+// reverses reports whether each move of c exactly reverses a move of an earlier change.
 func (c *change) reverses(earlier *change) bool {
 	for p, m := range c.moves {
 		if e, has := earlier.moves[p]; !has || m.After.Offset < 0 || m.After.Offset != e.Before.Offset || m.Before.Offset != e.After.Offset {
@@ -59,7 +60,7 @@ func (c *change) reverses(earlier *change) bool {
 	return true
 }
 
-// cause is equal for the changes of a batch.
+// cause says who has made a change, and what sort of change it is. The changes of a batch have the same cause.
 type cause struct {
 	by, presumed         history.Actor
 	isDeletion, isExpiry bool
@@ -88,7 +89,7 @@ func (g *GroupChange) cause() cause {
 type Batch struct {
 	Changes []GroupChange // oldest first
 
-	groups map[string]bool
+	groups map[string]bool // those of Changes
 }
 
 // Batches sorts the changes of all groups, and divides them. The oldest batch comes first.

@@ -16,7 +16,7 @@ type Clock struct {
 	undatedUntil time.Time
 }
 
-// span includes its end, but not its start.
+// span is a range of time. It includes its end, but not its start.
 type span struct{ from, to time.Time }
 
 // Add compares the times of a group's events with their order in the log, and with the present.

@@ -4,6 +4,17 @@
 // moves an offset back or deletes it is an exact event. Between two events an offset only grows. So a position from before
 // a time is never ahead of the true position at that time, and a consumer that starts there skips nothing.
 //
+// # Terms
+//
+//	move     the change of one partition's offset in one event; it has nothing to do with a change of the owner
+//	track    all moves of one partition
+//	step     the number of records that a move passes
+//	go on    to commit again as the same member, or on the same connection; consumers do that, and tools do not
+//	visitor  a sender that does not count as the group's consumer
+//	change   one act of an operator or an application in one group, which can have several events
+//	batch    the changes that one command has made in several groups
+//	skip     a change that moves an offset forward
+//
 // # Order
 //
 // The log gives the order of events (history.InOrder), so an undo finds the latest change whatever the clock did. Only times

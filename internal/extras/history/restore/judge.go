@@ -96,7 +96,7 @@ func applyDismissals(events []history.Event) []history.Event {
 	return events
 }
 
-// findDeleted finds the traces of auto.offset.reset.
+// findDeleted sets crossesStart for the moves that pass the present start of their log. auto.offset.reset causes such moves.
 func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	topics := map[string]bool{}
 	for p, t := range tracks {
@@ -136,7 +136,7 @@ func IsPurged(topic string) bool {
 // IsOtherTopic reports whether two topic ids are known, and differ.
 func IsOtherTopic(a, b [16]byte) bool { return IdentityOf(a, b) == OtherTopic }
 
-// review judges the moves of one commit. Its methods return the kind Committed for ordinary work.
+// review has the moves of one commit, and judges them together. Its methods return the kind Committed for ordinary work.
 type review []move
 
 func (v review) any(is func(*move) bool) bool {
@@ -211,7 +211,7 @@ func (v review) ofTool(e history.Event) history.Event {
 	return e
 }
 
-// ofVisitor judges a client with an unknown id that has never gone on.
+// ofVisitor judges a client that neither has a tool's id, nor counts as a consumer.
 func (v review) ofVisitor(e history.Event) history.Event {
 	isFar := v.any(func(m *move) bool { return m.isForward() && !m.isRereading && m.step()/2 > m.expected })
 	switch {
@@ -235,6 +235,7 @@ func (v review) ofVisitor(e history.Event) history.Event {
 	return e
 }
 
+// ofConsumer judges a client that counts as a consumer. A tool may still share its client id.
 func (v review) ofConsumer(e history.Event) history.Event {
 	switch {
 	case v.any((*move).isBack):
@@ -296,8 +297,8 @@ func (m *move) resumesAfterTool() bool {
 	return m.followsTool && (m.event.Sender().IsMember() || (m.step()/2 <= m.expected && !m.dropsEpoch()))
 }
 
-// isFarBack is false for the two ways in which consumers go back by themselves. A late commit follows a rebalance, and a job
-// that keeps its offsets elsewhere overwrites a reset.
+// isFarBack reports whether a move goes back by several usual steps. It is false for the two ways in which consumers go back by
+// themselves: a late commit follows a rebalance, or a job that keeps its offsets elsewhere overwrites a reset.
 func (m *move) isFarBack() bool {
 	return m.isBack() && !m.followsReset && m.step()/history.JumpFactor >= m.usual
 }

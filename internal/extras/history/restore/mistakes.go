@@ -67,7 +67,7 @@ type candidate struct {
 // maxLedger limits the changes of a partition that a later one can reverse.
 const maxLedger = 256
 
-// ledger follows the changes of one partition.
+// ledger follows the changes of one partition in their order, to find those that a later change has reversed or replaced.
 type ledger struct {
 	open openChanges
 	// others has the offsets before the changes that are no mistakes.
@@ -77,6 +77,7 @@ type ledger struct {
 // openChanges are the latest mistakes in a partition that were not reversed, oldest first.
 type openChanges []*openChange
 
+// openChange is a mistake in one partition that no later change has reversed.
 type openChange struct {
 	*candidate
 	included    []int64 // the offsets before the later resets that it includes

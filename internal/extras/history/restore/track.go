@@ -19,9 +19,9 @@ type move struct {
 	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
 	// isWhileEmpty means that members normally commit the partition, and that the group had none.
 	isWhileEmpty    bool
-	replacesMembers bool // like isWhileEmpty, but its sender has gone on like a consumer
-	isSecondTry     bool // the previous change was such a commit, too
-	toolRun         *toolRun
+	replacesMembers bool     // like isWhileEmpty, but its sender has gone on like a consumer
+	isSecondTry     bool     // the previous change was such a commit, too
+	toolRun         *toolRun // nil unless its sender has a tool's client id
 
 	usual    int64 // the records in an ordinary commit; 0: unknown
 	pace     int64 // like usual, but at least the steps directly before and after this one
@@ -40,6 +40,7 @@ type move struct {
 	start                     *history.LogStart // the start that it has passed at its time, or nil
 }
 
+// isForward is false for the first commit of a partition.
 func (m *move) isForward() bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
 func (m *move) isBack() bool    { return m.After.Offset < m.Before.Offset }
 func (m *move) isFirst() bool   { return m.Before.Offset < 0 }
@@ -103,7 +104,8 @@ func (t track) findOutsiders() {
 	}
 }
 
-// toolRun counts the commits of one client with a tool's id, until a consumer commits the partition.
+// toolRun counts the forward commits of one client with a tool's id, until a consumer commits the partition. Repeats are those that
+// have the same committer as the commit before.
 type toolRun struct{ commits, repeats int }
 
 // isConsumer reports whether an application commits through an admin client, as MirrorMaker does.
@@ -114,6 +116,7 @@ func (r *toolRun) isShort() bool { return r.commits <= 2 }
 
 func hasToolID(e *history.Event) bool { return e.Sender().HasToolID() && !e.IsTransactional() }
 
+// countToolRuns sets the field toolRun.
 func (t track) countToolRuns(consumers map[client]bool) {
 	type tool struct {
 		client
@@ -236,7 +239,8 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 	}
 }
 
-// dropsEpoch ignores the topics of Kafka Streams, whose own commits there have a leader epoch only sometimes.
+// dropsEpoch reports whether a commit lacks the leader epoch that the previous one had. Consumers commit it, and most tools do not.
+// It ignores the topics of Kafka Streams, whose own commits there have a leader epoch only sometimes.
 func (m *move) dropsEpoch() bool {
 	return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 && !IsPurged(m.Topic)
 }
@@ -253,7 +257,8 @@ func (m *move) backlog(in time.Duration) int64 {
 	return int64(min(float64(records)*in.Seconds()/took.Seconds(), 1<<60))
 }
 
-// measure compares each move with the ordinary work before and after it.
+// measure compares each move with the ordinary work before and after it. It sets usual, pace and expected, and the flags that follow
+// from them.
 func (t track) measure(isConsumer func(*move) bool) {
 	var usual, highest int64
 	var steady *move // the latest move whose sender has gone on for some time
@@ -308,7 +313,8 @@ func (t track) measure(isConsumer func(*move) bool) {
 // hasSuccessor reports whether the sender of a move has committed the partition again.
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
-// findStrangers finds tools that have the consumer's client id. The consumer has kept committing, but a tool commits only once.
+// findStrangers sets isStranger for the moves that may come from a tool with the consumer's client id. The consumer has kept
+// committing before, but the sender of a stranger commits only once.
 func (t track) findStrangers() {
 	if t.oftenCommitsOnce() {
 		return

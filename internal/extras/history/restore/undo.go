@@ -13,11 +13,12 @@ const (
 	maxPause = 10 * time.Second
 	// maxStagger is the longest time between the jumps of two members, which may start one after the other.
 	maxStagger = 15 * time.Minute
-	// Undo ignores a small single commit within maxIncident of a clearer change.
+	// maxIncident is the time within which changes may belong to one incident. Undo ignores a small single commit that is so close to a
+	// clearer change.
 	maxIncident = time.Hour
 	// maxQuietTime is the longest time between two commits that pass the same refusal. Each partition waits for its next record.
 	maxQuietTime = 24 * time.Hour
-	// maxOpen is how many changes can have their requests mixed.
+	// maxOpen is how many changes can have their requests interleaved.
 	maxOpen = 8
 	// maxCandidates limits Result.Candidates.
 	maxCandidates = 20
@@ -39,6 +40,7 @@ func isBurst(e history.Event) bool {
 	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Verdict == history.MuchFurther && e.Sender().IsMember()
 }
 
+// choose reverses the one change that the operator can mean, or else returns the candidates. The newest change comes first in all.
 func choose(all []*change, current map[Partition]int64) Result {
 	var open []int // the changes that have left something to undo
 	for i, c := range all {

@@ -53,7 +53,7 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 	return r, changedAgain
 }
 
-// fate is the chosen change of a partition, and the effect of later changes.
+// fate is what has become of one partition: its chosen change, and whether later changes have undone or replaced it.
 type fate struct {
 	history.Change
 	between                  []int64 // the offsets between several chosen changes
