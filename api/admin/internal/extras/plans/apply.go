@@ -37,7 +37,8 @@ func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (App
 	}
 	pl.noteRenewal(s.SetOffsets)
 	goesBack := slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New < c.Expected })
-	a.NeedsMirror = !a.IsAtBroker && (s.IsImport && !s.isUnchecked || goesBack)
+	isCheckedImport := s.IsImport && !s.isUnchecked
+	a.NeedsMirror = !a.IsAtBroker && (isCheckedImport || goesBack)
 	return a, nil
 }
 

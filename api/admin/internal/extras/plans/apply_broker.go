@@ -97,7 +97,10 @@ func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group
 		if deletes {
 			send = cluster.DeleteOffsets
 		}
-		changes := slices.DeleteFunc(slices.Clone(r.Changes), func(c group.OffsetChange) bool { return (c.New < 0) != deletes || deletes && c.Expected < 0 })
+		changes := slices.DeleteFunc(slices.Clone(r.Changes), func(c group.OffsetChange) bool {
+			deletesNothing := c.New < 0 && c.Expected < 0
+			return (c.New < 0) != deletes || deletesNothing
+		})
 		for len(changes) > 0 {
 			p := &history.Passage{ID: rand.Uint64(), By: r.By, IsPlan: true, Detail: r.Detail}
 			var some []cluster.Offset

@@ -19,12 +19,17 @@ import (
 // show it.
 func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
 	n := pl.Inspector.Node()
-	if n == nil || !n.HasHistory() || !n.HasGroup(id) && !catchUp(ctx, n, id, committed) {
+	if n == nil || !n.HasHistory() {
+		return nil
+	}
+	if !n.HasGroup(id) && !catchUp(ctx, n, id, committed) {
 		return nil
 	}
 	committed = latestCommit(n, id, committed)
 	age := max(time.Since(committed), 0)
-	if renewed, ok := pl.renewals.Load(id); age >= diagnosis.Late || ok && !committed.After(renewed.(time.Time)) {
+	renewed, wasRenewed := pl.renewals.Load(id)
+	isRenewal := wasRenewed && !committed.After(renewed.(time.Time))
+	if age >= diagnosis.Late || isRenewal {
 		return nil
 	}
 	events, err := inspect.ReadHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})

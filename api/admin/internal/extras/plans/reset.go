@@ -200,7 +200,9 @@ func (p *resetPlanner) findOffline(ctx context.Context, b *topicinfo.Client, nam
 		}
 		for n := range topics[name].Partitions {
 			_, hasLog := p.logs[name][n]
-			if found, ok := p.atTime.Lookup(name, n); !hasLog || needsTime && (!ok || found.Err != nil) {
+			found, ok := p.atTime.Lookup(name, n)
+			lacksTime := needsTime && (!ok || found.Err != nil)
+			if !hasLog || lacksTime {
 				p.offline[entity.PartitionOf(name, n)] = true
 			}
 		}

@@ -83,7 +83,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 		return nil, err
 	}
 	switch {
-	case syncErr != nil && (g.IsAtBroker || len(f.Events) == 0 || hasEndedAtBroker(f.Events)):
+	case syncErr != nil && (g.IsAtBroker || len(f.Events) == 0 || isLatestEventFromBroker(f.Events)):
 		return nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes of group %q, so try again later: %v", id, syncErr)
 	case syncErr != nil:
 		f.Warnings = append(f.Warnings, "the history may lack changes at the broker: "+syncErr.Error())
@@ -97,7 +97,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	}
 	// A deleted group returns to its last owner.
 	if g.IsMissing() && req.MayAskBroker && len(f.Events) > 0 && !g.IsAtBroker {
-		g.IsAtBroker = hasEndedAtBroker(f.Events)
+		g.IsAtBroker = isLatestEventFromBroker(f.Events)
 	}
 	f.isRecorded = !f.IsOff && (f.IsWatching || !g.IsAtBroker)
 	if g.IsAtBroker && !req.isOneOfMany {
@@ -117,7 +117,8 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 
 func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.readGroup(ctx, id, mayAskBroker)
-	if n := pl.Inspector.Node(); (inspect.IsAtBroker(err) || err == nil && g.IsAtBroker && g.IsMissing()) && n != nil { // broker.groups may just have changed
+	isMissingAtBroker := err == nil && g.IsAtBroker && g.IsMissing()
+	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // broker.groups may just have changed
 		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
 		g, err = pl.readGroup(ctx, id, mayAskBroker)
 	}
@@ -127,7 +128,9 @@ func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBrok
 	return g, err
 }
 
-func hasEndedAtBroker(events []history.Event) bool {
+// isLatestEventFromBroker reports whether the watcher has written a group's latest exact event. The broker was then the last
+// known owner. Samples do not count, because they have no source.
+func isLatestEventFromBroker(events []history.Event) bool {
 	for _, e := range slices.Backward(events) {
 		if e.Kind != history.Progress {
 			return e.Source != history.Coordinated

@@ -72,11 +72,12 @@ func (p *restorePlanner) checkIdentities(targets map[entity.TopicPartition]resto
 	identities := restore.Identities(p.Events, targets, offsetsByPartition(p.Committed), func(topic string) [16]byte { return p.topics[topic].ID })
 	byTopic := map[string]restore.Identity{}
 	for tp, t := range targets {
-		if _, exists := p.topics[tp.Topic]; !exists || t.Offset < 0 && p.current[tp] == nil {
+		deletesNothing := t.Offset < 0 && p.current[tp] == nil
+		if _, exists := p.topics[tp.Topic]; !exists || deletesNothing {
 			continue
 		}
 		identity := identities[tp]
-		if t.IsStart || t.Offset < 0 && identity == restore.UnknownTopic {
+		if t.IsStart || (t.Offset < 0 && identity == restore.UnknownTopic) { // such a target has no old offset that could be wrong
 			identity = restore.SameTopic
 		}
 		if identity == restore.OtherTopic {

@@ -140,7 +140,8 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 			}
 		}
 		isAtStart := isOnline && now != nil && now.Offset == log.Start
-		if isAtStart && (t.IsStart || 0 <= t.Offset && t.Offset < log.Start) {
+		isBeforeLog := 0 <= t.Offset && t.Offset < log.Start
+		if isAtStart && (t.IsStart || isBeforeLog) {
 			c.keepPosition(now)
 		}
 		if topic.ID != [16]byte{} {
