@@ -110,6 +110,7 @@ func (s submission) refusal() error {
 	return inspect.GroupStatus(s.Code, s.Group)
 }
 
+// maxReason limits Plan.Reason, in bytes. The history stores it with the event.
 const maxReason = 200
 
 // changesOf validates the changes of a plan, and converts them for the request to the group.

@@ -54,17 +54,17 @@ func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time
 	return !isInVain && inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) == nil
 }
 
-// author is the kind of client behind a commit.
+// author is what the history says about the sender of a commit.
 type author int
 
 const (
-	toolOrMember author = iota
-	outsiderOrTool
-	outsider
+	toolOrMember   author = iota // it needs no warning
+	outsiderOrTool               // the history cannot tell them apart
+	outsider                     // a consumer that is no member
 )
 
-// judgeLatestCommit is for a group without members. A commit without an event is a consumer's ordinary work, or a renewal.
-// Only the renewals after the time knownSince are known.
+// judgeLatestCommit returns the author of the commit at the time committed, in a group without members. A commit without an event is
+// a consumer's ordinary work, or a renewal. This node knows only the renewals after the time knownSince.
 func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {

@@ -1,5 +1,15 @@
 // Package plans makes, checks and applies plans that change the offsets of a group: resets, undos and restores. It treats the
 // groups of both owners alike. Its errors have a gRPC status, except for the types in refusals.go.
+//
+// # Terms
+//
+//	target    the earlier position to which a restore or an undo takes a partition (restore.Target)
+//	risk      a reason to refuse a plan, which --force turns into a warning
+//	hole      a time that the history does not cover
+//	removal   kcoord's deletion of the offsets of a topic that seems deleted
+//	omission  a selected group that gets no plan, although it may need one
+//	outsider  a consumer that commits without being a member, and so could overwrite a plan's offsets
+//	renewal   a plan that commits the current offsets again
 package plans
 
 import (
@@ -24,8 +34,8 @@ type Planner struct {
 	// ImportRefusal is the error for each plan that would take a group from the broker. If it is nil, such plans are allowed.
 	ImportRefusal error
 
-	renewals  sync.Map // by group: a time.Time, see noteRenewal
-	verifying wait.Batcher[string, verified]
+	renewals  sync.Map                       // by group: a time.Time, see noteRenewal
+	verifying wait.Batcher[string, verified] // see verify
 }
 
 // Plan has the changes of one group.

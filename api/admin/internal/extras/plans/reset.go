@@ -63,11 +63,11 @@ type resetPlanner struct {
 	req       *Reset
 	committed map[entity.TopicPartition]int64
 	logs      lag.Ranges
-	atTime    kadm.ListedOffsets             // the offsets at the requested time, if the target is a timestamp
-	logsErr   error                          // why the logs of some partitions are unknown
-	offline   map[entity.TopicPartition]bool // existing partitions with an unknown log, if the request allows them
-	set       map[entity.TopicPartition]*Change
-	topicHint func(name string) string // suggests one of the broker's topics
+	atTime    kadm.ListedOffsets                // the offsets at the requested time, if the target is a timestamp
+	logsErr   error                             // why the logs of some partitions are unknown
+	offline   map[entity.TopicPartition]bool    // existing partitions with an unknown log, if the request allows them
+	set       map[entity.TopicPartition]*Change // the requested offsets, if the target is Set
+	topicHint func(name string) string          // suggests one of the broker's topics
 }
 
 // PlanReset returns the changes that a request would make. It fails if the group has members that prevent them,

@@ -27,8 +27,8 @@ type restoreFacts struct {
 	Warnings  []string
 	// IsWatching means that the history covers the groups of the broker.
 	IsWatching bool
-	isRecorded bool // the history follows the group now
-	setbacks   []history.Setback
+	isRecorded bool              // the history follows the group now
+	setbacks   []history.Setback // the times during which the clock may have been behind
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
 	TopicsSince   int64 // see coordinator.HistoryStats
@@ -38,6 +38,8 @@ type restoreFacts struct {
 	startAdvice func(after time.Time) string
 }
 
+// restorePlanner makes the plan of one group. It chooses the targets from the history, collects the risks, and then fits the targets
+// to the broker's topics.
 type restorePlanner struct {
 	restoreFacts
 	group   string
@@ -50,7 +52,7 @@ type restorePlanner struct {
 
 	risks       []risk
 	isForced    bool
-	isOneOfMany bool
+	isOneOfMany bool // see Restore
 }
 
 func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {

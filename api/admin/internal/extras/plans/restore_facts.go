@@ -28,7 +28,7 @@ const (
 	BeforeChange              // at Restore.Time
 	AtTime                    // Restore.Time
 	BeforeDeletion            // of the group
-	beforeChosen              // Restore.chosen
+	beforeChosen              // before the changes in Restore.chosen, which an undo of many groups has chosen
 )
 
 // Restore asks for a plan that brings earlier offsets back.
@@ -42,7 +42,7 @@ type Restore struct {
 	// Force turns the refusal of a risk into a warning.
 	Force bool
 
-	isOneOfMany bool
+	isOneOfMany bool // PlanMany makes the request, so a group that needs no plan is no failure
 	chosen      chosenChanges
 }
 

@@ -128,7 +128,7 @@ func (r removals) deniedOf(group string, req *RestoreMany) (found []deniedRemova
 // cachedTopics is like Planner.topics, but reuses the answer for a list of names. It is safe for concurrent use.
 func (pl *Planner) cachedTopics(ctx context.Context) func([]string) (map[string]restoreTopic, error) {
 	type answer struct {
-		topics map[string]restoreTopic
+		topics map[string]restoreTopic // the existing topics that have the names of removed ones
 		err    error
 	}
 	var answers sync.Map
@@ -143,7 +143,8 @@ func (pl *Planner) cachedTopics(ctx context.Context) func([]string) (map[string]
 	}
 }
 
-// isRemoval is false for the broker's groups, whose coordinator knows of each deletion.
+// isRemoval reports whether kcoord has removed offsets because their topic seemed deleted. It is false for the broker's groups,
+// whose coordinator knows of each deletion.
 func isRemoval(e *history.Event) bool {
 	return e.Origin() == history.TopicDeleted && e.Source == history.Coordinated
 }

@@ -20,7 +20,7 @@ import (
 
 // chosenChanges are the changes of one group that an undo of many groups reverses.
 type chosenChanges struct {
-	times []time.Time
+	times []time.Time // of their first requests
 	// isDoubtful means that one of them may be an ordinary commit, like all others of its batch.
 	isDoubtful bool
 }
@@ -84,12 +84,12 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	return chosen, cmp.Or(report(Report{Warnings: warnings}), reportOmissions(req, omitted, report))
 }
 
-// manyHistories is the summary of the histories of all groups.
+// manyHistories has what an undo of many groups needs from the histories of all groups.
 type manyHistories struct {
 	changes []restore.GroupChange
 	gapEnds map[string]time.Time // the end of the latest gap of each selected group that has one
 	denied  []deniedRemoval
-	clock   restore.Clock
+	clock   restore.Clock // of the selected groups
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
@@ -130,7 +130,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	return h, nil
 }
 
-// addTimes ignores the gaps that begin after the time until, which may be zero.
+// addTimes adds a group's events to clock and gapEnds. It ignores the gaps that begin after the time until, which may be zero.
 func (h *manyHistories) addTimes(id string, events []history.Event, until time.Time) {
 	h.clock.Now = latestValidTime()
 	h.clock.Add(events)

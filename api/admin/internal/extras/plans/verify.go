@@ -26,6 +26,7 @@ func (pl *Planner) verify(ctx context.Context, id string, patience time.Duration
 	return inspect.VerifyWatcher(ctx, n, patience, id)
 }
 
+// verified is the result of one shared call, with the groups of all its callers.
 type verified struct {
 	ids []string
 	err error
