@@ -39,7 +39,8 @@ func (q Query) continues(earlier Query) bool {
 	}
 	const overtaking = 10 * time.Second // concurrent calls arrive in any order
 	advance := q.Since.Sub(earlier.Since)
-	return advance == 0 || q.Follows && -overtaking < advance && advance < maxIdle
+	isNextUpdate := q.Follows && -overtaking < advance && advance < maxIdle
+	return advance == 0 || isNextUpdate
 }
 
 func (q Query) pattern() string {
