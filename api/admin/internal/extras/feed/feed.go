@@ -3,6 +3,9 @@
 // An event can only be judged with the whole history of its group, and that takes too long for many groups in one call. So a
 // window keeps the judged events of a query. Each call reads groups for a short time, and says how many remain. Later calls read only
 // the groups that have changed. Nothing runs between calls.
+//
+// Similar events are folded in two steps. A run has those of one group, and a series has the runs of one or many groups. Each
+// series becomes one Entry.
 package feed
 
 import (
@@ -66,7 +69,7 @@ type Entry struct {
 	First  int64 // in milliseconds since 1970
 
 	canUndo      bool
-	isOneCommand bool // of kcoord itself
+	isOneCommand bool // one of kcoord's own commands has caused all its events
 }
 
 // Feed is safe for concurrent use.
@@ -77,9 +80,10 @@ type Feed struct {
 	kept []*keptWindow // the least recently used one first
 }
 
+// keptWindow is a window that waits for the next call.
 type keptWindow struct {
 	*window
-	latest Query
+	latest Query // of the latest call
 	expiry *time.Timer
 }
 

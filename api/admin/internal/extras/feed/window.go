@@ -34,20 +34,21 @@ const (
 	maxBytes = 64 << 20
 )
 
-// window has the events that match a query.
+// window has the judged events of all groups that match a query. Successive calls fill it, and then keep it current.
 type window struct {
 	node    *coordinator.Node
 	brokers inspect.LogRanges
 
 	lock      chan struct{} // guards the fields below; a channel, so that a wait for it can end with a context
-	cursor    int64
+	cursor    int64         // see Node.ChangedGroups
 	groups    map[string]*group
 	queue     []*group // those that must be read
-	bytes     int
+	bytes     int      // of all readings
 	result    *List
-	restUntil time.Time
+	restUntil time.Time // until then, calls get result without any read
 }
 
+// group is a group that may have events in the window.
 type group struct {
 	id        string
 	isQueued  bool
@@ -59,7 +60,7 @@ type group struct {
 type reading struct {
 	at        time.Time
 	runs      []*run
-	hasCommit bool
+	hasCommit bool   // one of the events is a commit, whose judgement can change
 	warning   string // why runs may lack events
 }
 
