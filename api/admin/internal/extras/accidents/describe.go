@@ -18,9 +18,9 @@ import (
 // past is the judged history of a group.
 type past struct {
 	events   []history.Event
-	offsets  map[entity.TopicPartition]int64
-	mistakes []restore.Mistake // newest first
-	logs     lag.Ranges        // of their topics, as far as they are known
+	offsets  map[entity.TopicPartition]int64 // the current ones
+	mistakes []restore.Mistake               // newest first
+	logs     lag.Ranges                      // of their topics, as far as they are known
 }
 
 // storedKinds are the kinds of events from which accidents follow.

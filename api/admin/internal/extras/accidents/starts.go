@@ -89,7 +89,8 @@ func (t *Tracker) compareSome(ctx context.Context, m *term, commits []history.Wr
 	return left
 }
 
-// mayPassStart ignores a single offset, which is usually a transaction marker.
+// mayPassStart reports whether a change can have passed deleted records. It ignores a step over a single offset, which is usually a
+// transaction marker, and the topics that Kafka Streams purges.
 func mayPassStart(c history.Change) bool {
 	return c.Before.Offset >= 0 && c.After.Offset > c.Before.Offset+1 && !restore.IsPurged(c.Topic)
 }

@@ -59,7 +59,7 @@ type Tracker struct {
 
 	mu     sync.Mutex
 	term   *term
-	starts map[entity.TopicPartition]seenStart
+	starts map[entity.TopicPartition]seenStart // they prove that records were deleted before a commit passed them
 }
 
 // term is the state for one node. A quorum's leader opens a new node in each term.
@@ -68,14 +68,15 @@ type term struct {
 
 	// Tracker.roundLock guards these fields.
 	groups  map[string]*group
-	queue   []*group // those that must be read
-	commits []history.Written
+	queue   []*group          // those that must be read
+	commits []history.Written // those that compareCommits has not compared with their logs yet
 
 	// Tracker.mu guards these fields. Writers also hold roundLock.
 	results  map[string]*lag.Accident // a result never changes
 	isListed bool                     // groups includes those with events from before the node opened
 }
 
+// group is a group whose history may have a recent accident.
 type group struct {
 	id       string
 	isQueued bool
@@ -149,8 +150,8 @@ func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Rang
 	return maps.Clone(m.results), err
 }
 
-// round takes the node's news, and then calls do. It does nothing if the context ends during another round, or if a
-// later term has begun.
+// round enqueues the groups with new events, compares recent commits with their logs, and then calls do. Only one round runs at a
+// time. It does nothing if the context ends during another round, or if a later term has begun.
 func (t *Tracker) round(ctx context.Context, n *coordinator.Node, do func(*term) error) error {
 	select {
 	case t.roundLock <- struct{}{}:
@@ -184,6 +185,7 @@ func (t *Tracker) beginTerm(n *coordinator.Node) {
 	t.term = &term{node: n, groups: map[string]*group{}, results: map[string]*lag.Accident{}}
 }
 
+// takeNews enqueues the groups for which the node has written events since the previous call, and collects their commits.
 func (t *Tracker) takeNews(m *term) {
 	news := m.node.TakeHistoryNews()
 	m.commits = append(m.commits, news.Commits...)
@@ -211,6 +213,7 @@ func (t *Tracker) listStored(ctx context.Context, m *term) error {
 	return err
 }
 
+// unread is the result of a group whose history has not been read yet. It may have an accident.
 var unread = &lag.Accident{IsUnread: true}
 
 func (t *Tracker) enqueue(m *term, id string) *group {
