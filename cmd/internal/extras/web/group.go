@@ -102,8 +102,11 @@ func loadGroup(ctx context.Context, v *view) any {
 		g.Undo = g.loadUndo(ctx, change[0])
 	}
 	// The lines begin with the last sample before the range, unless a change has superseded it.
-	if start := earlier.GetEvents(); len(start) > 0 && (len(change) == 0 || change[0].GetAtMs() < start[0].GetAtMs() || change[0].GetAtMs() >= since) {
-		samples = append(start, samples...)
+	if start := earlier.GetEvents(); len(start) > 0 {
+		isSuperseded := len(change) > 0 && start[0].GetAtMs() <= change[0].GetAtMs() && change[0].GetAtMs() < since
+		if !isSuperseded {
+			samples = append(start, samples...)
+		}
 	}
 	if g.IsGone() && v.IsComplete() && len(g.Group.GetFindings())+len(g.HistoryWarnings)+len(change)+len(samples)+g.Events.Total == 0 {
 		v.status = http.StatusNotFound
@@ -119,7 +122,8 @@ func loadGroup(ctx context.Context, v *view) any {
 // eventsSince returns the latest events of a range, oldest first. Only the list of changes may begin before the range.
 func eventsSince(since int64, changes, members *adminpb.ListGroupEventsResponse) (events []*adminpb.GroupEvent, isTruncated bool) {
 	events = slices.DeleteFunc(slices.Clone(changes.GetEvents()), func(e *adminpb.GroupEvent) bool { return e.GetAtMs() < since })
-	isTruncated = members.GetTruncated() || changes.GetTruncated() && len(events) == len(changes.GetEvents())
+	mayLackChanges := changes.GetTruncated() && len(events) == len(changes.GetEvents()) // the list begins within the range
+	isTruncated = members.GetTruncated() || mayLackChanges
 	events = slices.Concat(members.GetEvents(), events)
 	slices.SortStableFunc(events, func(a, b *adminpb.GroupEvent) int { return cmp.Compare(a.GetAtMs(), b.GetAtMs()) })
 	return events[max(len(events)-maxEvents, 0):], isTruncated || len(events) > maxEvents

@@ -99,7 +99,8 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	for _, e := range events {
 		for _, m := range e.GetChanges() {
 			id := entity.PartitionOf(m.GetTopic(), m.GetPartition())
-			if _, isKnown := offsets[id]; isKnown || chosen != nil && id != entity.PartitionOf(chosen[0].Topic, chosen[0].Partitions[0]) {
+			isHidden := chosen != nil && id != entity.PartitionOf(chosen[0].Topic, chosen[0].Partitions[0])
+			if _, isKnown := offsets[id]; isKnown || isHidden {
 				continue
 			}
 			offsets[id] = m.Before

@@ -28,7 +28,9 @@ type lagSum struct {
 // add adds a partition. The flag says whether the ends of some partitions are unknown.
 func (s *lagSum) add(o *adminpb.PartitionOffset, areEndsUnknown bool) {
 	s.Partitions++
-	isUnknown := o.GetLag() < 0 || o.Lag == nil && o.GetEndOffset() > o.GetStartOffset() || o.EndOffset == nil && areEndsUnknown
+	hasRecordsButNoLag := o.Lag == nil && o.GetEndOffset() > o.GetStartOffset()
+	lacksEnd := o.EndOffset == nil && areEndsUnknown
+	isUnknown := o.GetLag() < 0 || hasRecordsButNoLag || lacksEnd
 	s.Add(lag.Reported(o.Lag, o.LagSeconds), isUnknown && !o.GetUnsubscribed())
 }
 

@@ -56,7 +56,8 @@ func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key plan
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	state := p.byKey[key]
-	if state == nil || state.Began.Before(after) || state.Error != "" && time.Since(state.Began) > planBackoff {
+	isRetryDue := state != nil && state.Error != "" && time.Since(state.Began) > planBackoff
+	if state == nil || state.Began.Before(after) || isRetryDue {
 		if p.running != nil {
 			return planState{}
 		}

@@ -198,7 +198,8 @@ func (t *transactionsView) loadBlocking(ctx context.Context, topics []string, re
 	t.calls.Wait()
 	blocking := map[string][]*adminpb.BlockingTransaction{}
 	for _, g := range described.GetGroups() {
-		if len(g.GetBlocking()) > 0 || g.GetErrorCode() == 0 && g.GetBlockingUnknown()+g.GetEndsUnknown() == "" {
+		isComplete := g.GetErrorCode() == 0 && g.GetBlockingUnknown()+g.GetEndsUnknown() == ""
+		if len(g.GetBlocking()) > 0 || isComplete {
 			blocking[g.GetGroup()] = g.GetBlocking()
 		}
 	}
