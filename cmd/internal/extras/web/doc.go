@@ -6,8 +6,9 @@
 //
 // The page does not judge groups. It shows the findings of the admin API, so that it agrees with the commands and the metrics.
 //
-// Each view is complete HTML. The script fetches the same URL again and applies the differences. It also puts the
-// browser's time zone into a cookie, because the server formats all times.
+// A view is one of the page's screens, and a visitor is the person in front of it. Each view is complete HTML. For an update,
+// the script fetches the same URL again and applies the differences. It also puts the browser's time zone into a cookie,
+// because the server formats all times.
 //
 // Clients choose most names. Templates pass them through the template "name" or the function text, and commands come
 // from package shell. A name is never a part of a URL's path, because browsers would resolve "..".

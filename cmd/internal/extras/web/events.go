@@ -31,7 +31,8 @@ func (e event) IsUndoable() bool {
 	return e.kind().Class() == history.OffsetChanges && e.kind() != history.SingleCommit
 }
 
-// IsWork reports whether the consumers may have read the records that the event has passed. No banner or advice rests on it.
+// IsWork reports whether the event may be the consumers' ordinary work: they may have read the records that it has passed. The page
+// then shows no banner and gives no advice.
 func (e event) IsWork() bool { return e.GetSuspected() || e.origin() == history.NewerAtBroker }
 
 // Tone returns the color of the event's label.

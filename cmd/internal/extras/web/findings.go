@@ -11,7 +11,7 @@ import (
 
 // finding is a sentence about a problem. If it has a noun, it reads: Noun Name Text.
 type finding struct {
-	Tone             string
+	Tone             string // the class that gives it its color: "bad" or "warn"
 	Noun, Name, Link string
 	Text             string
 	Since            *shownTime // nil if unknown

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 )
 
-// lane shows when the members with one client id were in their group.
+// lane is a row in the chart of members. It shows when the members with one client id were in their group.
 type lane struct {
 	Client  string // "" if the client id is empty or unknown
 	Members int    // now
@@ -18,6 +18,7 @@ type lane struct {
 	left    int64 // the end of the latest bar
 }
 
+// laneBar is a time during which a lane had a member. IsCurrent means that it lasts until now.
 type laneBar struct {
 	chart.Bar
 	IsCurrent bool

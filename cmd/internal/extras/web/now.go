@@ -28,7 +28,7 @@ type nowView struct {
 	Refused             *adminpb.ListMemberChecksResponse
 	Status              *adminpb.DescribeStatusResponse
 	Quorum              *adminpb.DescribeQuorumResponse
-	IsAlone             bool
+	IsAlone             bool // this kcoord has no quorum
 }
 
 func (p *Page) loadNow(ctx context.Context, v *view) any {

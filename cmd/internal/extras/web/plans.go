@@ -24,7 +24,7 @@ const (
 // plans computes downgrade plans in the background, and keeps the latest ones. A plan reads all records, so only one
 // runs at a time.
 type plans struct {
-	closed context.Context
+	closed context.Context // ends when the page closes
 	cancel context.CancelFunc
 
 	mu      sync.Mutex

@@ -29,17 +29,17 @@ type view struct {
 	Node        *adminpb.DescribeNodeResponse
 	Now         time.Time
 	Zone        *time.Location
-	Health      string
-	NeedsToken  bool // commands need KCOORD_TOKEN
+	Health      string // the result of Options.Health
+	NeedsToken  bool   // commands need KCOORD_TOKEN
 
 	api     api
 	query   url.Values
 	canWait bool   // the script has sent the request, or the visitor has chosen to wait
 	admin   string // the address of the admin API, for commands
 	hasTLS  bool
-	status  int
+	status  int // of the HTTP response
 
-	calls    sync.WaitGroup
+	calls    sync.WaitGroup // see fetch
 	mu       sync.Mutex
 	failures map[string][]string // the missing parts of the view, by reason
 	deferred []string            // the parts that the first update adds
