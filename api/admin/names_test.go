@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // TestOddAssignments checks that a member's assignment affects neither its group's description nor any lag.
@@ -39,24 +40,9 @@ func TestForbiddenTopic(t *testing.T) {
 	w.commit("other", 0, 10)
 	w.commit("other", 1, 4)
 	w.joinWith("odd", kmsg.ConsumerMemberAssignmentTopic{Topic: "secret", Partitions: []int32{0}})
-	all, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), w.apiBroker.raw)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.cluster.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		w.cluster.KeepControl()
-		resp := *all
-		resp.Version, resp.Topics = req.GetVersion(), nil
-		for _, wanted := range req.(*kmsg.MetadataRequest).Topics {
-			found := kmsg.MetadataResponseTopic{Topic: wanted.Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}
-			for _, topic := range all.Topics {
-				if *topic.Topic == *wanted.Topic {
-					found = topic
-				}
-			}
-			resp.Topics = append(resp.Topics, found)
-		}
-		return &resp, nil, true
+	w.showTopics(map[string]clustertest.Topic{
+		"orders": {ID: w.cluster.TopicInfo("orders").TopicID, Partitions: 2, Replicas: [][]int32{{0}, {0}}},
+		"secret": {IsHidden: true},
 	})
 	if got := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`)); !strings.Contains(got, `"lag":"6"}],"ends_unknown":"secret: TOPIC_AUTHORIZATION_FAILED`) {
 		t.Errorf("the list is %s", got)

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"net"
 	"regexp"
 	"strconv"
 	"strings"
@@ -9,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // brokerIsDown matches a timeout and a refused connection. Either can come first.
@@ -85,10 +84,7 @@ func TestOnePartitionWithoutLeader(t *testing.T) {
 	w.commit("g", 0, 4)
 	w.commit("g", 1, 5)
 	w.apiBroker.info.Timeout = 2 * time.Second
-	w.cluster.ControlKey(3, func(r kmsg.Request) (kmsg.Response, error, bool) {
-		w.cluster.KeepControl()
-		return leaderless(r.(*kmsg.MetadataRequest), w.cluster.ListenAddrs()[0]), nil, true
-	})
+	w.showTopics(map[string]clustertest.Topic{"orders": {ID: [16]byte{1}, Partitions: 2, Replicas: [][]int32{{0}, {1}}}})
 	got := w.call("Offsets/ListOffsets", `{"group":"g"}`)
 	for _, part := range []string{`"end_offset":"10","lag":"6"}`, `"partition":1,"offset":"5","leader_epoch":-1}`, `"ends_unknown":"the request failed for some partitions: LEADER_NOT_AVAILABLE`} {
 		if !strings.Contains(got, part) {
@@ -120,26 +116,13 @@ func TestOnePartitionWithoutLeader(t *testing.T) {
 	}
 }
 
-// leaderless returns the metadata of the topic "orders" without a leader for partition 1.
-func leaderless(req *kmsg.MetadataRequest, addr string) *kmsg.MetadataResponse {
-	resp := req.ResponseKind().(*kmsg.MetadataResponse)
-	b := kmsg.NewMetadataResponseBroker()
-	host, port, _ := net.SplitHostPort(addr)
-	n, _ := strconv.Atoi(port)
-	b.Host, b.Port = host, int32(n)
-	resp.Brokers = append(resp.Brokers, b)
-	topic := kmsg.NewMetadataResponseTopic()
-	topic.Topic, topic.TopicID = kmsg.StringPtr("orders"), [16]byte{1}
-	for p := range int32(2) {
-		part := kmsg.NewMetadataResponseTopicPartition()
-		part.Partition = p
-		if p == 1 {
-			part.Leader, part.ErrorCode = -1, kerr.LeaderNotAvailable.Code
-		}
-		topic.Partitions = append(topic.Partitions, part)
-	}
-	resp.Topics = append(resp.Topics, topic)
-	return resp
+// showTopics replaces the topics in the broker's Metadata. Only broker 0 is up.
+func (w *harness) showTopics(topics map[string]clustertest.Topic) {
+	fake := clustertest.Broker{Nodes: []clustertest.Node{clustertest.NodeAt(0, w.cluster.ListenAddrs()[0])}, Topics: topics}
+	w.cluster.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		w.cluster.KeepControl()
+		return fake.Metadata(req.(*kmsg.MetadataRequest)), nil, true
+	})
 }
 
 // TestPlans makes a plan with each kind of target, for two partitions. Partition 0 has the offsets 2 to 10, and the

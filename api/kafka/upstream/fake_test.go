@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -156,17 +155,15 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 			resp.(*kmsg.ApiVersionsResponse).ErrorCode = kerr.UnsupportedVersion.Code
 			return resp
 		}
-		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MaxVersion = 3, 12
-		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
-		k.ApiKey, k.MaxVersion = 32, 4
-		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
-		k.ApiKey, k.MaxVersion = 27, b.markers
-		resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
-		k.ApiKey = 61
-		if b.producers != nil {
-			resp.(*kmsg.ApiVersionsResponse).ApiKeys = append(resp.(*kmsg.ApiVersionsResponse).ApiKeys, k)
+		keys := []kmsg.ApiVersionsResponseApiKey{
+			{ApiKey: kmsg.Metadata.Int16(), MaxVersion: 12},
+			{ApiKey: kmsg.DescribeConfigs.Int16(), MaxVersion: 4},
+			{ApiKey: kmsg.WriteTxnMarkers.Int16(), MaxVersion: b.markers},
 		}
+		if b.producers != nil {
+			keys = append(keys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeProducers.Int16()})
+		}
+		resp.(*kmsg.ApiVersionsResponse).ApiKeys = keys
 	case *kmsg.DescribeProducersRequest:
 		if b.producers == nil {
 			return nil
@@ -192,7 +189,7 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		if b.down {
 			return nil
 		}
-		b.metadata(req, resp.(*kmsg.MetadataResponse))
+		resp = b.metadata(req)
 		if b.odd != nil && !b.odd(req, resp.(*kmsg.MetadataResponse)) {
 			return nil
 		}
@@ -214,48 +211,18 @@ func (b *broker) writeMarkers(req *kmsg.WriteTxnMarkersRequest, resp *kmsg.Write
 	}
 }
 
-func (b *broker) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	resp.ClusterID = new(b.cluster)
-	br := kmsg.NewMetadataResponseBroker()
-	br.NodeID, br.Host, br.Port = 4, "h", 1
-	resp.Brokers = append(resp.Brokers, br)
-	if b.nodes != nil {
-		resp.Brokers = nil
+func (b *broker) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	fake := clustertest.Broker{Topics: map[string]clustertest.Topic{}}
+	if b.nodes == nil {
+		fake.Nodes = []clustertest.Node{{NodeID: 4, Host: "h", Port: 1}}
 	}
 	for _, id := range b.nodes {
-		br.NodeID, br.Host, br.Port = id, "node", id
-		resp.Brokers = append(resp.Brokers, br)
+		fake.Nodes = append(fake.Nodes, clustertest.Node{NodeID: id, Host: "node", Port: id})
 	}
-	if req.Topics == nil {
-		for _, t := range b.topics {
-			resp.Topics = append(resp.Topics, shown(t))
-		}
-		return
+	for _, t := range b.topics {
+		fake.Topics[t.Name] = clustertest.Topic{ID: t.ID, Partitions: t.Partitions}
 	}
-	byID := slices.ContainsFunc(req.Topics, func(rt kmsg.MetadataRequestTopic) bool { return rt.TopicID != ([16]byte{}) })
-	for _, rt := range req.Topics {
-		if byID && rt.TopicID == ([16]byte{}) {
-			continue // Kafka ignores names in a request that contains ids
-		}
-		out := kmsg.NewMetadataResponseTopic()
-		out.Topic, out.TopicID, out.ErrorCode = rt.Topic, rt.TopicID, kerr.UnknownTopicOrPartition.Code
-		if rt.Topic == nil {
-			out.ErrorCode = kerr.UnknownTopicID.Code
-		}
-		for _, t := range b.topics {
-			if rt.Topic != nil && *rt.Topic == t.Name || rt.Topic == nil && rt.TopicID == t.ID {
-				out = shown(t)
-			}
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
-}
-
-func shown(t Topic) kmsg.MetadataResponseTopic {
-	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID = kmsg.StringPtr(t.Name), t.ID
-	for p := range t.Partitions {
-		out.Partitions = append(out.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p})
-	}
-	return out
+	resp := fake.Metadata(req)
+	resp.ClusterID = new(b.cluster)
+	return resp
 }

@@ -3,7 +3,6 @@ package check
 import (
 	"crypto/x509"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
@@ -208,18 +208,13 @@ func TestOtherSidecars(t *testing.T) {
 		c := &checker{}
 		var brokers []kmsg.MetadataResponseBroker
 		for _, instance := range instances {
-			fake, err := kfake.NewCluster(kfake.NumBrokers(1))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(fake.Close)
+			fake := startBroker(t)
 			fake.ControlKey(int16(kmsg.ApiVersions), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 				upstream.SetInstance(resp, instance)
 				return resp, nil, true
 			})
-			at := netip.MustParseAddrPort(fake.ListenAddrs()[0])
-			brokers = append(brokers, kmsg.MetadataResponseBroker{Host: at.Addr().String(), Port: int32(at.Port())})
+			brokers = append(brokers, clustertest.NodeAt(0, fake.ListenAddrs()[0]))
 		}
 		c.otherSidecars(t.Context(), config.Listener{}, brokers)
 		if c.found[0].Level != want {

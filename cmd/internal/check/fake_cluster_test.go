@@ -3,7 +3,6 @@ package check
 import (
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/placement"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
@@ -135,7 +135,7 @@ func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, insta
 			upstream.SetHasLeader(resp, !strings.HasSuffix(instance, withoutLeader))
 			return resp, nil, true
 		case *kmsg.MetadataResponse:
-			return resp, nil, f.metadata(r.(*kmsg.MetadataRequest), resp, listener)
+			return f.metadata(r.(*kmsg.MetadataRequest), listener), nil, true
 		case *kmsg.DescribeConfigsResponse:
 			for _, of := range r.(*kmsg.DescribeConfigsRequest).Resources {
 				resp.Resources = append(resp.Resources, f.configs(of))
@@ -146,40 +146,28 @@ func (f *fakeCluster) serve(t *testing.T, server *kfake.Cluster, listener, insta
 	})
 }
 
-func (f *fakeCluster) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, listener string) bool {
+func (f *fakeCluster) metadata(req *kmsg.MetadataRequest, listener string) *kmsg.MetadataResponse {
+	fake := clustertest.Broker{Topics: map[string]clustertest.Topic{}}
+	for _, id := range slices.Sorted(maps.Keys(f.brokers)) {
+		fake.Nodes = append(fake.Nodes, clustertest.NodeAt(id, f.advertised[listener][id]))
+	}
+	for name, replicas := range f.topics {
+		fake.Topics[name] = clustertest.Topic{Partitions: int32(len(replicas)), Replicas: replicas}
+	}
+	fake.Topics[f.hidden] = clustertest.Topic{IsHidden: true}
+	resp := fake.Metadata(req)
 	resp.ClusterID, resp.ControllerID = new("fake"), 3
 	if f.unlisted != 0 && len(f.topics) == 0 {
 		resp.ControllerID = f.unlisted
 	}
-	for _, id := range slices.Sorted(maps.Keys(f.brokers)) {
-		at := netip.MustParseAddrPort(f.advertised[listener][id])
-		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: at.Addr().String(), Port: int32(at.Port())})
-	}
-	var names []string
-	for _, t := range req.Topics {
-		names = append(names, *t.Topic)
-	}
-	if req.Topics == nil {
-		names = slices.DeleteFunc(slices.Collect(maps.Keys(f.topics)), func(name string) bool { return name == f.hidden })
-	}
-	for _, name := range names {
-		t := kmsg.MetadataResponseTopic{Topic: &name}
-		switch {
-		case name == f.hidden:
-			t.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		case f.topics[name] == nil:
-			t.ErrorCode = kerr.UnknownTopicOrPartition.Code
-		default:
-			for p, replicas := range f.topics[name] {
-				t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: int32(p), Leader: replicas[0], Replicas: replicas, ISR: replicas})
-				if replicas[0] == f.unlisted {
-					t.Partitions[p].Leader, t.Partitions[p].ErrorCode = -1, kerr.ListenerNotFound.Code
-				}
+	for _, t := range resp.Topics {
+		for i, p := range t.Partitions {
+			if p.Replicas[0] == f.unlisted {
+				t.Partitions[i].ErrorCode = kerr.ListenerNotFound.Code
 			}
 		}
-		resp.Topics = append(resp.Topics, t)
 	}
-	return true
+	return resp
 }
 
 func (f *fakeCluster) configs(of kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {

@@ -118,6 +118,7 @@ func answers() []answer {
 		{describeTopic("t"), ""},
 		{describeTopic("hidden"), "TOPIC_AUTHORIZATION_FAILED"},
 		{describeTopic("deleted"), "UNKNOWN_TOPIC_OR_PARTITION"},
+		{&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{TopicID: [16]byte{9}}}}, "UNKNOWN_TOPIC_ID"},
 		{probeTopic("t"), "UNKNOWN_TOPIC_OR_PARTITION"},
 		{probeTopic("hidden"), "TOPIC_AUTHORIZATION_FAILED"},
 		{describeSetting("offsets.retention.minutes"), "Value=10080"},

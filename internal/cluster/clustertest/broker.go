@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// NodeID is the broker's id. It leads all partitions, and coordinates all names.
+// NodeID is the broker's id. It coordinates all names, and leads the topics without Replicas.
 const NodeID = 1
 
 // Release is the release of Kafka that a Broker plays.
@@ -43,13 +43,16 @@ var lastVersions = map[Release]map[kmsg.Key]int16{
 type Topic struct {
 	ID         [16]byte
 	Partitions int32
-	IsHidden   bool // the account has no right on it
+	Replicas   [][]int32 // by partition, or nil; the first replica leads, or nobody if it is not in Nodes
+	IsHidden   bool      // the account has no right on it
 }
 
-// Broker is a cluster with one broker. It is not safe for concurrent use: call it under the lock of the test's own state.
+// Broker is a cluster whose brokers all give the same answers. It is not safe for concurrent use: call it under the lock
+// of the test's own state.
 type Broker struct {
 	Release  Release
-	Topics   map[string]Topic
+	Nodes    []Node           // the brokers that are up
+	Topics   map[string]Topic // an entry for __consumer_offsets replaces the description that follows from Logs
 	Groups   map[string]Group
 	Offsets  map[string]Offsets // by group; without an entry in Groups, that is an empty classic group
 	Txns     map[string]kmsg.DescribeTransactionsResponseTransactionState
@@ -69,6 +72,7 @@ type Broker struct {
 // New returns a broker that has only an empty __consumer_offsets with one partition.
 func New() *Broker {
 	return &Broker{
+		Nodes:  []Node{{NodeID: NodeID}},
 		Topics: map[string]Topic{}, Groups: map[string]Group{}, Offsets: map[string]Offsets{}, Settings: map[string]string{},
 		Txns: map[string]kmsg.DescribeTransactionsResponseTransactionState{}, Logs: make([]Log, 1), Refusals: map[kmsg.Key]int16{},
 	}
@@ -100,7 +104,7 @@ func (b *Broker) Request(_ context.Context, req kmsg.Request) (kmsg.Response, er
 func (b *Broker) answer(req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.MetadataRequest:
-		return b.metadata(req)
+		return b.Metadata(req)
 	case *kmsg.FindCoordinatorRequest:
 		return b.findCoordinator(req)
 	case *kmsg.DescribeConfigsRequest:
@@ -155,30 +159,16 @@ func codeIf(applies bool, err *kerr.Error) int16 {
 }
 
 func (b *Broker) topic(name string) Topic {
-	if name == entity.Topic(entity.Group) {
+	t, isListed := b.Topics[name]
+	if !isListed && name == entity.Topic(entity.Group) {
 		return Topic{ID: [16]byte{0xff, b.LogVersion}, Partitions: int32(len(b.Logs))}
 	}
-	return b.Topics[name]
+	return t
 }
 
 func (b *Broker) partitionCode(topic string, partition int32) int16 {
 	t := b.topic(topic)
 	return cmp.Or(codeIf(t.IsHidden, kerr.TopicAuthorizationFailed), codeIf(partition >= t.Partitions, kerr.UnknownTopicOrPartition))
-}
-
-func (b *Broker) metadata(req *kmsg.MetadataRequest) kmsg.Response {
-	resp := &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: NodeID}}}
-	for _, asked := range req.Topics {
-		t := kmsg.MetadataResponseTopic{Topic: asked.Topic, ErrorCode: cmp.Or(b.Refusals[kmsg.Metadata], b.partitionCode(*asked.Topic, 0))}
-		if t.ErrorCode == 0 {
-			t.TopicID = b.topic(*asked.Topic).ID
-			for p := range b.topic(*asked.Topic).Partitions {
-				t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: p, Leader: NodeID, LeaderEpoch: b.LeaderEpoch})
-			}
-		}
-		resp.Topics = append(resp.Topics, t)
-	}
-	return resp
 }
 
 func (b *Broker) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Response {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 	"github.com/kcoord/kcoord/txnlog"
@@ -29,16 +30,22 @@ type brokers struct {
 	down      int32 // a broker, or 0
 }
 
-func (b *brokers) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+func (b *brokers) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	fake := clustertest.Broker{Topics: map[string]clustertest.Topic{}, Refusals: map[kmsg.Key]int16{kmsg.Fetch: b.fetchCode}}
+	fake.Nodes = slices.DeleteFunc([]clustertest.Node{{NodeID: 1}, {NodeID: 2}}, func(n clustertest.Node) bool { return n.NodeID == b.down })
+	for name := range b.topics {
+		fake.Topics[name] = clustertest.Topic{Partitions: 1, Replicas: [][]int32{{1, 2}}}
+	}
 	switch req := req.(type) {
 	case *kmsg.MetadataRequest:
-		return b.metadata(req), nil
-	case *kmsg.ListOffsetsRequest:
-		var p kmsg.ListOffsetsResponseTopicPartition
-		if req.Topics[0].Partitions[0].Timestamp == -1 {
-			p.Offset = int64(len(b.topics[req.Topics[0].Topic]))
+		b.asked = append(b.asked, *req.Topics[0].Topic)
+		if req.AllowAutoTopicCreation {
+			b.t.Errorf("the request creates %s", *req.Topics[0].Topic)
 		}
-		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}, nil
+	case *kmsg.ListOffsetsRequest:
+		fake.Logs = b.log(req.Topics[0].Topic)
 	case *kmsg.FetchRequest:
 		if req.Version == 0 || req.Version > 12 {
 			b.t.Errorf("a fetch without a topic id has the version limit %d", req.Version)
@@ -46,34 +53,18 @@ func (b *brokers) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Respo
 		if req.ReplicaState.ID != -1 {
 			b.t.Errorf("a fetch of version %d has a field of version 15", req.Version)
 		}
-		records := slices.Clone(b.topics[req.Topics[0].Topic])
-		for i := range records {
-			records[i].Offset, records[i].Headers = int64(i), []byte{0}
-		}
-		batch := recordbatch.Encode(nil, recordbatch.Header{LastOffsetDelta: int32(len(records) - 1)}, records)
-		p := kmsg.FetchResponseTopicPartition{ErrorCode: b.fetchCode, RecordBatches: batch}
-		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{p}}}}, nil
+		fake.Logs = b.log(req.Topics[0].Topic)
 	}
-	return nil, kerr.InvalidRequest
+	return fake.Request(ctx, req)
 }
 
-func (b *brokers) metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	name := *req.Topics[0].Topic
-	b.asked = append(b.asked, name)
-	if req.AllowAutoTopicCreation {
-		b.t.Errorf("the request creates %s", name)
+func (b *brokers) log(topic string) []clustertest.Log {
+	records := slices.Clone(b.topics[topic])
+	for i := range records {
+		records[i].Offset, records[i].Headers = int64(i), []byte{0}
 	}
-	t := kmsg.MetadataResponseTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: []int32{1, 2}}}}
-	if b.down == 1 {
-		t.Partitions[0].Leader = -1
-	}
-	if b.topics[name] == nil {
-		t = kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code}
-	}
-	live := slices.DeleteFunc([]kmsg.MetadataResponseBroker{{NodeID: 1}, {NodeID: 2}}, func(n kmsg.MetadataResponseBroker) bool { return n.NodeID == b.down })
-	return &kmsg.MetadataResponse{Brokers: live, Topics: []kmsg.MetadataResponseTopic{t}}
+	batch := recordbatch.Encode(nil, recordbatch.Header{LastOffsetDelta: int32(len(records) - 1)}, records)
+	return []clustertest.Log{{Batches: []clustertest.Batch{{Next: int64(len(records)), Bytes: batch}}}}
 }
 
 func must[T any](v T, err error) T {
