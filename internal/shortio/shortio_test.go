@@ -11,27 +11,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-func pair(t *testing.T) (near, far *net.TCPConn) {
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if near, err = net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr)); err == nil {
-		far, err = l.AcceptTCP()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { near.Close(); far.Close() })
-	return near, far
-}
+	"github.com/kcoord/kcoord/internal/tcptest"
+)
 
 // TestStream sends more than the socket's buffers hold, so both sides must wait.
 func TestStream(t *testing.T) {
-	near, far := pair(t)
+	near, far := tcptest.Pair(t)
 	sent := make([]byte, 16<<20)
 	rand.Read(sent)
 	go func() {
@@ -60,7 +46,7 @@ func TestErrors(t *testing.T) {
 		net.ErrClosed:          func(near, _ *net.TCPConn) { near.Close() },
 		syscall.ECONNRESET:     func(_, far *net.TCPConn) { far.SetLinger(0); far.Close() },
 	} {
-		near, far := pair(t)
+		near, far := tcptest.Pair(t)
 		cause(near, far)
 		_, err := new(Socket).Read(near, make([]byte, 1))
 		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "read" || !errors.Is(err, want) {
@@ -73,7 +59,7 @@ func TestErrors(t *testing.T) {
 }
 
 func TestReadArrivedDoesNotWait(t *testing.T) {
-	near, far := pair(t)
+	near, far := tcptest.Pair(t)
 	var in Socket
 	b := make([]byte, 10)
 	if n := in.ReadArrived(near, b); n != 0 {
@@ -91,7 +77,7 @@ func TestReadArrivedDoesNotWait(t *testing.T) {
 func TestWriteFollowsTheDestination(t *testing.T) {
 	var out Socket
 	for _, want := range []string{"first", "second"} {
-		near, far := pair(t)
+		near, far := tcptest.Pair(t)
 		_, err := out.Write(near, []byte(want))
 		near.Close()
 		if got, _ := io.ReadAll(far); string(got) != want {

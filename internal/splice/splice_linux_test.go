@@ -10,23 +10,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-func pair(t *testing.T) (near, far *net.TCPConn) {
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if near, err = net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr)); err == nil {
-		far, err = l.AcceptTCP()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { near.Close(); far.Close() })
-	return near, far
-}
+	"github.com/kcoord/kcoord/internal/tcptest"
+)
 
 // limitToOne makes a test fail if it loses a pipe.
 func limitToOne(t *testing.T) {
@@ -42,7 +28,7 @@ func limitToOne(t *testing.T) {
 // filled returns a pipe that holds one byte.
 func filled(t *testing.T, b byte) *Pipe {
 	t.Helper()
-	sender, src := pair(t)
+	sender, src := tcptest.Pair(t)
 	sender.Write([]byte{b})
 	p, err := From(src, 1)
 	if p == nil {
@@ -54,8 +40,8 @@ func filled(t *testing.T, b byte) *Pipe {
 // TestStream sends more than the sockets' buffers hold, so both sides must wait.
 func TestStream(t *testing.T) {
 	limitToOne(t)
-	sender, src := pair(t)
-	dst, receiver := pair(t)
+	sender, src := tcptest.Pair(t)
+	dst, receiver := tcptest.Pair(t)
 	sent := make([]byte, 16<<20)
 	rand.Read(sent)
 	go sender.Write(append(sent, "next"...))
@@ -84,7 +70,7 @@ func TestStream(t *testing.T) {
 func TestNoPipeBeyondTheLimit(t *testing.T) {
 	limitToOne(t)
 	defer filled(t, 'a').release()
-	sender, src := pair(t)
+	sender, src := tcptest.Pair(t)
 	sender.Write([]byte("b"))
 	if p, err := From(src, 1); p != nil || err != nil {
 		t.Fatalf("got %v, %v", p, err)
@@ -102,7 +88,7 @@ func TestErrorsOfTheSource(t *testing.T) {
 		net.ErrClosed:          func(_, src *net.TCPConn) { src.Close() },
 		os.ErrDeadlineExceeded: func(_, src *net.TCPConn) { src.SetDeadline(time.Now().Add(time.Millisecond)) },
 	} {
-		sender, src := pair(t)
+		sender, src := tcptest.Pair(t)
 		cause(sender, src)
 		if p, err := From(src, 1); p != nil || !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
@@ -113,12 +99,12 @@ func TestErrorsOfTheSource(t *testing.T) {
 // TestBytesOfAFailedWriteAreDropped checks that they never reach the next user of a pipe.
 func TestBytesOfAFailedWriteAreDropped(t *testing.T) {
 	limitToOne(t)
-	broken, _ := pair(t)
+	broken, _ := tcptest.Pair(t)
 	broken.CloseWrite()
 	if n, err := filled(t, 'a').To(broken); n != 0 || !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("wrote %d bytes: %v", n, err)
 	}
-	dst, receiver := pair(t)
+	dst, receiver := tcptest.Pair(t)
 	_, err := filled(t, 'b').To(dst)
 	dst.Close()
 	if got, _ := io.ReadAll(receiver); string(got) != "b" {

@@ -20,7 +20,7 @@ func product(t *testing.T) map[string]pkg {
 		"test/...", "examples/...", "packaging/...", "client", "coordinator/group/internal/simulation",
 		"api/kafka/access/accesstest", "api/kafka/internal/calltest", "api/ssl/ssltest",
 		"coordinator/shard/shardtest", "internal/diskspace/diskspacetest", "internal/panics/panicstest",
-		"internal/recordbin/recordtest", "storage/logtest", "internal/cluster/clustertest",
+		"internal/recordbin/recordtest", "storage/logtest", "internal/cluster/clustertest", "internal/tcptest",
 	}
 	all := map[string]pkg{}
 	for _, p := range list(t) {

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"io"
 	"math/rand/v2"
-	"net"
 	"sync/atomic"
 	"testing"
+
+	"github.com/kcoord/kcoord/internal/tcptest"
 )
 
 // TestStreamOverSockets streams frames that arrive in pieces of random sizes. The bytes after a frame must stay in the
@@ -18,8 +19,8 @@ func TestStreamOverSockets(t *testing.T) {
 		for i := range body {
 			body[i] = byte(rng.Uint32())
 		}
-		client, in := sockets(t)
-		out, broker := sockets(t)
+		client, in := tcptest.Pair(t)
+		out, broker := tcptest.Pair(t)
 		go func() {
 			rest := append(bytes.Clone(body), "next"...)
 			for len(rest) > 0 {
@@ -54,22 +55,4 @@ func TestStreamOverSockets(t *testing.T) {
 			t.Errorf("seed %d: after the frame: %q, %v", seed, next, err)
 		}
 	}
-}
-
-// sockets returns both ends of a connection.
-func sockets(t *testing.T) (a, b net.Conn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	if a, err = net.Dial("tcp", l.Addr().String()); err == nil {
-		b, err = l.Accept()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { a.Close(); b.Close() })
-	return a, b
 }
