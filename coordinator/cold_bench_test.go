@@ -21,7 +21,7 @@ func BenchmarkColdRead(b *testing.B) {
 	dir := b.TempDir()
 	store, n := diskNode(b, dir, time.Hour)
 	for t := range topics {
-		fetched(b, n, wideCommit("big", fmt.Sprint("topic-", t), partitions))
+		do[group.Response](b, n, wideCommit("big", fmt.Sprint("topic-", t), partitions))
 	}
 	n.Close()
 	store.Close()
@@ -33,7 +33,7 @@ func BenchmarkColdRead(b *testing.B) {
 		before = append(before, commitsBeside(b, n, "big", func() { time.Sleep(2 * time.Second) }))
 		during = append(during, commitsBeside(b, n, "big", func() {
 			began := time.Now()
-			r := fetched(b, n, group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: "big", MemberEpoch: -1}})
+			r := do[group.Response](b, n, group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: "big", MemberEpoch: -1}})
 			took = append(took, time.Since(began))
 			if got := len(r.(*kmsg.OffsetFetchResponseGroup).Topics); got != topics {
 				b.Errorf("%d topics", got)
@@ -58,7 +58,7 @@ func BenchmarkRetentionCheck(b *testing.B) {
 	dir := b.TempDir()
 	store, n := diskNode(b, dir, time.Hour)
 	for g := range groups {
-		fetched(b, n, wideCommit(fmt.Sprint("stored-", g), "t", partitions))
+		do[group.Response](b, n, wideCommit(fmt.Sprint("stored-", g), "t", partitions))
 	}
 	n.Close()
 	store.Close()
@@ -75,18 +75,6 @@ func BenchmarkRetentionCheck(b *testing.B) {
 	b.ReportMetric(quantile.Median(before).Seconds()*1000, "ms-p99-before")
 	b.ReportMetric(quantile.Median(during).Seconds()*1000, "ms-p99-during")
 	b.ReportMetric(float64(idle)/1e6, "MB-idle")
-}
-
-// fetched sends a request and waits for the response.
-func fetched(b *testing.B, n *Node, req group.Request) group.Response {
-	ch := make(chan group.Response, 1)
-	n.Group(req, func(r group.Response, err error) {
-		if err != nil {
-			b.Error(err)
-		}
-		ch <- r
-	})
-	return <-ch
 }
 
 // commitsBeside runs 40 clients that commit every few milliseconds while the function span runs. It returns the 99th
@@ -120,7 +108,7 @@ func commitsOf(b *testing.B, n *Node, ids []string, pause time.Duration, span fu
 			var mine []time.Duration
 			for i := int64(0); !stop.Load(); i++ {
 				began := time.Now()
-				fetched(b, n, commit(id, "t", i))
+				do[group.Response](b, n, commit(id, "t", i))
 				mine = append(mine, time.Since(began))
 				time.Sleep(pause)
 			}

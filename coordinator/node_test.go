@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -17,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/groupmeta"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -36,16 +38,13 @@ func openTest(t *testing.T, b storage.Backend) *Node {
 }
 
 // do sends a request and waits for the response.
-func do[T any](t *testing.T, n *Node, req group.Request) T {
+func do[T any](t testing.TB, n *Node, req group.Request) T {
 	t.Helper()
-	ch := make(chan T, 1)
-	n.Group(req, func(r group.Response, err error) {
-		if err != nil {
-			t.Errorf("%T: %v", req, err)
-		}
-		ch <- r.(T)
-	})
-	return <-ch
+	resp, err := wait.Reply(context.Background(), func(reply func(group.Response, error)) { n.Group(req, reply) })
+	if err != nil {
+		t.Errorf("%T: %v", req, err)
+	}
+	return resp.(T)
 }
 
 func commit(groupID, topic string, offset int64) group.Commit {

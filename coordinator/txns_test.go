@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/memlog"
 	"github.com/kcoord/kcoord/test/helpers/slow"
 )
@@ -100,17 +101,11 @@ func openTxns(t *testing.T, b *memlog.Backend, c interface {
 // txnAsk sends a request and waits for the response. If failed is true, the request ended with an error, but it may
 // have taken effect.
 func txnAsk[T any](n *Node, req txn.Request) (resp T, failed bool) {
-	type answer struct {
-		r   txn.Response
-		err error
-	}
-	ch := make(chan answer, 1)
-	n.Txn(req, func(r txn.Response, err error) { ch <- answer{r, err} })
-	a := <-ch
-	if a.err != nil {
+	r, err := wait.Reply(context.Background(), func(reply func(txn.Response, error)) { n.Txn(req, reply) })
+	if err != nil {
 		return resp, true
 	}
-	return a.r.(T), false
+	return r.(T), false
 }
 
 func initialise(n *Node, id string) (*kmsg.InitProducerIDResponse, bool) {

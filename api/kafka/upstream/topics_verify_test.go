@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
@@ -68,14 +69,8 @@ func (w *offsetsWorld) restart() {
 
 func recreate(b *broker) { b.topics["a"] = Topic{"a", id(2), 2} }
 
-func (w *offsetsWorld) ask(req group.Request) (resp group.Response, err error) {
-	done := make(chan struct{})
-	w.node.Group(req, func(r group.Response, e error) {
-		resp, err = r, e
-		close(done)
-	})
-	<-done
-	return resp, err
+func (w *offsetsWorld) ask(req group.Request) (group.Response, error) {
+	return wait.Reply(context.Background(), func(reply func(group.Response, error)) { w.node.Group(req, reply) })
 }
 
 func (w *offsetsWorld) must(req group.Request) group.Response {

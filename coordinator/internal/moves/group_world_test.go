@@ -19,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
 	"github.com/kcoord/kcoord/storage/recordbatch"
@@ -178,11 +179,8 @@ func (w *world) serveGroups(req kmsg.Request) kmsg.Response {
 	return nil
 }
 
-func try(n *coordinator.Node, req group.Request) (resp group.Response, err error) {
-	done := make(chan struct{})
-	n.Group(req, func(r group.Response, e error) { resp, err = r, e; close(done) })
-	<-done
-	return resp, err
+func try(n *coordinator.Node, req group.Request) (group.Response, error) {
+	return wait.Reply(context.Background(), func(reply func(group.Response, error)) { n.Group(req, reply) })
 }
 
 func do[T any](n *coordinator.Node, req group.Request) T {

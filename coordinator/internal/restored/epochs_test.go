@@ -11,9 +11,8 @@ import (
 )
 
 func (w *world) askGroup(req group.Request) group.Response {
-	done := make(chan group.Response, 1)
-	w.Group(req, func(resp group.Response, _ error) { done <- resp })
-	return <-done
+	resp, _ := w.try(req)
+	return resp
 }
 
 // beat lets a member join the consumer group g with epoch 0, or leave it with -1. It returns the member's epoch.

@@ -1,6 +1,7 @@
 package restored_test
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 var g, x = entity.Name{Kind: entity.Group, ID: "g"}, entity.Name{Kind: entity.Txn, ID: "x"}
@@ -348,7 +350,7 @@ func TestManyNames(t *testing.T) {
 func (w *world) initProducer() txn.Producer {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = new("x"), 60_000
-	resp, err := wait(func(reply func(txn.Response, error)) { w.Txn(txn.Init{InitProducerIDRequest: req}, reply) })
+	resp, err := wait.Reply(context.Background(), func(reply func(txn.Response, error)) { w.Txn(txn.Init{InitProducerIDRequest: req}, reply) })
 	w.must(err)
 	r := resp.(*kmsg.InitProducerIDResponse)
 	w.must(kerr.ErrorForCode(r.ErrorCode))
@@ -356,7 +358,7 @@ func (w *world) initProducer() txn.Producer {
 }
 
 func (w *world) storedTxn(req txn.Request) txn.Response {
-	resp, err := wait(func(reply func(txn.Response, error)) { w.StoredTxn(req, reply) })
+	resp, err := wait.Reply(context.Background(), func(reply func(txn.Response, error)) { w.StoredTxn(req, reply) })
 	w.must(err)
 	return resp
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -232,15 +233,8 @@ func (b *broker) records() []byte {
 	return batch.Finish()
 }
 
-func wait[T any](send func(reply func(T, error))) (resp T, err error) {
-	done := make(chan struct{})
-	send(func(r T, e error) { resp, err = r, e; close(done) })
-	<-done
-	return resp, err
-}
-
 func (w *world) try(req group.Request) (group.Response, error) {
-	return wait(func(reply func(group.Response, error)) { w.Group(req, reply) })
+	return wait.Reply(context.Background(), func(reply func(group.Response, error)) { w.Group(req, reply) })
 }
 
 func do[T any](w *world, req group.Request) T {
@@ -254,9 +248,9 @@ func do[T any](w *world, req group.Request) T {
 func (w *world) store(name entity.Name, req ownership.Request) (resp any) {
 	var err error
 	if name.Kind == entity.Txn {
-		resp, err = wait(func(reply func(txn.Response, error)) { w.StoredTxn(req, reply) })
+		resp, err = wait.Reply(context.Background(), func(reply func(txn.Response, error)) { w.StoredTxn(req, reply) })
 	} else {
-		resp, err = wait(func(reply func(group.Response, error)) { w.StoredGroup(req, reply) })
+		resp, err = wait.Reply(context.Background(), func(reply func(group.Response, error)) { w.StoredGroup(req, reply) })
 	}
 	w.must(err)
 	return resp
