@@ -242,6 +242,12 @@ func (s *script) commit() {
 	if _, has := s.Args["retention"]; has {
 		r.RetentionTimeMillis = s.Duration("retention", 0).Milliseconds()
 	}
+	r.Topics = s.commitTopics()
+	s.h.do(s.who(), s.commitBy(Commit{r}))
+}
+
+// commitTopics parses the offsets of a commit.
+func (s *script) commitTopics() (topics []kmsg.OffsetCommitRequestTopic) {
 	for _, o := range s.List("o") {
 		parts := strings.Split(o, ":")
 		topic, p := s.TopicPartition(parts[0])
@@ -262,16 +268,16 @@ func (s *script) commit() {
 			long := strings.Repeat(s.Str("of", "x"), int(n))
 			cp.Metadata = &long
 		}
-		i := slices.IndexFunc(r.Topics, func(t kmsg.OffsetCommitRequestTopic) bool { return t.Topic == topic })
+		i := slices.IndexFunc(topics, func(t kmsg.OffsetCommitRequestTopic) bool { return t.Topic == topic })
 		if i < 0 {
-			i = len(r.Topics)
-			r.Topics = append(r.Topics, kmsg.OffsetCommitRequestTopic{Topic: topic, TopicID: s.topicID()})
+			i = len(topics)
+			topics = append(topics, kmsg.OffsetCommitRequestTopic{Topic: topic, TopicID: s.topicID()})
 		}
 		for range s.Int("times", 1) {
-			r.Topics[i].Partitions = append(r.Topics[i].Partitions, cp)
+			topics[i].Partitions = append(topics[i].Partitions, cp)
 		}
 	}
-	s.h.do(s.who(), s.commitBy(Commit{r}))
+	return topics
 }
 
 // deleteTopics deletes the offsets of the topics in the argument topics=t,u. The argument id=n means that there are new

@@ -2,8 +2,6 @@ package group
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -50,29 +48,12 @@ func (s *script) txnCommit() {
 	if !hasMember {
 		r.MemberID, r.Generation, r.InstanceID = "", -1, nil
 	}
-	for _, o := range s.List("o") {
-		parts := strings.Split(o, ":")
-		topic, p := s.TopicPartition(parts[0])
-		cp := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		cp.Partition = p
-		cp.Offset, _ = strconv.ParseInt(parts[1], 10, 64)
-		if len(parts) > 2 {
-			cp.Metadata = &parts[2]
+	for _, from := range s.commitTopics() {
+		t := kmsg.TxnOffsetCommitRequestTopic{Topic: from.Topic, TopicID: from.TopicID}
+		for _, p := range from.Partitions {
+			t.Partitions = append(t.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata})
 		}
-		if len(parts) > 3 {
-			epoch, _ := strconv.Atoi(parts[3])
-			cp.LeaderEpoch = int32(epoch)
-		}
-		if n := s.Int("long", 0); n > 0 {
-			long := strings.Repeat("x", int(n))
-			cp.Metadata = &long
-		}
-		i := slices.IndexFunc(r.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) bool { return t.Topic == topic })
-		if i < 0 {
-			i = len(r.Topics)
-			r.Topics = append(r.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, TopicID: s.topicID()})
-		}
-		r.Topics[i].Partitions = append(r.Topics[i].Partitions, cp)
+		r.Topics = append(r.Topics, t)
 	}
 	s.h.do(s.who(), TxnCommit{TxnOffsetCommitRequest: r, HasMember: hasMember, By: s.actor()})
 }
