@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -19,6 +20,8 @@ import (
 // conditionTimeout is how long kcoord status waits for the list of brokers.
 const conditionTimeout = 2 * time.Second
 
+var errSlowBroker = fmt.Errorf("the broker has not responded within %s", conditionTimeout)
+
 // conditionReader returns a function that describes this node for kcoord status. Its calls share a few connections.
 func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition {
 	sender, disconnect := s.upstream.Sender()
@@ -33,7 +36,9 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		}
 		if err := s.describeBrokers(ctx, sender, c); err != nil {
 			c.BrokersUnknown = err.Error()
-			s.nameConnectionLimits(c)
+			if isUnanswered(err) || errors.Is(err, errSlowBroker) {
+				s.nameConnectionLimits(c)
+			}
 		} else {
 			s.describePath(ctx, c)
 		}
@@ -122,7 +127,7 @@ func (s *server) describeBrokers(ctx context.Context, sender cluster.Sender, c *
 	defer cancel()
 	placement, err := sidecars.ReadPlacement(ctx, cluster.Broker(sender, cluster.AnyBroker))
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("the broker has not responded within %s", conditionTimeout)
+		return errSlowBroker
 	}
 	if err != nil {
 		return err

@@ -77,8 +77,7 @@ func (s *server) checkBrokerUnlessAway(b *upstream.Broker) error {
 	err := s.checkBroker(b)
 	select {
 	case <-b.Ready():
-		// A proxy in front of a dead broker closes the connection, which fails a TLS handshake.
-		if errors.Is(err, errBrokerAway) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		if isUnanswered(err) {
 			return nil
 		}
 	default:
@@ -87,6 +86,12 @@ func (s *server) checkBrokerUnlessAway(b *upstream.Broker) error {
 }
 
 var errBrokerAway = errors.New("the broker does not respond")
+
+// isUnanswered tells a broker that gives no answer from one that refuses kcoord. A full broker or a proxy in front of a dead one
+// closes the connection, which also fails a TLS handshake or a login.
+func isUnanswered(err error) bool {
+	return errors.Is(err, errBrokerAway) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
 
 func (s *server) checkBroker(b *upstream.Broker) error {
 	if login, ok := errors.AsType[*upstream.LoginError](b.Down()); ok {
