@@ -23,11 +23,17 @@ func (o *Options) closeWhenSilent() {
 	}
 	o.Dial = func(ctx context.Context) (net.Conn, error) {
 		nc, err := dial(ctx)
-		return watch(nc, addr), err
+		if err != nil {
+			return nil, err
+		}
+		return watch(nc, addr), nil
 	}
 	o.DialTo = func(ctx context.Context, to string) (net.Conn, error) {
 		nc, err := dialTo(ctx, to)
-		return watch(nc, to), err
+		if err != nil {
+			return nil, err
+		}
+		return watch(nc, to), nil
 	}
 }
 

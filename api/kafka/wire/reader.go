@@ -32,7 +32,6 @@ type Reader struct {
 	Memory   *semaphore.Weighted // limits the large buffers of all connections; nil: no limit
 
 	in, out  shortio.Socket // for Src, and for the destination of StreamTo
-	hasRead  bool           // Src has returned bytes
 	buf      []byte
 	start    int // index of the first byte in buf that is not consumed
 	end      int
@@ -71,7 +70,6 @@ func (r *Reader) fill(n int) error {
 	got, err := r.in.Read(r.source(), r.buf[r.end:])
 	r.end += got
 	if got > 0 {
-		r.hasRead = true
 		r.Activity.Add(1)
 		return nil
 	}
@@ -81,9 +79,9 @@ func (r *Reader) fill(n int) error {
 	return err
 }
 
-// source returns Src, or its bare socket. A wrapper sees all reads until the first bytes have arrived.
+// source returns Src, or its bare socket.
 func (r *Reader) source() io.Reader {
-	if socket := bareSocket(r.Src); socket != nil && r.hasRead {
+	if socket := bareSocket(r.Src); socket != nil {
 		return socket
 	}
 	return r.Src
