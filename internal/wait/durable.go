@@ -28,7 +28,8 @@ func (d *Durable[Offset]) Report(end Offset, err error) {
 	if d.err != nil {
 		return
 	}
-	if d.err = err; err == nil {
+	d.err = err
+	if err == nil {
 		d.end = end
 	}
 	Signal(d.changed)
@@ -36,6 +37,7 @@ func (d *Durable[Offset]) Report(end Offset, err error) {
 
 // Await waits until the log has reported that all records below end are durable. A later failure, such as the end of a term,
 // does not change that. After an error, the records may or may not be written. Only one goroutine may wait at a time.
+// If ctx never ends, nobody may open the shard again or close the backend meanwhile, because that ends the reports.
 func (d *Durable[Offset]) Await(ctx context.Context, end Offset) error {
 	for {
 		d.mu.Lock()
