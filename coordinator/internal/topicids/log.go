@@ -117,7 +117,7 @@ func (l *topicLog) reopen() error {
 	log, err := l.backend.Open(topicShard, durable.Report)
 	if err == nil {
 		l.log, l.end, l.durable = log, log.End(), durable
-		durable.Report(l.end, nil) // the backend reports only new records
+		durable.Report(l.end, nil) // the backend does not report the records that were already durable
 	}
 	return err
 }

@@ -24,8 +24,8 @@ func compareEvents(a, b event) int {
 // isMinor reports whether an event can be dropped alone. A restore may then use an older position, but skips no records.
 func isMinor(value []byte) bool {
 	e, ok := history.DecodeEvent(value)
-	outdatesNoPosition := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed
-	return ok && outdatesNoPosition && !e.EndsLostTime() && e.Origin() != history.PastRefused
+	isSafeToLose := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed
+	return ok && isSafeToLose && !e.EndsLostTime() && e.Origin() != history.PastRefused
 }
 
 // addEvent appends an event after the chunk's previous one, which is zero for an empty chunk.

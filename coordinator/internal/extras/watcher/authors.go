@@ -25,7 +25,7 @@ const (
 // the event of these records takes its author from the note.
 type note struct {
 	history.Passage
-	at, answered time.Time // when the request was announced, and when its outcome was
+	at, answered time.Time // when the request and its outcome were announced
 	// isOverdue means that the watcher has reached the end of the log since the answer. Only a deletion is kept then, because
 	// Kafka 3 answers before it has replicated the tombstones.
 	isOverdue bool

@@ -30,9 +30,8 @@ func (s *session) notInFuture(at millis) millis {
 	return min(at, millis(s.o.History.LatestDate(shortError).UnixMilli()))
 }
 
-// dateOf returns the time of a record. It corrects two wrong dates if the record has just arrived. Such a record cannot have
-// expired, so a date that old becomes the present. And no earlier read or poll has seen it, so a later date in the progress goes
-// back.
+// dateOf returns the time of a record. A record that has just arrived cannot have expired, so dateOf replaces such an old date
+// with the present. No earlier read or poll can have seen it either. So if the progress has a later date, dateOf moves that back.
 //
 // REQUIRES: mu held.
 func (s *session) dateOf(p *partition, at millis) millis {

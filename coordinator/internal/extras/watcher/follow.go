@@ -63,7 +63,7 @@ type partition struct {
 	isStarved bool      // the latest response had no batch, although the log goes on
 	dueAt     time.Time // of the next request
 	err       error     // of the latest request
-	ticket    uint64    // all was read for the waiters up to this one
+	ticket    uint64    // the waiters up to this ticket need no further read of this partition
 	currentAt time.Time // the watcher has read all records that the broker had acknowledged before this time
 }
 
@@ -84,7 +84,7 @@ type fetched struct {
 	partitions []*partition
 	parts      []*topiclog.Part
 	began      time.Time
-	ticket     uint64 // the latest one when the request began // the waiters up to this ticket need no further read of this partition
+	ticket     uint64 // the latest one when the request began
 }
 
 // partitionOf returns the partition that has a group's records. If the topic gets more partitions, the brokers keep using

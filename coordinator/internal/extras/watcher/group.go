@@ -138,7 +138,7 @@ func (g *group) find(topic string, partition int32) (*topicOffsets, *offset) {
 	return nil, nil
 }
 
-// add adds a partition without an offset. It reserves space for room further partitions of the topic.
+// add adds a partition without an offset. The argument room is the number of further partitions to reserve.
 func (g *group) add(topic string, partition int32, room int) (*topicOffsets, *offset) {
 	i, has := g.searchTopic(topic)
 	if !has {

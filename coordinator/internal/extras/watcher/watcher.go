@@ -56,7 +56,7 @@ type Watcher struct {
 	mu      sync.RWMutex
 	session *session // nil while the state is loaded
 	problem error    // why there is no session
-	ticket  uint64   // grows with each wait
+	ticket  uint64   // the latest one; see waiter
 	waiters map[*waiter]struct{}
 }
 
@@ -70,8 +70,8 @@ type waiter struct {
 	// then runs at the end of the wait, on the session's goroutine and under the lock. Its changes are durable before the
 	// wait ends. It may be nil.
 	then   func(*session)
-	ticket uint64 // the latest one; see waiter
-	err    error  // the brokers refuse a poll
+	ticket uint64
+	err    error // the brokers refuse a poll
 	done   chan struct{}
 }
 

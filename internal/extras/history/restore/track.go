@@ -314,7 +314,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
 // findStrangers sets isStranger for the moves that may come from a tool with the consumer's client id. The consumer has kept
-// committing before, but the sender of a stranger commits only once.
+// committing before, or the previous move was a stranger too. The sender of a stranger commits only once.
 func (t track) findStrangers() {
 	if t.oftenCommitsOnce() {
 		return

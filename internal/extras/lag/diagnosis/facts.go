@@ -8,13 +8,13 @@
 //
 // These terms are used:
 //
-//   - A group is late if a record has waited for Late, or for the group's Facts.LateAfter if that is longer.
+//   - A group is late if a record has waited for Late, or for the group's Facts.LateAfter if that is longer. Package lag calls
+//     such a group overdue.
 //   - An offset stands if it does not move although a record waits.
 //   - A group is stuck if it has consumers, and a late offset stands. It is deserted if it is late and its consumers have gone.
 //     In both cases it is stalled. After maxAbsence, a deserted group is abandoned instead.
 //   - An outsider is a consumer that commits without being a member, because it assigns its partitions itself.
 //   - Grace is the time that new members get to move an offset, before their group counts as stuck.
-//   - The first look is a computation of the lag without an earlier one, so it has not seen any record arrive.
 package diagnosis
 
 import (

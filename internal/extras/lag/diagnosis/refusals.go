@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// minRefusals is the number of refused commits from which they count as lasting. A fenced zombie stops after fewer.
+	// Refusals count as lasting after minRefusals commits. A fenced zombie stops after fewer.
 	minRefusals = 3
 	// Within these times, another instance may commit the same partitions. A stale member must also outlast a rebalance.
 	refusalGrace, staleGrace = 5 * time.Second, longRebalance

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// The time of a chart is divided into minSteps to maxSteps parts. Groups with many partitions get fewer, so that the brokers are
+	// A chart has between minSteps and maxSteps steps. Groups with many partitions get fewer, so that the brokers are
 	// asked for about maxEnds ends.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
 	// These timeouts limit the waits for the brokers. An unfinished search continues in the background.

@@ -16,8 +16,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
+// The past of a group is the part of its facts that comes from its history: see lag.Past.
 const (
-	// The past of a group is the part of its facts that comes from its history: see lag.Past.
 	// maxPasts is the number of groups whose history one computation reads. The others keep their previous result.
 	maxPasts = 200
 	// pastReaders run at once, because each read waits for the sync of its shard.
