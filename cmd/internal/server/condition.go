@@ -2,12 +2,8 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -36,8 +32,8 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		}
 		if err := s.describeBrokers(ctx, sender, c); err != nil {
 			c.BrokersUnknown = err.Error()
-			if isUnanswered(err) || errors.Is(err, errSlowBroker) {
-				s.nameConnectionLimits(c)
+			if mayBeFull(err) {
+				nameConnectionLimits(c, s.brokerSettings.Latest())
 			}
 		} else {
 			s.describePath(ctx, c)
@@ -79,31 +75,8 @@ func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})
 	}
 	if slices.ContainsFunc(result.Faults, func(f clientpath.Fault) bool { return !f.IsWrong }) {
-		s.nameConnectionLimits(c)
+		nameConnectionLimits(c, s.brokerSettings.Latest())
 	}
-}
-
-// connectionLimitKeys are the settings with which a broker limits its connections. They are among config.SharedKeys.
-var connectionLimitKeys = []string{"max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides"}
-
-// nameConnectionLimits adds the brokers' last known limits to a condition in which a connection gets no answer. A full broker
-// looks like an overloaded one, so the operator must decide whether a limit is the cause.
-func (s *server) nameConnectionLimits(c *adminpb.NodeCondition) {
-	var limits []string
-	for _, values := range s.brokerSettings.Latest().Values {
-		for _, key := range connectionLimitKeys {
-			if value := values[key]; value != "" && value != strconv.Itoa(math.MaxInt32) {
-				limits = append(limits, key+"="+value)
-			}
-		}
-	}
-	if len(limits) == 0 {
-		return
-	}
-	slices.Sort(limits)
-	c.PathFaults = append(c.PathFaults, &adminpb.PathFault{
-		Text: "If a running broker accepts no new connections, raise its limit, which all clients share with kcoord: " + strings.Join(slices.Compact(limits), ", "),
-	})
 }
 
 func (s *server) setup() string {
