@@ -3,10 +3,7 @@
 package survival
 
 import (
-	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,10 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-const partitions = 3
+const (
+	inputTopic = "input"
+	partitions = 3
+)
 
 // appNames have the form LIBRARY.KIND.
 var appNames = []string{
@@ -37,36 +38,14 @@ func selectApps(pattern string) []string {
 // so the table checks only its output: see TestOpenTransactionsOfKafkaJS. With Kafka alone, it can also repeat records.
 const failsWithKafka = "kafkajs.copy"
 
-// libraryCommand installs a library if it is missing, and returns the command of its applications.
-func libraryCommand(t *testing.T, library string) *exec.Cmd {
-	python := func(pkg string) *exec.Cmd {
-		interpreter, err := rig.Python(pkg)
-		rig.Check(t, err)
-		return exec.Command(interpreter, "-u", "testdata/"+library+"_app.py")
+// describeApp returns the application with a name of the form LIBRARY.KIND. Its output topic has the same name.
+func describeApp(name string, bootstrap []string) apps.App {
+	a := apps.App{Name: name, Bootstrap: bootstrap, Input: inputTopic, Output: name}
+	a.Library, a.Kind, _ = strings.Cut(name, ".")
+	if a.Library == "renamed-librdkafka" {
+		a.Library, a.Settings = "librdkafka", rig.Settings{"common.client.software.name": "billing", "common.client.software.version": "1.0"}
 	}
-	switch library {
-	case "java":
-		return rig.Java(context.Background(), rig.Jars(t, rig.KafkaVersion), "testdata/App.java")
-	case "librdkafka":
-		return python(rig.ConfluentKafka)
-	case "renamed-librdkafka":
-		return libraryCommand(t, "librdkafka")
-	case "kafka-python":
-		return python("kafka-python==3.0.13")
-	case "aiokafka":
-		return python("aiokafka==0.14.0")
-	case "kafkajs":
-		return kafkaJSCommand(t, "testdata/kafkajs_app.js")
-	}
-	self, err := os.Executable()
-	rig.Check(t, err)
-	return exec.Command(self, library)
-}
-
-func kafkaJSCommand(t *testing.T, args ...string) *exec.Cmd {
-	modules, err := rig.NodeModules("kafkajs@2.2.4")
-	rig.Check(t, err)
-	return exec.Command("env", append([]string{"NODE_PATH=" + modules, "node"}, args...)...)
+	return a
 }
 
 // app is an application, across its restarts.
@@ -87,19 +66,19 @@ type app struct {
 	notes       []string      // its other lines in the current operation
 }
 
-func (a *app) isCopy() bool { return strings.HasSuffix(a.name, copyKind) }
+func (a *app) isCopy() bool { return strings.HasSuffix(a.name, apps.Copy) }
 
 func (a *app) start(bootstrap []string, user string) {
-	library, kind, _ := strings.Cut(a.name, ".")
-	cmd := libraryCommand(a.t, library)
-	cmd.Args = append(cmd.Args, kind, strings.Join(bootstrap, ","), a.name, user)
+	described := describeApp(a.name, bootstrap)
+	described.User = user
+	cmd := described.Command(a.t)
 	a.isEndReported = false
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.process, a.parsed, a.uncommitted = rig.Background(a.t, a.name, cmd), 0, map[int]int64{}
 }
 
-// killWithStacks ends an application that hangs. Those in Go and Java first show where they wait.
+// killWithStacks ends an application that hangs. Those in Go, Java and librdkafka first show where they wait.
 func (a *app) killWithStacks() {
 	before := len(a.process.Log())
 	a.process.Signal(syscall.SIGQUIT)

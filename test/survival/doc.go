@@ -10,16 +10,11 @@
 //
 // # Applications
 //
-// Each library has a plain consumer for each of its protocols, and an exactly-once loop. They keep the library's default
-// timeouts and retries. They handle errors as its documentation says, and no better: none creates a new client or limits
-// the time of a call. Such workarounds would hide the faults that this package looks for.
+// The applications are in test/helpers/apps. Each library has a plain consumer for each of its protocols, and an exactly-once
+// loop. They keep the library's default timeouts and retries. They handle errors as its documentation says, and no better.
 //
 // librdkafka also runs under a software name that kcoord cannot know. kafka-go has only an exactly-once loop, whose
 // producers share their connections.
-//
-// An application's arguments are its kind (classic, consumer or copy), the bootstrap servers, a name, and a user or "". The name
-// is its group, its transactional id and its output topic. It prints "read PARTITION OFFSET" for each record of the topic
-// "input", and "committed" after each commit. A commit for only one partition prints "committed PARTITION".
 //
 // # Network
 //

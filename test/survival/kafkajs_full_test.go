@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -17,7 +18,7 @@ func TestOpenTransactionsOfKafkaJS(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := startWorkload(t, start, 1, "^java.copy$") // it shows when a new coordinator works
 			s.CreateTopic(t, "open", partitions)
-			cmd := kafkaJSCommand(t, "testdata/kafkajs_open.js", strings.Join(s.Bootstrap(), ","))
+			cmd := apps.Script(t, "kafkajs", "testdata/kafkajs_open", strings.Join(s.Bootstrap(), ","))
 			input, err := cmd.StdinPipe()
 			rig.Check(t, err)
 			producers, rounds := rig.Background(t, "kafkajs", cmd), 0

@@ -13,6 +13,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 	"github.com/kcoord/kcoord/test/helpers/testseed"
 )
@@ -37,8 +38,7 @@ type table map[string]map[string]result
 
 func TestTable(t *testing.T) {
 	for _, name := range selectApps(*appPattern) {
-		library, _, _ := strings.Cut(name, ".")
-		libraryCommand(t, library) // nothing can be installed in the namespaces
+		describeApp(name, nil).Command(t) // nothing can be installed in the namespaces
 	}
 	pattern, err := regexp.Compile(*operationPattern)
 	rig.Check(t, err)
@@ -92,6 +92,15 @@ func measure(t *testing.T, start layout, seed uint64, ops []operation, run func(
 	}
 	s.checkOutputs()
 	return results
+}
+
+// checkSharedConnections fails the test if kafka-go loses a connection although nothing happens. Its application repeats
+// such requests, so no pause would show the loss. The results must be from before the first operation, which can leave dead
+// connections in the pool.
+func (s *workload) checkSharedConnections(undisturbed map[string]result) {
+	if log := undisturbed["kafka-go.copy"].log; strings.Contains(log, apps.LostConnection) {
+		s.t.Errorf("kafka-go.copy has lost connections without a fault:\n%s", log)
+	}
 }
 
 func (s *workload) runAndLog(op operation) map[string]result {

@@ -1,15 +1,17 @@
-"""The applications of aiokafka. doc.go describes their arguments and output."""
+"""The applications of aiokafka. apps.go describes their arguments and output."""
 import asyncio
+import signal
 import sys
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener
 from aiokafka.errors import CommitFailedError
 
-kind, bootstrap, name, user = sys.argv[1:]
+kind, bootstrap, name, user, source, target = sys.argv[1:]
 common = {"bootstrap_servers": bootstrap, "client_id": f"aiokafka-{kind}"}  # kcoord guards ids that begin like the default one
 if user:
     common |= {"security_protocol": "SASL_PLAINTEXT", "sasl_plain_username": user, "sasl_plain_password": user}
 in_transaction = asyncio.Lock()
+terminated = asyncio.Event()
 
 
 class Listener(ConsumerRebalanceListener):
@@ -24,7 +26,8 @@ class Listener(ConsumerRebalanceListener):
 
 
 async def poll(consumer):
-    while True:
+    """Returns None after SIGTERM."""
+    while not terminated.is_set():
         batches = await consumer.getmany(timeout_ms=1000)
         for records in batches.values():
             for r in records:
@@ -34,8 +37,7 @@ async def poll(consumer):
 
 
 async def read(consumer):
-    while True:
-        await poll(consumer)
+    while await poll(consumer):
         try:
             await consumer.commit()
             print("committed")
@@ -44,19 +46,19 @@ async def read(consumer):
 
 
 async def copy(consumer, producer):
-    while True:
-        batches = await poll(consumer)
+    while batches := await poll(consumer):
         async with in_transaction, producer.transaction():
             for records in batches.values():
                 for r in records:
-                    await producer.send(name, f"{r.partition}:{r.offset}:".encode(), partition=r.partition)
+                    await producer.send(target, f"{r.partition}:{r.offset}:".encode(), partition=r.partition)
             await producer.send_offsets_to_transaction({p: records[-1].offset + 1 for p, records in batches.items()}, name)
         print("committed")
 
 
 async def main():
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
     consumer = AIOKafkaConsumer(**common, group_id=name, enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed")
-    consumer.subscribe(["input"], listener=Listener())
+    consumer.subscribe([source], listener=Listener())
     if kind == "copy":
         async with AIOKafkaProducer(**common, transactional_id=name) as producer, consumer:
             await copy(consumer, producer)

@@ -1,7 +1,7 @@
-// The applications of kafkajs. doc.go describes their arguments and output.
+// The applications of kafkajs. apps.go describes their arguments and output.
 const { Kafka, logLevel, Partitioners } = require('kafkajs')
 
-const [kind, bootstrap, name, user] = process.argv.slice(2)
+const [kind, bootstrap, name, user, input, output] = process.argv.slice(2)
 const sasl = user ? { mechanism: 'plain', username: user, password: user } : undefined
 const kafka = new Kafka({ brokers: bootstrap.split(','), clientId: name, sasl, logLevel: logLevel.NOTHING })
 const consumer = kafka.consumer({ groupId: name })
@@ -15,7 +15,7 @@ const producer = kafka.producer({
 async function copy({ topic, partition, messages }, offset) {
   const transaction = await producer.transaction()
   try {
-    await transaction.send({ topic: name, messages: messages.map(m => ({ partition, value: `${partition}:${m.offset}:` })) })
+    await transaction.send({ topic: output, messages: messages.map(m => ({ partition, value: `${partition}:${m.offset}:` })) })
     await transaction.sendOffsets({ consumerGroupId: name, topics: [{ topic, partitions: [{ partition, offset }] }] })
     await transaction.commit()
   } catch (error) {
@@ -34,6 +34,7 @@ async function eachBatch({ batch }) {
 }
 
 async function main() {
+  process.on('SIGTERM', () => consumer.disconnect().then(() => process.exit(0)))
   consumer.on(consumer.events.COMMIT_OFFSETS, () => console.log('committed'))
   consumer.on(consumer.events.CRASH, ({ payload }) => {
     console.log(`error: ${payload.error}`)
@@ -44,7 +45,7 @@ async function main() {
     await (await producer.transaction()).abort() // ends an earlier instance's transaction before the offsets are read
   }
   await consumer.connect()
-  await consumer.subscribe({ topic: 'input', fromBeginning: true })
+  await consumer.subscribe({ topic: input, fromBeginning: true })
   await consumer.run({ autoCommit: kind !== 'copy', eachBatch })
 }
 

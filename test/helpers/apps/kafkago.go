@@ -1,6 +1,4 @@
-//go:build kafka && full
-
-package survival
+package apps
 
 import (
 	"bytes"
@@ -10,7 +8,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/segmentio/kafka-go"
@@ -20,31 +17,23 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-func init() { appsInGo["kafka-go"] = runKafkaGo }
+// LostConnection begins the line that kafka-go prints for a request that got no response.
+const LostConnection = "lost connection:"
 
-// lostConnection begins the line for a request that got no response.
-const lostConnection = "lost connection:"
-
-// checkSharedConnections fails the test if kafka-go loses a connection although nothing happens. Its application repeats
-// such requests, so no pause would show the loss. The results must be from before the first operation, which can leave dead
-// connections in the pool.
-func (s *workload) checkSharedConnections(undisturbed map[string]result) {
-	if log := undisturbed["kafka-go.copy"].log; strings.Contains(log, lostConnection) {
-		s.t.Errorf("kafka-go.copy has lost connections without a fault:\n%s", log)
-	}
-}
+// kafkaGoPartitions is the number of partitions that the input of kafka-go must have.
+const kafkaGoPartitions = 3
 
 // runKafkaGo copies each partition with a transactional id of its own. The producers share a Client, so the requests of
 // one transaction use any connection of its pool.
-func runKafkaGo(ctx context.Context, a arguments) error {
-	transport := &kafka.Transport{ClientID: a.name}
-	if a.user != "" {
-		transport.SASL = plain.Mechanism{Username: a.user, Password: a.user}
+func runKafkaGo(ctx context.Context, a App) error {
+	transport := &kafka.Transport{ClientID: a.Name}
+	if a.User != "" {
+		transport.SASL = plain.Mechanism{Username: a.User, Password: a.User}
 	}
-	client := &kafka.Client{Addr: kafka.TCP(a.bootstrap...), Transport: transport}
+	client := &kafka.Client{Addr: kafka.TCP(a.Bootstrap...), Transport: transport}
 	copiers, ctx := errgroup.WithContext(ctx)
-	for p := range partitions {
-		c := &kafkaGoCopier{client: client, name: a.name, id: fmt.Sprint(p, ".", a.name), partition: p}
+	for p := range kafkaGoPartitions {
+		c := &kafkaGoCopier{App: a, client: client, id: fmt.Sprint(p, ".", a.Name), partition: p}
 		copiers.Go(func() error { return c.run(ctx) })
 	}
 	return copiers.Wait()
@@ -52,8 +41,9 @@ func runKafkaGo(ctx context.Context, a arguments) error {
 
 // kafkaGoCopier copies one partition. kafka-go has only the single requests of a transaction, and repeats none of them.
 type kafkaGoCopier struct {
+	App
 	client    *kafka.Client
-	name, id  string
+	id        string
 	partition int
 
 	kafka.ProducerSession
@@ -88,7 +78,7 @@ func sendEach(ctx context.Context, requests ...func(context.Context) error) erro
 			case ctx.Err() != nil:
 				return err
 			case !isCode:
-				fmt.Println(lostConnection, err)
+				fmt.Println(LostConnection, err)
 			case code == kafka.ConcurrentTransactions:
 			case code.Temporary(), code == kafka.BrokerNotAvailable:
 				fmt.Println("retry:", code.Title())
@@ -113,20 +103,20 @@ func (c *kafkaGoCopier) initProducer(ctx context.Context) error {
 }
 
 func (c *kafkaGoCopier) fetchOffset(ctx context.Context) error {
-	resp, err := c.client.OffsetFetch(ctx, &kafka.OffsetFetchRequest{GroupID: c.name, Topics: map[string][]int{inputTopic: {c.partition}}})
+	resp, err := c.client.OffsetFetch(ctx, &kafka.OffsetFetchRequest{GroupID: c.Name, Topics: map[string][]int{c.Input: {c.partition}}})
 	if err != nil {
 		return err
 	}
 	if resp.Error != nil {
 		return resp.Error
 	}
-	p := resp.Topics[inputTopic][0]
+	p := resp.Topics[c.Input][0]
 	c.from = max(p.CommittedOffset, 0)
 	return p.Error
 }
 
 func (c *kafkaGoCopier) fetch(ctx context.Context) error {
-	resp, err := c.client.Fetch(ctx, &kafka.FetchRequest{Topic: inputTopic, Partition: c.partition, Offset: c.to, MinBytes: 1, MaxBytes: 1 << 20})
+	resp, err := c.client.Fetch(ctx, &kafka.FetchRequest{Topic: c.Input, Partition: c.partition, Offset: c.to, MinBytes: 1, MaxBytes: 1 << 20})
 	if err != nil {
 		return err
 	}
@@ -148,19 +138,19 @@ func (c *kafkaGoCopier) fetch(ctx context.Context) error {
 func (c *kafkaGoCopier) addPartition(ctx context.Context) error {
 	resp, err := c.client.AddPartitionsToTxn(ctx, &kafka.AddPartitionsToTxnRequest{
 		TransactionalID: c.id, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
-		Topics: map[string][]kafka.AddPartitionToTxn{c.name: {{Partition: c.partition}}},
+		Topics: map[string][]kafka.AddPartitionToTxn{c.Output: {{Partition: c.partition}}},
 	})
 	if err != nil {
 		return err
 	}
-	return resp.Topics[c.name][0].Error
+	return resp.Topics[c.Output][0].Error
 }
 
 func (c *kafkaGoCopier) produce(ctx context.Context) error {
 	batch := c.batch()
 	withSize := append(binary.BigEndian.AppendUint32(nil, uint32(len(batch))), batch...)
 	resp, err := c.client.RawProduce(ctx, &kafka.RawProduceRequest{
-		TransactionalID: c.id, Topic: c.name, Partition: c.partition, RequiredAcks: kafka.RequireAll,
+		TransactionalID: c.id, Topic: c.Output, Partition: c.partition, RequiredAcks: kafka.RequireAll,
 		RawRecords: protocol.RawRecordSet{Reader: bytes.NewReader(withSize)},
 	})
 	if err != nil {
@@ -190,7 +180,7 @@ func (c *kafkaGoCopier) batch() []byte {
 
 func (c *kafkaGoCopier) addOffsets(ctx context.Context) error {
 	resp, err := c.client.AddOffsetsToTxn(ctx, &kafka.AddOffsetsToTxnRequest{
-		TransactionalID: c.id, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, GroupID: c.name,
+		TransactionalID: c.id, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, GroupID: c.Name,
 	})
 	if err != nil {
 		return err
@@ -200,13 +190,13 @@ func (c *kafkaGoCopier) addOffsets(ctx context.Context) error {
 
 func (c *kafkaGoCopier) commitOffset(ctx context.Context) error {
 	resp, err := c.client.TxnOffsetCommit(ctx, &kafka.TxnOffsetCommitRequest{
-		TransactionalID: c.id, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, GroupID: c.name, GenerationID: -1,
-		Topics: map[string][]kafka.TxnOffsetCommit{inputTopic: {{Partition: c.partition, Offset: c.to}}},
+		TransactionalID: c.id, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, GroupID: c.Name, GenerationID: -1,
+		Topics: map[string][]kafka.TxnOffsetCommit{c.Input: {{Partition: c.partition, Offset: c.to}}},
 	})
 	if err != nil {
 		return err
 	}
-	return resp.Topics[inputTopic][0].Error
+	return resp.Topics[c.Input][0].Error
 }
 
 func (c *kafkaGoCopier) commit(ctx context.Context) error {

@@ -1,9 +1,8 @@
-//go:build kafka
-
-package survival
+package apps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,36 +11,42 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-func runFranz(ctx context.Context, a arguments) error {
+func runFranz(ctx context.Context, a App) error {
 	options := []kgo.Opt{
-		kgo.SeedBrokers(a.bootstrap...), kgo.ClientID(a.name), kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(inputTopic),
+		kgo.SeedBrokers(a.Bootstrap...), kgo.ClientID(a.Name), kgo.ConsumerGroup(a.Name), kgo.ConsumeTopics(a.Input),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 	}
-	if a.user != "" {
-		options = append(options, kgo.SASL(plain.Auth{User: a.user, Pass: a.user}.AsMechanism()))
+	if a.User != "" {
+		options = append(options, kgo.SASL(plain.Auth{User: a.User, Pass: a.User}.AsMechanism()))
 	}
-	if a.kind == copyKind {
-		return franzCopy(ctx, a.name, append(options, kgo.TransactionalID(a.name), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	if a.Kind == Copy {
+		return franzCopy(ctx, a.Output, append(options, kgo.TransactionalID(a.Name), kgo.RecordPartitioner(kgo.ManualPartitioner())))
 	}
-	client, err := kgo.NewClient(rig.Protocol(a.kind).Franz(append(options, kgo.DisableAutoCommit())...)...)
+	client, err := kgo.NewClient(rig.Protocol(a.Kind).Franz(append(options, kgo.DisableAutoCommit())...)...)
 	if err != nil {
 		return err
 	}
-	for {
+	defer client.Close()
+	for ctx.Err() == nil {
 		records := printFetches(client.PollFetches(ctx))
 		if len(records) == 0 {
 			continue
 		}
-		if err := client.CommitRecords(ctx, records...); err != nil {
+		if err := client.CommitRecords(context.WithoutCancel(ctx), records...); err != nil {
 			fmt.Println("error:", err)
 			continue
 		}
 		fmt.Println("committed")
 	}
+	return ctx.Err()
 }
 
 func printFetches(fetches kgo.Fetches) []*kgo.Record {
-	fetches.EachError(func(_ string, _ int32, err error) { fmt.Println("error:", err) })
+	fetches.EachError(func(_ string, _ int32, err error) {
+		if !errors.Is(err, context.Canceled) {
+			fmt.Println("error:", err)
+		}
+	})
 	fetches.EachRecord(func(r *kgo.Record) { fmt.Println("read", r.Partition, r.Offset) })
 	return fetches.Records()
 }
@@ -56,7 +61,7 @@ func franzCopy(ctx context.Context, output string, options []kgo.Opt) error {
 	if _, _, err := session.Client().ProducerID(ctx); err != nil { // ends an earlier instance's transaction
 		return err
 	}
-	for {
+	for ctx.Err() == nil {
 		var copies []*kgo.Record
 		for _, r := range printFetches(session.PollFetches(ctx)) {
 			copies = append(copies, &kgo.Record{Topic: output, Partition: r.Partition, Value: copyOf(r.Partition, r.Offset)})
@@ -79,4 +84,5 @@ func franzCopy(ctx context.Context, output string, options []kgo.Opt) error {
 			fmt.Println("committed")
 		}
 	}
+	return ctx.Err()
 }

@@ -1,15 +1,15 @@
-"""The applications of kafka-python. doc.go describes their arguments and output."""
+"""The applications of kafka-python. apps.go describes their arguments and output."""
 import sys
 
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata
 from kafka.errors import CommitFailedError, KafkaConnectionError, KafkaError, ProducerFencedError
 from kafka.net.compat import KafkaNetClient
 
-kind, bootstrap, name, user = sys.argv[1:]
+kind, bootstrap, name, user, source, target = sys.argv[1:]
 common = {"bootstrap_servers": bootstrap.split(","), "client_id": name}
 if user:
     common |= {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN", "sasl_plain_username": user, "sasl_plain_password": user}
-consumer = KafkaConsumer("input", **common, group_id=name, enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed")
+consumer = KafkaConsumer(source, **common, group_id=name, enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed")
 
 
 def poll():
@@ -52,7 +52,7 @@ def copy():
             producer.begin_transaction()
             for records in batches.values():
                 for r in records:
-                    producer.send(name, f"{r.partition}:{r.offset}:".encode(), partition=r.partition)
+                    producer.send(target, f"{r.partition}:{r.offset}:".encode(), partition=r.partition)
             producer.send_offsets_to_transaction(ends, consumer.group_metadata())
             producer.commit_transaction()
             print("committed")

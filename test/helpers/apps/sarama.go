@@ -1,6 +1,4 @@
-//go:build kafka
-
-package survival
+package apps
 
 import (
 	"context"
@@ -11,39 +9,41 @@ import (
 	"github.com/IBM/sarama"
 )
 
-func runSarama(ctx context.Context, a arguments) error {
+func runSarama(ctx context.Context, a App) error {
 	c := sarama.NewConfig()
-	c.Version, c.ClientID = sarama.MaxVersion, a.name
-	c.Net.SASL.Enable, c.Net.SASL.User, c.Net.SASL.Password = a.user != "", a.user, a.user
+	c.Version, c.ClientID = sarama.MaxVersion, a.Name
+	c.Net.SASL.Enable, c.Net.SASL.User, c.Net.SASL.Password = a.User != "", a.User, a.User
 	c.Consumer.Offsets.Initial, c.Consumer.IsolationLevel = sarama.OffsetOldest, sarama.ReadCommitted
 	c.Consumer.Offsets.AutoCommit.Enable, c.Consumer.Return.Errors = false, true
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	app := &saramaApp{name: a.name, fail: fail}
+	app := &saramaApp{App: a, fail: fail}
 	var err error
-	if a.kind == copyKind {
+	if a.Kind == Copy {
 		p := *c
 		p.Net.MaxOpenRequests, p.Producer.Idempotent, p.Producer.RequiredAcks = 1, true, sarama.WaitForAll
-		p.Producer.Transaction.ID, p.Producer.Return.Successes, p.Producer.Partitioner = a.name, true, sarama.NewManualPartitioner
-		if app.producer, err = sarama.NewSyncProducer(a.bootstrap, &p); err != nil {
+		p.Producer.Transaction.ID, p.Producer.Return.Successes, p.Producer.Partitioner = a.Name, true, sarama.NewManualPartitioner
+		if app.producer, err = sarama.NewSyncProducer(a.Bootstrap, &p); err != nil {
 			return err
 		}
 	}
-	if app.group, err = sarama.NewConsumerGroup(a.bootstrap, a.name, c); err != nil {
+	if app.group, err = sarama.NewConsumerGroup(a.Bootstrap, a.Name, c); err != nil {
 		return err
 	}
-	defer app.group.Close()
 	for ctx.Err() == nil {
-		if err := app.group.Consume(ctx, []string{inputTopic}, app); err != nil {
+		if err := app.group.Consume(ctx, []string{a.Input}, app); err != nil && ctx.Err() == nil {
 			fmt.Println("error:", err)
 			time.Sleep(250 * time.Millisecond)
 		}
+	}
+	if err := app.group.Close(); err != nil {
+		fmt.Println("error:", err)
 	}
 	return context.Cause(ctx)
 }
 
 type saramaApp struct {
-	name     string
+	App
 	group    sarama.ConsumerGroup
 	producer sarama.SyncProducer // nil in a plain consumer
 	fail     func(error)
@@ -118,10 +118,10 @@ func (a *saramaApp) send(s sarama.ConsumerGroupSession, batch []*sarama.Consumer
 	}
 	var copies []*sarama.ProducerMessage
 	for _, m := range batch {
-		copies = append(copies, &sarama.ProducerMessage{Topic: a.name, Partition: m.Partition, Value: sarama.ByteEncoder(copyOf(m.Partition, m.Offset))})
+		copies = append(copies, &sarama.ProducerMessage{Topic: a.Output, Partition: m.Partition, Value: sarama.ByteEncoder(copyOf(m.Partition, m.Offset))})
 	}
 	if err := a.producer.SendMessages(copies); err != nil {
 		return err
 	}
-	return a.producer.AddMessageToTxnWithGroupMetadata(batch[len(batch)-1], sarama.NewConsumerGroupMetadataFromSession(s, a.name, nil), nil)
+	return a.producer.AddMessageToTxnWithGroupMetadata(batch[len(batch)-1], sarama.NewConsumerGroupMetadataFromSession(s, a.Name, nil), nil)
 }

@@ -1,0 +1,113 @@
+// Package apps has one application for each client library. It is a plain consumer or an exactly-once loop, and runs in
+// a process of its own. The test's package must be directly below the folder test.
+//
+// The applications keep their library's default timeouts and retries. They handle errors as its documentation says, and no
+// better: none creates a new client or limits the time of a call, unless its Settings say so. Such workarounds would
+// hide the faults that test/survival looks for. That package lists the exceptions.
+//
+// # Output
+//
+// An application prints "read PARTITION OFFSET" for each record, and "committed" after each commit. A commit for only one
+// partition prints "committed PARTITION". A line that begins with "error:" reports an error. The copies have the values that
+// txnworker.Topic.Check expects.
+//
+// After SIGTERM, the plain consumers of librdkafka, franz-go, sarama, aiokafka and kafkajs leave their group, and exit with 0.
+//
+// # Settings
+//
+// Only Java and librdkafka take settings. Those with the prefix "consumer.", "producer." or "common." go to the library,
+// without the prefix. Three more change the exactly-once loop:
+//
+//	app.new.clients   If it is "true", the loop creates new clients instead of exiting. It also gives up calls that keep timing out
+//	app.seed          The loop aborts random transactions, and often leaves its group. It prints no "read". It needs app.new.clients
+//	app.side.topic    With a seed, some of Java's transactions also write to this topic
+package apps
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
+)
+
+// Copy is the kind of an exactly-once loop. The kind of a plain consumer is its protocol: "classic" or "consumer".
+const Copy = "copy"
+
+// App describes an application.
+type App struct {
+	// Library is java, librdkafka, aiokafka, kafka-python, kafkajs, franz-go, sarama or kafka-go. kafka-go has only the kind Copy.
+	Library, Kind string
+	Bootstrap     []string
+	Name          string // its client id, group and transactional id
+	User          string // optional; it logs in with PLAIN, and the password is the user's name
+	Input, Output string // topics
+	Settings      rig.Settings
+	ClassPath     string // of Java's client; empty for rig.KafkaVersion
+}
+
+const testdata = "../helpers/apps/testdata/"
+
+// Command installs the library if it is missing, and returns the application's command. A library for Go needs Main.
+func (a App) Command(t rig.T) *exec.Cmd {
+	args := []string{a.Kind, strings.Join(a.Bootstrap, ","), a.Name, a.User, a.Input, a.Output}
+	for name, value := range a.Settings {
+		args = append(args, name+"="+value)
+	}
+	switch {
+	case inGo[a.Library] != nil:
+		self, err := os.Executable()
+		rig.Check(t, err)
+		return exec.Command(self, append([]string{a.Library}, args...)...)
+	case a.Library == "java":
+		if a.ClassPath == "" {
+			a.ClassPath = rig.Jars(t, rig.KafkaVersion)
+		}
+		return rig.Java(context.Background(), a.ClassPath, append([]string{testdata + "App.java"}, args...)...)
+	}
+	return Script(t, a.Library, testdata+a.Library+"_app", args...)
+}
+
+var pythonPackages = map[string]string{"librdkafka": rig.ConfluentKafka, "aiokafka": "aiokafka==0.14.0", "kafka-python": "kafka-python==3.0.13"}
+
+// Script installs a library for Python or Node if it is missing, and returns the command of a script that uses it.
+// The script's path has no extension.
+func Script(t rig.T, library, path string, args ...string) *exec.Cmd {
+	if library == "kafkajs" {
+		modules, err := rig.NodeModules("kafkajs@2.2.4")
+		rig.Check(t, err)
+		return exec.Command("env", append([]string{"NODE_PATH=" + modules, "node", path + ".js"}, args...)...)
+	}
+	python, err := rig.Python(pythonPackages[library])
+	rig.Check(t, err)
+	return exec.Command(python, append([]string{"-u", path + ".py"}, args...)...)
+}
+
+// inGo has the applications of the libraries for Go. They return when the context ends, or after a fatal error.
+var inGo = map[string]func(context.Context, App) error{"franz-go": runFranz, "sarama": runSarama, "kafka-go": runKafkaGo}
+
+// Main is like rig.Main, but makes the test binary an application if the first argument names a library for Go.
+func Main(m *testing.M) {
+	a := os.Args
+	if len(a) != 8 || inGo[a[1]] == nil {
+		rig.Main(m)
+		return
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	err := inGo[a[1]](ctx, App{Kind: a[2], Bootstrap: strings.Split(a[3], ","), Name: a[4], User: a[5], Input: a[6], Output: a[7]})
+	if ctx.Err() == nil {
+		fmt.Println("fatal:", err)
+		os.Exit(1)
+	}
+}
+
+// copyOf returns the value that txnworker.Topic.Check expects for a record of the input.
+func copyOf(partition int32, offset int64) []byte {
+	return fmt.Appendf(nil, "%d:%d:", partition, offset)
+}
