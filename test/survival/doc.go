@@ -1,7 +1,7 @@
 // Package survival runs applications of eight client libraries through routine operations, with Kafka alone as the control.
 // It needs Java 17, Maven, Python with venv, and Node with npm. The table also needs root on Linux, ip, unshare and nsenter.
 //
-//	go test -tags kafka ./test/survival                          librdkafka, while gateways change their leader
+//	go test -tags kafka ./test/survival                          a rebalance, and librdkafka while gateways change their leader
 //	go test -tags kafka,full -v -timeout 90m ./test/survival     also the whole table and an upgrade; the table needs an idle machine
 //
 // Flags select a part of the table. RAPID_SEED chooses the order of the operations, and the broker that they hit:
@@ -29,6 +29,12 @@
 //
 // kcoord's leader coordinates all applications. For a fair comparison one broker does too, because each of the two
 // internal topics has a single partition.
+//
+// # Rebalances
+//
+// The tests TestRebalance* run plain consumers of five libraries without a fault, and kcoord has its default settings. Two
+// members share four partitions, read a thousand records, commit and leave. Then the library's admin client and its producer
+// run, and a third member must read exactly the new records. The tag "full" adds a sidecar and a quorum's follower.
 //
 // # Duplicates
 //
