@@ -3,7 +3,6 @@
 package adoption
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"os/exec"
@@ -13,33 +12,33 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 	"github.com/kcoord/kcoord/test/helpers/txnworker"
 )
 
-func processCopier(t *testing.T, cmd *exec.Cmd) copier {
-	p := rig.Background(t, "the copier", cmd)
-	return copier{
-		commits: func() int { return strings.Count("\n"+p.Log(), "\ncommitted") },
-		failure: func() error {
-			if p.Runs() {
-				return nil
-			}
-			return errors.New("the copier has exited")
-		},
-		stop: p.Kill,
+// startProcessCopier starts the application of Java or librdkafka. A call that times out is a failure, although Java's repeats it.
+func startProcessCopier(library string) startCopier {
+	return func(t *testing.T, bootstrap, name string) copier {
+		p := rig.Background(t, "the copier", apps.App{
+			Library: library, Kind: apps.Copy, Bootstrap: strings.Split(bootstrap, ","), Name: name, Input: name + "-in", Output: name + "-out",
+			// After a move with --now, Java can throw UnknownProducerIdException, which is an OutOfOrderSequenceException.
+			Settings: rig.Settings{"app.always.abort": "true", "consumer.heartbeat.interval.ms": "500"},
+		}.Command(t))
+		return copier{
+			commits: func() int { return strings.Count(p.Log(), "\ncommitted") },
+			failure: func() error {
+				if p.Runs() && !strings.Contains(p.Log(), "\ntimeout:") {
+					return nil
+				}
+				return errors.New("the copier has exited or timed out")
+			},
+			stop: p.Kill,
+		}
 	}
 }
 
-func startJavaCopier(t *testing.T, bootstrap, name string) copier {
-	return processCopier(t, rig.Java(context.Background(), rig.Jars(t, rig.KafkaVersion), "testdata/TxnCopier.java", bootstrap, name))
-}
-
-func startLibrdkafkaCopier(t *testing.T, bootstrap, name string) copier {
-	python, err := rig.Python(rig.ConfluentKafka)
-	rig.Check(t, err)
-	return processCopier(t, exec.Command(python, "testdata/txn_copier.py", bootstrap, name))
-}
+var startJavaCopier, startLibrdkafkaCopier = startProcessCopier("java"), startProcessCopier("librdkafka")
 
 // librdkafka only has transaction version 1. TestTxnRoundTrips has franz-go with version 2.
 func TestTxnRoundTripsOfLibraries(t *testing.T) {

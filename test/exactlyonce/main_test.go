@@ -18,7 +18,6 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/txnworker"
 )
 
-// The workers in testdata use the same names.
 const (
 	workerGroup = "copy"
 	inputTopic  = "input"
@@ -35,7 +34,7 @@ func TestMain(m *testing.M) {
 	rig.Main(m)
 }
 
-// runFranzWorker takes the same arguments and prints the same lines as the workers in testdata. It never returns.
+// runFranzWorker behaves like an application of test/helpers/apps with a seed. It never returns.
 func runFranzWorker(bootstrap, id, seed, sideTopic string, p rig.Protocol) {
 	number, _ := strconv.ParseUint(seed, 10, 64)
 	random := rand.New(rand.NewPCG(number, 0))

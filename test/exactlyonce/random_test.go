@@ -145,7 +145,8 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 	r.t.Logf("each of %d records has one copy", count*partitions)
 }
 
-// commitStart gives each partition of the input the offset 0. testdata/worker.py says why librdkafka needs that.
+// commitStart gives each partition of the input the offset 0. librdkafka can lose a position, and the worker notices that
+// only because a missing offset is then always an error.
 func (r *run) commitStart() {
 	var start kadm.Offsets
 	for p := range int32(partitions) {
@@ -159,8 +160,10 @@ func (r *run) commitStart() {
 func (r *run) startWorkers(clientNames []string, side string) {
 	for i, name := range clientNames {
 		client, protocol, _ := strings.Cut(name, "/")
-		w := &worker{t: r.t, client: client, id: fmt.Sprint(client, "-", i)}
-		w.args = []string{strings.Join(r.Bootstrap(), ","), w.id, fmt.Sprint(r.random.Uint32()), side, cmp.Or(protocol, string(rig.Classic))}
+		w := &worker{
+			t: r.t, client: client, id: fmt.Sprint(client, "-", i), bootstrap: r.Bootstrap(),
+			protocol: cmp.Or(rig.Protocol(protocol), rig.Classic), seed: fmt.Sprint(r.random.Uint32()), sideTopic: side,
+		}
 		w.start()
 		r.workers = append(r.workers, w)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
@@ -24,9 +25,19 @@ func testJavaExactlyOnce(t *testing.T, classPath string, p rig.Protocol) {
 	s := startSidecar(t)
 	input, output := s.newTopic("input"), s.newTopic("output")
 	feeder := s.broker.Direct.Franz(t) // its records bypass the proxy
-	loop := rig.Background(t, "Loop.java", rig.Java(t.Context(), classPath, "testdata/Loop.java", string(s.Address), input.Name, output.Name, string(p)))
+	settings := rig.Settings{
+		"app.new.clients": "true", "common.retry.backoff.ms": "20", "common.reconnect.backoff.ms": "20", "producer.transaction.timeout.ms": "20000",
+		"consumer.group.id": input.Name, "consumer.group.protocol": string(p), "consumer.max.poll.records": "5",
+	}
+	if p == rig.Classic {
+		settings["consumer.session.timeout.ms"] = "6000"
+	}
+	loop := rig.Background(t, "the loop", apps.App{
+		Library: "java", ClassPath: classPath, Kind: apps.Copy, Bootstrap: []string{string(s.Address)},
+		Name: "loop", Input: input.Name, Output: output.Name, Settings: settings,
+	}.Command(t))
 	produced := 0
-	commits := func() int { return strings.Count(loop.Log(), "committed a transaction") }
+	commits := func() int { return strings.Count(loop.Log(), "\ncommitted") }
 	awaitCommits := func() {
 		t.Helper()
 		before := commits()

@@ -16,9 +16,10 @@
 // # Settings
 //
 // Only Java and librdkafka take settings. Those with the prefix "consumer.", "producer." or "common." go to the library,
-// without the prefix. Three more change the exactly-once loop:
+// without the prefix. Four more change the exactly-once loop:
 //
 //	app.new.clients   If it is "true", the loop creates new clients instead of exiting. It also gives up calls that keep timing out
+//	app.always.abort  If it is "true", Java's loop also tries to abort after the errors that KafkaProducer's example treats as final
 //	app.seed          The loop aborts random transactions, and often leaves its group. It prints no "read". It needs app.new.clients
 //	app.side.topic    With a seed, some of Java's transactions also write to this topic
 package apps

@@ -10,7 +10,7 @@ import org.apache.kafka.common.serialization.*;
 public class App {
   static String kind, name, input, output, sideTopic;
   static Map<String, Object> consumerSettings, producerSettings;
-  static boolean createsNewClients;
+  static boolean createsNewClients, alwaysAborts;
   static Random random; // null without a seed
 
   public static void main(String[] args) throws InterruptedException {
@@ -50,6 +50,7 @@ public class App {
     producerSettings.putAll(settings(args, "producer."));
     var own = settings(args, "app.");
     createsNewClients = "true".equals(own.get("new.clients"));
+    alwaysAborts = "true".equals(own.get("always.abort"));
     sideTopic = own.getOrDefault("side.topic", "");
     if (own.containsKey("seed")) random = new Random(Long.parseLong(own.get("seed")));
   }
@@ -112,9 +113,9 @@ public class App {
       retry(producer::commitTransaction);
       System.out.println("committed");
       return true;
-    } catch (ProducerFencedException | OutOfOrderSequenceException | AuthorizationException e) {
-      throw e;
     } catch (KafkaException e) {
+      boolean isFinal = e instanceof ProducerFencedException || e instanceof OutOfOrderSequenceException || e instanceof AuthorizationException;
+      if (isFinal && !alwaysAborts) throw e;
       report(e);
       return false;
     }
