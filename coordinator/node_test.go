@@ -43,6 +43,8 @@ func do[T any](t testing.TB, n *Node, req group.Request) T {
 	resp, err := wait.Reply(context.Background(), func(reply func(group.Response, error)) { n.Group(req, reply) })
 	if err != nil {
 		t.Errorf("%T: %v", req, err)
+		var none T
+		return none
 	}
 	return resp.(T)
 }

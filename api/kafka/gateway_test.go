@@ -103,6 +103,7 @@ func (c *fakeCluster) start(id int32) {
 			c.t.Error(err)
 		}
 	})
+	c.t.Cleanup(n.Close)
 	c.nodes[id] = n
 }
 

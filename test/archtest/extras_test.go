@@ -54,7 +54,7 @@ var extrasUsers = []struct {
 	{[]string{"cmd/internal/cli/groups", "cmd/internal/cli/offsets"}, []string{historyTexts}, "the history's commands belong to these families"},
 }
 
-func isExtra(path string) bool { return strings.Contains(path, "/extras/") }
+func isExtra(path string) bool { return strings.Contains(path+"/", "/extras/") }
 
 func mayImportExtra(path, extra string) bool {
 	for _, u := range extrasUsers {
@@ -63,6 +63,14 @@ func mayImportExtra(path, extra string) bool {
 		}
 	}
 	return false
+}
+
+func TestNewImportsOfExtrasAreRefused(t *testing.T) {
+	for path, extra := range map[string]string{"coordinator/shard": events, "coordinator/txn": lag, "api/kafka": "internal/extras"} {
+		if !isExtra(extra) || mayImportExtra(path, module+extra) {
+			t.Errorf("%s may import %s", path, extra)
+		}
+	}
 }
 
 func TestFewPackagesImportExtras(t *testing.T) {

@@ -99,7 +99,8 @@ type Socket struct {
 	conns []net.Conn
 }
 
-// Listen opens a free port until the end of the test, and runs serve in a goroutine for each connection.
+// Listen opens a free port until the end of the test, and runs serve in a goroutine for each connection. It leaves the
+// connections open, so that goleak finds those that kcoord has not closed.
 func Listen(t testing.TB, serve func(net.Conn)) *Socket {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -107,7 +108,7 @@ func Listen(t testing.TB, serve func(net.Conn)) *Socket {
 		t.Fatal(err)
 	}
 	s := &Socket{listener: l}
-	t.Cleanup(s.Close)
+	t.Cleanup(s.stopAccepting)
 	s.accepting.Go(func() {
 		for nc, err := l.Accept(); err == nil; nc, err = l.Accept() {
 			s.mu.Lock()
@@ -135,7 +136,11 @@ func (s *Socket) HangUp() {
 
 // Close closes the port and its connections.
 func (s *Socket) Close() {
-	s.listener.Close()
-	s.accepting.Wait() // otherwise a connection that was just accepted would stay open
+	s.stopAccepting()
 	s.HangUp()
+}
+
+func (s *Socket) stopAccepting() {
+	s.listener.Close()
+	s.accepting.Wait() // otherwise HangUp could miss a connection that was just accepted
 }
