@@ -15,7 +15,7 @@ var (
 	errBrokerIdle  = fmt.Errorf("%w while it was idle", proxy.ErrBroker)
 	errBrokerSlow  = fmt.Errorf("%w: it did not answer within %s", proxy.ErrBroker, askTimeout)
 	errSockets     = errors.New("too many connections for the limit of open files: raise the limit (LimitNOFILE, ulimit -n), or set max.connections")
-	errLimit       = errors.New("too many connections (max.connections or max.connections.per.ip)")
+	errLimit       = errors.New("too many connections for kcoord's own max.connections or max.connections.per.ip")
 	errIdle        = errors.New("the connection was idle for connections.max.idle.ms")
 	errClientGone  = errors.New("the client closed the connection")
 	errRefused     = errors.New("a transaction refused records that were sent with acks=0, and such requests have no response")

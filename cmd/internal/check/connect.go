@@ -72,7 +72,8 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 		if i < len(u.Servers)-1 {
 			level = Warn
 		}
-		c.add(level, "No broker responds on %s: %s. Check that the broker is running, that this is a %s listener, and that no firewall blocks it.", addr, ShortError(err), u.Protocol)
+		c.add(level, "No broker responds on %s: %s. Check that the broker is running, that this is a %s listener, that no firewall blocks it, "+
+			"and that it has not reached a limit of connections.", addr, ShortError(err), u.Protocol)
 	}
 	return nil, a
 }

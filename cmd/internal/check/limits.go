@@ -66,13 +66,26 @@ func (c *checker) connectionLimits(ctx context.Context, broker string, values ma
 		switch {
 		case !ok:
 		case strings.HasSuffix(key, "max.connections"):
-			c.add(Warn, "Broker %s has %s=%d. At this limit, kcoord's own connections must wait too, and so can transactions and new groups. "+
-				"Raise it, or set max.connections in kcoord at least 10 lower.", broker, key, n)
+			c.checkRoom(broker, key, n)
 		case strings.HasSuffix(key, "max.connection.creation.rate"):
 			c.add(Warn, "Broker %s has %s=%d. When kcoord restarts, all of its clients connect at once, and wait for this rate. "+
 				"Raise it to the number of connections that you expect.", broker, key, n)
 		}
 	}
+}
+
+// ownConnections is the room that a node needs at a broker: about 25 connections that stay open, and up to 64 of a busy mirror.
+const ownConnections = 100
+
+// checkRoom warns if clients can take all connections that a broker accepts. Gateways share a broker, so the limit of one
+// gateway proves nothing.
+func (c *checker) checkRoom(broker, key string, limit int) {
+	isSidecar := c.config.GatewayListen.Empty()
+	if isSidecar && c.config.MaxConnections <= limit-ownConnections {
+		return
+	}
+	c.add(Warn, "Broker %s has %s=%d. If clients take all these connections, kcoord gets none for itself, and transactions and new groups wait. "+
+		"Remove this limit, or give each kcoord its own max.connections, so that the broker has %d more for each of them.", broker, key, limit, ownConnections)
 }
 
 // limitOf returns the number in a setting, unless it means no limit.

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -14,6 +16,7 @@ func TestLimitsOfTheBroker(t *testing.T) {
 	for _, tc := range []struct {
 		settings map[string]string
 		quotas   []string // TYPE=NAME KEY; an empty name is the default. The value is 1, or 100 with a name
+		ownLimit int      // 0: none
 		want     string
 	}{
 		{want: fine},
@@ -21,6 +24,8 @@ func TestLimitsOfTheBroker(t *testing.T) {
 		{settings: map[string]string{"max.connections.per.ip": "30", "max.connections.per.ip.overrides": "::1:4, localhost:2147483647"}, want: fine},
 		{settings: map[string]string{"max.connections.per.ip.overrides": "127.0.0.1:7"}, want: "allows 7 connections"},
 		{settings: map[string]string{"max.connections": "50"}, want: "max.connections=50"},
+		{settings: map[string]string{"max.connections": "500"}, ownLimit: 401, want: "max.connections=500"},
+		{settings: map[string]string{"max.connections": "500"}, ownLimit: 400, want: fine},
 		{settings: map[string]string{"listener.name.a.max.connection.creation.rate": "5"}, want: "listener.name.a.max.connection.creation.rate=5"},
 		{quotas: []string{"client-id= request_percentage"}, want: "request_percentage=1 for client-id=<default>"},
 		{quotas: []string{"client-id= request_percentage", "client-id=kcoord request_percentage"}, want: fine},
@@ -48,6 +53,7 @@ func TestLimitsOfTheBroker(t *testing.T) {
 		if tc.want == fine {
 			level = OK
 		}
-		expect(t, run(t, "upstream="+addr, "listen=127.0.0.1:0", "data="+t.TempDir()), level, tc.want)
+		ownLimit := fmt.Sprint("max.connections=", cmp.Or(tc.ownLimit, unlimited))
+		expect(t, run(t, "upstream="+addr, "listen=127.0.0.1:0", "data="+t.TempDir(), ownLimit), level, tc.want)
 	}
 }

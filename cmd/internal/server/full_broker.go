@@ -33,6 +33,6 @@ func nameConnectionLimits(c *adminpb.NodeCondition, brokers brokersettings.Known
 	}
 	slices.Sort(limits)
 	c.PathFaults = append(c.PathFaults, &adminpb.PathFault{
-		Text: "If a running broker accepts no new connections, raise its limit, which all clients share with kcoord: " + strings.Join(slices.Compact(limits), ", "),
+		Text: "If a running broker accepts no new connections, check its limit, which all clients share with kcoord: " + strings.Join(slices.Compact(limits), ", "),
 	})
 }
