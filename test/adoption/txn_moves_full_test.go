@@ -23,7 +23,7 @@ func startProcessCopier(library string) startCopier {
 		p := rig.Background(t, "the copier", apps.App{
 			Library: library, Kind: apps.Copy, Bootstrap: strings.Split(bootstrap, ","), Name: name, Input: name + "-in", Output: name + "-out",
 			// After a move with --now, Java can throw UnknownProducerIdException, which is an OutOfOrderSequenceException.
-			Settings: rig.Settings{"app.always.abort": "true", "consumer.heartbeat.interval.ms": "500"},
+			Settings: rig.Settings{"app.always.abort": "true", "app.own.position": "true", "app.no.retries": "true", "consumer.heartbeat.interval.ms": "500"},
 		}.Command(t))
 		return copier{
 			commits: func() int { return strings.Count(p.Log(), "\ncommitted") },

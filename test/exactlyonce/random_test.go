@@ -145,8 +145,8 @@ func (r *run) copyDuring(clientNames []string, sideName string, faults func()) {
 	r.t.Logf("each of %d records has one copy", count*partitions)
 }
 
-// commitStart gives each partition of the input the offset 0. librdkafka can lose a position, and the worker notices that
-// only because a missing offset is then always an error.
+// commitStart gives each partition of the input the offset 0. librdkafka can lose a position (see poll in librdkafka_app.py).
+// The worker notices that only because a missing offset is then always an error.
 func (r *run) commitStart() {
 	var start kadm.Offsets
 	for p := range int32(partitions) {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -29,4 +30,27 @@ func startWithOffset(t *testing.T, settings rig.Settings) (c *rig.Cluster, topic
 	c.Commit(group, topic, 1000)
 	c.AwaitReplication()
 	return c, topic
+}
+
+// commitForMany commits an offset for 20 new groups, and returns their ids.
+func commitForMany(c *rig.Cluster, topic string, offset int64) (groups []string) {
+	for i := range 20 {
+		groups = append(groups, fmt.Sprint("team-", i))
+		c.Commit(groups[i], topic, offset)
+	}
+	return groups
+}
+
+func expectOffsets(t *testing.T, at rig.Address, groups []string, topic string, want int64) {
+	t.Helper()
+	for _, id := range groups {
+		var got int64
+		rig.Retry(t, "the offset of "+id, func() (err error) {
+			got, err = at.Offset(id, topic)
+			return err
+		})
+		if got != want {
+			t.Errorf("%s has the offset %d at %s, want %d", id, got, at, want)
+		}
+	}
 }

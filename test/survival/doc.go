@@ -2,7 +2,7 @@
 // It needs Java 17, Maven, Python with venv, and Node with npm. The table also needs root on Linux, ip, unshare and nsenter.
 //
 //	go test -tags kafka ./test/survival                          a rebalance, and librdkafka while gateways change their leader
-//	go test -tags kafka,full -v -timeout 90m ./test/survival     also the whole table and an upgrade; the table needs an idle machine
+//	go test -tags kafka,full -v -timeout 90m ./test/survival     also more rebalances, the table and an upgrade; the table needs an idle machine
 //
 // Flags select a part of the table. RAPID_SEED chooses the order of the operations, and the broker that they hit:
 //
@@ -32,9 +32,10 @@
 //
 // # Rebalances
 //
-// The tests TestRebalance* run plain consumers of five libraries without a fault, and kcoord has its default settings. Two
-// members share four partitions, read a thousand records, commit and leave. Then the library's admin client and its producer
-// run, and a third member must read exactly the new records. The tag "full" adds a sidecar and a quorum's follower.
+// The tests TestRebalance* run plain consumers of five libraries without a fault, and kcoord has its default settings. Each
+// library creates its topic. Two members share its four partitions, read a thousand records, commit and leave. Then the library's
+// admin client and its producer run, and a third member must read exactly the new records. The tag "full" adds
+// a sidecar and a quorum's follower.
 //
 // # Duplicates
 //

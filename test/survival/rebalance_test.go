@@ -23,7 +23,6 @@ const (
 	sharedPartitions  = 4
 	firstRecords      = 1000 // two members read them
 	moreRecords       = 100  // a third member reads them
-	createdSuffix     = "-created"
 	transactionsTopic = "transactions"
 )
 
@@ -41,7 +40,6 @@ func testRebalances(t *testing.T, broker *rig.Broker, kcoord rig.Address) {
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				broker.For(t).CreateTopic(name, sharedPartitions, 1)
 				client := kcoord.Franz(t, kgo.ProducerBatchCompression(kgo.NoCompression())) // aiokafka and kafkajs lack snappy
 				g := &group{App: describeApp(name, []string{string(kcoord)}), t: t, client: client}
 				g.Input = name
@@ -60,6 +58,7 @@ type group struct {
 }
 
 func (g *group) testRebalance() {
+	g.createTopic()
 	leave := g.join(2)
 	g.produce(firstRecords)
 	leave(0, firstRecords)
@@ -67,10 +66,6 @@ func (g *group) testRebalance() {
 	if sum := g.useAdmin(); sum != firstRecords {
 		g.t.Errorf("the library adds the offsets up to %d, want %d", sum, firstRecords)
 	}
-	rig.Await(g.t, "the topic that the library has created", func() bool {
-		topics, _ := kadm.NewClient(g.client).ListTopics(g.t.Context())
-		return len(topics[g.Name+createdSuffix].Partitions) == sharedPartitions
-	})
 
 	leave = g.join(1)
 	leave(firstRecords, firstRecords+moreRecords)
@@ -157,8 +152,35 @@ func (g *group) produce(count int) {
 	rig.Check(g.t, g.client.ProduceSync(g.t.Context(), records...).FirstErr())
 }
 
-// useAdmin runs the library's admin client and its plain producer. They create a topic, write moreRecords to the input, and
-// return the sum of the group's offsets. The scripts also check that the group is listed once.
+// createTopic uses the library's admin client.
+func (g *group) createTopic() {
+	switch g.Library {
+	case "franz-go":
+		_, err := kadm.NewClient(g.client).CreateTopic(g.t.Context(), sharedPartitions, 1, nil, g.Input)
+		rig.Check(g.t, err)
+	case "sarama":
+		admin, err := sarama.NewClusterAdmin(g.Bootstrap, saramaConfig())
+		rig.Check(g.t, err)
+		defer admin.Close()
+		rig.Check(g.t, admin.CreateTopic(g.Input, &sarama.TopicDetail{NumPartitions: sharedPartitions, ReplicationFactor: 1}, false))
+	default:
+		g.runScript("create")
+	}
+}
+
+// runScript runs a step of the library's admin script, and returns its output.
+func (g *group) runScript(step string) string {
+	cmd := apps.Script(g.t, g.Library, "testdata/"+g.Library+"_admin", step, g.Bootstrap[0], g.Name)
+	script := rig.Background(g.t, "the admin script", cmd)
+	rig.Await(g.t, "the admin script to end", func() bool { return !script.Runs() })
+	if !cmd.ProcessState.Success() {
+		g.t.Fatalf("the step %s of the admin script has failed", step)
+	}
+	return script.Log()
+}
+
+// useAdmin runs the library's admin client and its plain producer. They write moreRecords to the input, and return the sum of
+// the group's offsets. The scripts also check that the group is listed once.
 func (g *group) useAdmin() (sum int64) {
 	switch g.Library {
 	case "franz-go":
@@ -166,18 +188,14 @@ func (g *group) useAdmin() (sum int64) {
 	case "sarama":
 		return g.useSaramaAdmin()
 	}
-	script := rig.Background(g.t, "the admin script", apps.Script(g.t, g.Library, "testdata/"+g.Library+"_admin", g.Bootstrap[0], g.Name))
-	rig.Await(g.t, "the admin script to end", func() bool { return !script.Runs() })
-	if _, last, _ := strings.Cut(script.Log(), "sum of offsets "); !scan(last, "%d", &sum) {
-		g.t.Fatal("the admin script has failed")
+	if _, last, _ := strings.Cut(g.runScript("use"), "sum of offsets "); !scan(last, "%d", &sum) {
+		g.t.Fatal("the admin script has printed no sum")
 	}
 	return sum
 }
 
 func (g *group) useFranzAdmin() (sum int64) {
 	admin := kadm.NewClient(g.client)
-	_, err := admin.CreateTopic(g.t.Context(), sharedPartitions, 1, nil, g.Name+createdSuffix)
-	rig.Check(g.t, err)
 	g.produce(moreRecords)
 	offsets, err := admin.FetchOffsets(g.t.Context(), g.Name)
 	rig.Check(g.t, err)
@@ -185,14 +203,17 @@ func (g *group) useFranzAdmin() (sum int64) {
 	return sum
 }
 
-func (g *group) useSaramaAdmin() (sum int64) {
+func saramaConfig() *sarama.Config {
 	c := sarama.NewConfig()
 	c.Version, c.Producer.Return.Successes, c.Producer.Partitioner = sarama.MaxVersion, true, sarama.NewManualPartitioner
-	admin, err := sarama.NewClusterAdmin(g.Bootstrap, c)
+	return c
+}
+
+func (g *group) useSaramaAdmin() (sum int64) {
+	admin, err := sarama.NewClusterAdmin(g.Bootstrap, saramaConfig())
 	rig.Check(g.t, err)
 	defer admin.Close()
-	rig.Check(g.t, admin.CreateTopic(g.Name+createdSuffix, &sarama.TopicDetail{NumPartitions: sharedPartitions, ReplicationFactor: 1}, false))
-	producer, err := sarama.NewSyncProducer(g.Bootstrap, c)
+	producer, err := sarama.NewSyncProducer(g.Bootstrap, saramaConfig())
 	rig.Check(g.t, err)
 	var records []*sarama.ProducerMessage
 	for i := range int32(moreRecords) {

@@ -8,18 +8,23 @@
 // # Output
 //
 // An application prints "read PARTITION OFFSET" for each record, and "committed" after each commit. A commit for only one
-// partition prints "committed PARTITION". A line that begins with "error:" reports an error. The copies have the values that
-// txnworker.Topic.Check expects.
+// partition prints "committed PARTITION". A line that begins with "error:" reports an error. Java prints "timeout:"
+// before it repeats a call. The copies have the values that txnworker.Topic.Check expects.
 //
 // After SIGTERM, the plain consumers of librdkafka, franz-go, sarama, aiokafka and kafkajs leave their group, and exit with 0.
 //
 // # Settings
 //
 // Only Java and librdkafka take settings. Those with the prefix "consumer.", "producer." or "common." go to the library,
-// without the prefix. Four more change the exactly-once loop:
+// without the prefix. The others change the exactly-once loop:
 //
-//	app.new.clients   If it is "true", the loop creates new clients instead of exiting. It also gives up calls that keep timing out
-//	app.always.abort  If it is "true", Java's loop also tries to abort after the errors that KafkaProducer's example treats as final
+//	app.new.clients   If it is "true", the loop creates new clients instead of exiting. It also gives up calls that keep timing out.
+//	                  Java's does so too after a failed commit, so that InitProducerId meets unfinished transactions
+//	app.always.abort  If it is "true", Java's loop tries to abort after each error. Otherwise it exits after a
+//	                  ProducerFencedException, an OutOfOrderSequenceException or an AuthorizationException
+//	app.own.position  If it is "true", the loop goes back to its batch after an abort, and not to the committed offsets. So it
+//	                  writes duplicates if the transaction was committed after all. It must be the group's only member
+//	app.no.retries    If it is "true", librdkafka's loop gives each call 60 s and one attempt
 //	app.seed          The loop aborts random transactions, and often leaves its group. It prints no "read". It needs app.new.clients
 //	app.side.topic    With a seed, some of Java's transactions also write to this topic
 package apps

@@ -1,4 +1,4 @@
-"""The admin client and the plain producer of aiokafka. useAdmin in rebalance_test.go describes the steps."""
+"""The admin client and the plain producer of aiokafka. createTopic and useAdmin in rebalance_test.go describe the steps."""
 import asyncio
 import sys
 
@@ -6,10 +6,13 @@ from aiokafka import AIOKafkaProducer
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
 
-async def main(address, name):
+async def main(step, address, name):
     admin = AIOKafkaAdminClient(bootstrap_servers=address)
     await admin.start()
-    await admin.create_topics([NewTopic(name + "-created", 4, 1)])
+    if step == "create":
+        await admin.create_topics([NewTopic(name, 4, 1)])
+        await admin.close()
+        return
     async with AIOKafkaProducer(bootstrap_servers=address) as producer:
         await asyncio.gather(*[await producer.send(name, b"x", partition=i % 4) for i in range(100)])
     assert [g[0] for g in await admin.list_consumer_groups()].count(name) == 1

@@ -1,12 +1,14 @@
-"""The admin client and the plain producer of librdkafka. useAdmin in rebalance_test.go describes the steps."""
+"""The admin client and the plain producer of librdkafka. createTopic and useAdmin in rebalance_test.go describe the steps."""
 import sys
 
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-address, name = sys.argv[1:]
+step, address, name = sys.argv[1:]
 admin = AdminClient({"bootstrap.servers": address})
-admin.create_topics([NewTopic(name + "-created", 4, 1)])[name + "-created"].result(60)
+if step == "create":
+    admin.create_topics([NewTopic(name, 4, 1)])[name].result(60)
+    sys.exit()
 producer, errors = Producer({"bootstrap.servers": address}), []
 for i in range(100):
     producer.produce(name, "x", partition=i % 4, on_delivery=lambda error, _: errors.append(error))

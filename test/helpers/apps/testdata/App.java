@@ -10,7 +10,7 @@ import org.apache.kafka.common.serialization.*;
 public class App {
   static String kind, name, input, output, sideTopic;
   static Map<String, Object> consumerSettings, producerSettings;
-  static boolean createsNewClients, alwaysAborts;
+  static boolean createsNewClients, alwaysAborts, keepsOwnPosition;
   static Random random; // null without a seed
 
   public static void main(String[] args) throws InterruptedException {
@@ -51,6 +51,7 @@ public class App {
     var own = settings(args, "app.");
     createsNewClients = "true".equals(own.get("new.clients"));
     alwaysAborts = "true".equals(own.get("always.abort"));
+    keepsOwnPosition = "true".equals(own.get("own.position"));
     sideTopic = own.getOrDefault("side.topic", "");
     if (own.containsKey("seed")) random = new Random(Long.parseLong(own.get("seed")));
   }
@@ -91,14 +92,23 @@ public class App {
       var records = poll(consumer);
       if (records.isEmpty() || tryCommit(consumer, producer, records)) continue;
       retry(producer::abortTransaction); // throws after a fatal error
-      var committed = consumer.committed(consumer.assignment());
-      for (var p : consumer.assignment()) consumer.seek(p, committed.get(p) == null ? 0 : committed.get(p).offset());
+      rewind(consumer, records);
     }
+  }
+
+  static void rewind(Consumer<String, String> consumer, ConsumerRecords<String, String> aborted) {
+    if (keepsOwnPosition) {
+      for (var p : aborted.partitions()) consumer.seek(p, aborted.records(p).get(0).offset());
+      return;
+    }
+    var committed = consumer.committed(consumer.assignment());
+    for (var p : consumer.assignment()) consumer.seek(p, committed.get(p) == null ? 0 : committed.get(p).offset());
   }
 
   /** Copies records in one transaction. Returns false if the caller must abort it. */
   static boolean tryCommit(Consumer<String, String> consumer, Producer<String, String> producer,
       ConsumerRecords<String, String> records) throws InterruptedException {
+    boolean isCommitting = false;
     try {
       producer.beginTransaction();
       Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
@@ -110,12 +120,14 @@ public class App {
       if (onceIn(10)) Thread.sleep(random.nextInt(1500));
       if (onceIn(7)) return false;
       producer.sendOffsetsToTransaction(offsets, consumer.groupMetadata());
+      isCommitting = true;
       retry(producer::commitTransaction);
       System.out.println("committed");
       return true;
     } catch (KafkaException e) {
       boolean isFinal = e instanceof ProducerFencedException || e instanceof OutOfOrderSequenceException || e instanceof AuthorizationException;
       if (isFinal && !alwaysAborts) throw e;
+      if (createsNewClients && (isCommitting || e instanceof InvalidProducerEpochException)) throw e;
       report(e);
       return false;
     }

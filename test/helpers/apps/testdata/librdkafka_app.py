@@ -21,6 +21,7 @@ common = {"bootstrap.servers": bootstrap, "client.id": name} | settings("common.
 if user:
     common |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": user, "sasl.password": user}
 creates_new_clients = settings("app.").get("new.clients") == "true"
+keeps_own_position = settings("app.").get("own.position") == "true"
 seed = settings("app.").get("seed")
 most_records = 25 if seed else math.inf
 records = []
@@ -67,14 +68,24 @@ def with_timeout(method, *args):
     waits for that broker, and sends no request. The consumer's heartbeats continue, so it keeps its partitions.
     """
     pool = ThreadPoolExecutor(1)
-    result = pool.submit(method, *args, 20)
+    seconds = 15 if method.__name__ == "send_offsets_to_transaction" else 20
+    result = pool.submit(method, *args, seconds)
     pool.shutdown(wait=False)
-    if not wait([result], 30).done:  # a request that starts just in time can take socket.timeout.ms longer
+    if not wait([result], seconds + 10).done:  # a request that starts just in time can take socket.timeout.ms longer
         raise KafkaException(KafkaError(KafkaError._TIMED_OUT, f"{method.__name__} ignored its timeout"))
     result.result()
 
 
-call = with_timeout if creates_new_clients else with_retries
+def once(method, *args):
+    method(*args, 60)
+
+
+if creates_new_clients:
+    call = with_timeout
+elif settings("app.").get("no.retries") == "true":
+    call = once
+else:
+    call = with_retries
 
 
 def committed(consumer):
@@ -121,6 +132,17 @@ def try_commit(consumer, producer):
         return False
 
 
+def rewind(consumer):
+    if keeps_own_position:
+        for partition, first in {r.partition(): r.offset() for r in reversed(records)}.items():
+            consumer.seek(TopicPartition(source, partition, first))
+        return
+    for p in committed(consumer):
+        if p.error:
+            raise KafkaException(p.error)
+        consumer.seek(TopicPartition(p.topic, p.partition, max(p.offset, 0)))
+
+
 def copy(consumer, producer):
     """With a seed, it returns after a random time. The application then leaves its group, which causes a rebalance."""
     end = time.monotonic() + random.uniform(8, 33) if seed else math.inf
@@ -128,10 +150,7 @@ def copy(consumer, producer):
         if not poll(consumer) or try_commit(consumer, producer):
             continue
         call(producer.abort_transaction)
-        for p in committed(consumer):
-            if p.error:
-                raise KafkaException(p.error)
-            consumer.seek(TopicPartition(p.topic, p.partition, max(p.offset, 0)))
+        rewind(consumer)
 
 
 def run_clients():
