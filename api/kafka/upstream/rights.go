@@ -145,7 +145,7 @@ func (d *denials) observeNames(resp kmsg.Response) {
 		for _, c := range resp.Coordinators {
 			note(c.ErrorCode, describeGroups)
 		}
-	case *kmsg.DescribeGroupsResponse: // a cluster.Router may have skipped FindCoordinator
+	case *kmsg.DescribeGroupsResponse:
 		for _, g := range resp.Groups {
 			note(g.ErrorCode, describeGroups)
 		}

@@ -42,7 +42,6 @@ type lookup struct {
 	ctx     context.Context
 	kind    entity.Kind
 	cluster *cluster.Client
-	router  *cluster.Router
 	log     zerolog.Logger
 
 	// Only the queue of any broker uses these two fields.
@@ -72,7 +71,7 @@ func (q query) size() int { return 128 + len(q.id) }
 
 func newLookup(ctx context.Context, kind entity.Kind, c *cluster.Client, log zerolog.Logger) *lookup {
 	return &lookup{
-		ctx: ctx, kind: kind, cluster: c, router: cluster.NewRouter(c, kind), log: log,
+		ctx: ctx, kind: kind, cluster: c, log: log,
 		queues: map[int32]*queue{}, warnedAt: map[string]time.Time{},
 	}
 }
@@ -241,7 +240,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 			l.hasTopic = true
 		}
 	}
-	found, err := l.router.Locate(ctx, ids)
+	found, err := l.cluster.Locate(ctx, l.kind, ids)
 	if err != nil {
 		return err
 	}
@@ -265,11 +264,7 @@ func (l *lookup) describe(ctx context.Context, node int32, ids []string, batch [
 		return err
 	}
 	for _, one := range batch {
-		f := found[one.id]
-		if f.Err != nil {
-			l.router.Distrust()
-		}
-		one.done <- f
+		one.done <- found[one.id]
 	}
 	return nil
 }
