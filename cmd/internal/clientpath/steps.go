@@ -64,9 +64,10 @@ type step struct {
 	isOwn    bool // clients need it to find this node
 	isNeeded bool // clients need it now
 
-	failure  string // empty if it has worked
-	isWrong  bool   // there was an answer, and it was wrong
-	isBypass bool
+	failure      string // empty if it has worked
+	isWrong      bool   // there was an answer, and it was wrong
+	isBypass     bool
+	isUnanswered bool
 }
 
 // target is an address that clients get, with the node that must respond there.
@@ -114,6 +115,7 @@ func (e *entrance) entering(v View, err error) step {
 	s := step{stepID: e.stepTo(nodeName(v.Node), ""), isNeeded: true}
 	if err != nil {
 		s.failure = "a connection with kcoord's account gets no answer there (" + describe(err) + ")"
+		s.isUnanswered = true
 	}
 	return s
 }
@@ -239,6 +241,7 @@ func (t *target) check(v View, a *answer) {
 	switch {
 	case a.err != nil:
 		t.failure = at + "where kcoord gets no answer (" + describe(a.err) + ")"
+		t.isUnanswered = true
 	case a.Instance == "":
 		t.fail("%swhich leads directly to a broker", at)
 		t.isBypass = true

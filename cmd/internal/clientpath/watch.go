@@ -35,9 +35,9 @@ const (
 
 // Fault is a step that fails for clients.
 type Fault struct {
-	Text     string // a sentence without its period
-	IsSevere bool   // clients need the step now, and not only if this node leads
-	IsWrong  bool   // there was a wrong answer; otherwise there was none
+	Text         string // a sentence without its period
+	IsSevere     bool   // clients need the step now, and not only if this node leads
+	IsUnanswered bool   // a connection has got no answer at all
 }
 
 // Result is the result of a round.
@@ -168,7 +168,7 @@ func (r *Result) addFault(s step) {
 	if s.isBypass {
 		text = "Clients bypass kcoord: " + s.failure
 	}
-	r.Faults = append(r.Faults, Fault{Text: text, IsSevere: s.isNeeded, IsWrong: s.isWrong})
+	r.Faults = append(r.Faults, Fault{Text: text, IsSevere: s.isNeeded, IsUnanswered: s.isUnanswered})
 }
 
 func (r *Result) addNotVerified(s step) {

@@ -74,7 +74,7 @@ func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 	for _, f := range result.Faults {
 		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})
 	}
-	if slices.ContainsFunc(result.Faults, func(f clientpath.Fault) bool { return !f.IsWrong }) {
+	if slices.ContainsFunc(result.Faults, func(f clientpath.Fault) bool { return f.IsUnanswered }) {
 		nameConnectionLimits(c, s.brokerSettings.Latest())
 	}
 }
