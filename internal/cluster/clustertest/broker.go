@@ -43,7 +43,7 @@ var lastVersions = map[Release]map[kmsg.Key]int16{
 type Topic struct {
 	ID         [16]byte
 	Partitions int32
-	Replicas   [][]int32 // by partition, or nil; the first replica leads, or nobody if it is not in Nodes
+	Replicas   [][]int32 // by partition, or nil; the first replica leads if it is in Nodes
 	IsHidden   bool      // the account has no right on it
 }
 

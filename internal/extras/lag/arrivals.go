@@ -31,7 +31,7 @@ type arrival struct {
 	by    int64 // the latest possible time
 }
 
-// with returns the arrivals after a range that was read between askedAt and now. They begin anew if the topic was
+// with returns the arrivals after a range that was read between askedAt and now. They start again if the topic was
 // created again, or its log was truncated.
 func (a arrivals) with(r Range, askedAt, now int64) arrivals {
 	next := arrivals{r.TopicID, askedAt, a.spans}

@@ -53,7 +53,7 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 	return r, changedAgain
 }
 
-// fate is what has become of one partition: its chosen change, and whether later changes have undone or replaced it.
+// fate has the chosen change of one partition, and tells whether later changes have undone or replaced it.
 type fate struct {
 	history.Change
 	between                  []int64 // the offsets between several chosen changes
