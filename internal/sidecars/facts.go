@@ -14,6 +14,8 @@ type Facts struct {
 	Placement
 	// Sidecars has the addresses of all listeners of each sidecar, by the id of its broker.
 	Sidecars map[int32][]string
+	// AwaitsSidecars means that this node has just started, and that a sidecar has not named its broker yet.
+	AwaitsSidecars bool
 	// Settings has the Keys of the brokers that have answered, by id.
 	Settings map[int32]map[string]string
 	// HidesSettings is true if kcoord's account may not read them.
@@ -72,6 +74,9 @@ func (f Facts) verifies(broker int32) bool {
 // ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. Beside data brokers, these
 // include a broker whose listener between brokers bypasses its sidecar. If isComplete is false, there may be more.
 func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isComplete bool) {
+	if f.AwaitsSidecars {
+		return nil, false
+	}
 	isComplete = f.Err == nil
 	for _, broker := range f.Coordinators() {
 		isKnown := len(ListenersOf(f.Settings[broker]).Advertised) > 0

@@ -67,6 +67,8 @@ const (
 	layoutFreshness = 50 * time.Millisecond
 	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
 	layoutPause = 30 * time.Second
+	// namingTime is how long a node waits after its start until all sidecars have named their brokers.
+	namingTime = 5 * time.Second
 )
 
 // Start keeps reading the layout until stop is called.
@@ -101,7 +103,7 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 	var detector Detector
 	var placement Placement
 	var askedAt time.Time
-	brokerOf := map[int32]int32{}
+	brokerOf, began := map[int32]int32{}, time.Now()
 	return func() {
 		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
 			askedAt = time.Now()
@@ -113,8 +115,10 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 			}
 		}
 		if placement.Live != nil {
-			brokers := l.o.Settings.Latest()
-			f := Facts{Placement: placement, Sidecars: addressesByBroker(l.o.Nodes(), brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
+			brokers, nodes := l.o.Settings.Latest(), l.o.Nodes()
+			f := Facts{Placement: placement, Sidecars: addressesByBroker(nodes, brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
+			isAnyUnnamed := len(nodes) == 0 || len(brokerOf) < len(nodes)
+			f.AwaitsSidecars = isAnyUnnamed && time.Since(began) < namingTime
 			l.setFacts(&f, detector.HasDataBrokers(time.Now(), f))
 		}
 	}

@@ -52,6 +52,32 @@ func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
 	})
 }
 
+// A sidecar names its broker a moment after its start.
+func TestStartingSidecarIsNoMissingOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := []Node{{ID: 1, Broker: -1}}
+		l := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop()), Nodes: func() []Node { return nodes }}}
+		look := l.newLook(t.Context(), func(context.Context, kmsg.Request) (kmsg.Response, error) {
+			topic := kmsg.MetadataResponseTopic{Topic: new(OffsetsTopic), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 2, Replicas: []int32{2, 3}}}}
+			other := kmsg.MetadataResponseTopic{Topic: new(TransactionsTopic), Partitions: topic.Partitions}
+			return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}, {NodeID: 3}}, Topics: []kmsg.MetadataResponseTopic{topic, other}}, nil
+		})
+		expect := func(when, want string) {
+			t.Helper()
+			look()
+			if without, _ := l.Facts().ReplicasWithoutSidecar(false); fmt.Sprint(without) != want {
+				t.Errorf("%s: brokers %v have no sidecar, want %s", when, without, want)
+			}
+		}
+		expect("at the start", "[]")
+		nodes[0].Broker = 2
+		expect("when all have named their brokers", "[3]")
+		nodes = append(nodes, Node{ID: 2, Broker: -1})
+		time.Sleep(namingTime)
+		expect("when a sidecar has not found its broker", "[3]")
+	})
+}
+
 func TestTakeLooksAtTheBrokersItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, live := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop())}}, []int32{1}
