@@ -56,6 +56,8 @@ func (p *probe) lateProduceOfLibrdkafka() {
 	record := p.backs[0].Hold(kmsg.Produce.Int16())
 	step("send")
 	record.Held()
+	// If the connection breaks during the abort, librdkafka queues the record again, never sends it, and waits for its timeout.
+	rig.Await(p.t, "librdkafka to notice the broken connection", func() bool { return strings.Contains(script.Log(), "Disconnected") })
 	step("abort")
 	p.expectCommitted()
 	record.Arrive()

@@ -11,6 +11,7 @@ from confluent_kafka import Producer
 bootstrap, topic = sys.argv[1:]
 producer = Producer({
     "bootstrap.servers": bootstrap, "transactional.id": topic, "transaction.timeout.ms": 600_000, "linger.ms": 0,
+    "retry.backoff.ms": 2000, "retry.backoff.max.ms": 2000,  # so that the abort comes before the retry
 })
 
 
