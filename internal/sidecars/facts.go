@@ -14,7 +14,7 @@ type Facts struct {
 	Placement
 	// Sidecars has the addresses of all listeners of each sidecar, by the id of its broker.
 	Sidecars map[int32][]string
-	// AwaitsSidecars means that this node has just started, and that a sidecar has not named its broker yet.
+	// AwaitsSidecars means that this node has only just reached its broker, and that a sidecar has not named its broker yet.
 	AwaitsSidecars bool
 	// Settings has the Keys of the brokers that have answered, by id.
 	Settings map[int32]map[string]string

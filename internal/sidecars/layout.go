@@ -67,8 +67,6 @@ const (
 	layoutFreshness = 50 * time.Millisecond
 	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
 	layoutPause = 30 * time.Second
-	// namingTime is how long a node waits after its start until all sidecars have named their brokers.
-	namingTime = 5 * time.Second
 )
 
 // Start keeps reading the layout until stop is called.
@@ -102,8 +100,8 @@ func (l *Layout) interval() time.Duration {
 func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func() {
 	var detector Detector
 	var placement Placement
-	var askedAt time.Time
-	brokerOf, began := map[int32]int32{}, time.Now()
+	var askedAt, firstFactsAt time.Time
+	brokerOf := map[int32]int32{}
 	return func() {
 		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
 			askedAt = time.Now()
@@ -115,10 +113,13 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 			}
 		}
 		if placement.Live != nil {
+			if firstFactsAt.IsZero() {
+				firstFactsAt = time.Now()
+			}
 			brokers, nodes := l.o.Settings.Latest(), l.o.Nodes()
 			f := Facts{Placement: placement, Sidecars: addressesByBroker(nodes, brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
 			isAnyUnnamed := len(nodes) == 0 || len(brokerOf) < len(nodes)
-			f.AwaitsSidecars = isAnyUnnamed && time.Since(began) < namingTime
+			f.AwaitsSidecars = isAnyUnnamed && time.Since(firstFactsAt) < startDelay
 			l.setFacts(&f, detector.HasDataBrokers(time.Now(), f))
 		}
 	}

@@ -53,7 +53,7 @@ func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
 }
 
 // A sidecar names its broker a moment after its start.
-func TestStartingSidecarIsNoMissingOne(t *testing.T) {
+func TestStartingSidecarIsNotReportedMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := []Node{{ID: 1, Broker: -1}}
 		l := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop()), Nodes: func() []Node { return nodes }}}
@@ -69,11 +69,12 @@ func TestStartingSidecarIsNoMissingOne(t *testing.T) {
 				t.Errorf("%s: brokers %v have no sidecar, want %s", when, without, want)
 			}
 		}
+		time.Sleep(time.Minute) // the broker starts slowly
 		expect("at the start", "[]")
 		nodes[0].Broker = 2
 		expect("when all have named their brokers", "[3]")
 		nodes = append(nodes, Node{ID: 2, Broker: -1})
-		time.Sleep(namingTime)
+		time.Sleep(startDelay)
 		expect("when a sidecar has not found its broker", "[3]")
 	})
 }
