@@ -115,7 +115,7 @@ func (e *entrance) entering(v View, err error) step {
 	s := step{stepID: e.stepTo(nodeName(v.Node), ""), isNeeded: true}
 	if err != nil {
 		s.failure = "a connection with kcoord's account gets no answer there (" + describe(err) + ")"
-		s.isUnanswered = true
+		s.isUnanswered = isTimeout(err) || wasClosed(err) // a refused login is an answer
 	}
 	return s
 }
@@ -286,14 +286,22 @@ func describe(err error) string {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return dns.Err
 	}
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
+	if isTimeout(err) {
 		return "no response in time"
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+	if wasClosed(err) {
 		return "the connection was closed"
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()
 	}
 	return err.Error()
+}
+
+func isTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
+}
+
+func wasClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
