@@ -77,15 +77,19 @@ func (c *checker) connectionLimits(ctx context.Context, broker string, values ma
 // ownConnections is the room that a node needs at a broker: about 25 connections that stay open, and up to 64 of a busy mirror.
 const ownConnections = 100
 
-// checkRoom warns if clients can take all connections that a broker accepts. Gateways share a broker, so the limit of one
-// gateway proves nothing.
+// checkRoom warns if clients can take all connections that a broker accepts. A gateway always gets the warning,
+// because check cannot see the other gateways' limits.
 func (c *checker) checkRoom(broker, key string, limit int) {
 	isSidecar := c.config.GatewayListen.Empty()
 	if isSidecar && c.config.MaxConnections <= limit-ownConnections {
 		return
 	}
+	advice := "Remove this limit, or keep it at least %d above max.connections in kcoord."
+	if !isSidecar {
+		advice = "Remove this limit, or keep it at least %d per gateway above the sum of their max.connections. This check cannot see that sum, so it keeps warning."
+	}
 	c.add(Warn, "Broker %s has %s=%d. If clients take all these connections, kcoord gets none for itself, and transactions and new groups wait. "+
-		"Remove this limit, or give each kcoord its own max.connections, so that the broker has %d more for each of them.", broker, key, limit, ownConnections)
+		advice, broker, key, limit, ownConnections)
 }
 
 // limitOf returns the number in a setting, unless it means no limit.
