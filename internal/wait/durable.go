@@ -37,7 +37,7 @@ func (d *Durable[Offset]) Report(end Offset, err error) {
 
 // Await waits until the log has reported that all records below end are durable. A later failure, such as the end of a term,
 // does not change that. After an error, the records may or may not be written. Only one goroutine may wait at a time.
-// If ctx never ends, the shard must not be opened again or closed meanwhile, because that ends the reports.
+// If ctx never ends, do not open the shard again or close the backend meanwhile, because that ends the reports.
 func (d *Durable[Offset]) Await(ctx context.Context, end Offset) error {
 	for {
 		d.mu.Lock()

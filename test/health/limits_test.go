@@ -17,7 +17,7 @@ import (
 // brokerLimit is the number of connections that the broker accepts.
 const brokerLimit = 130
 
-// TestBrokerAtItsLimit lets clients fill the broker, and then follows the advice of kcoord check.
+// TestBrokerAtItsLimit lets clients fill the broker, and then gives kcoord a limit that leaves room for its own connections.
 func TestBrokerAtItsLimit(t *testing.T) {
 	b := rig.NewBrokers(t, 1, rig.Settings{"max.connections.per.ip": fmt.Sprint(brokerLimit)})[0]
 	n := rig.NewSidecar(b, nil)

@@ -87,8 +87,8 @@ func (s *server) checkBrokerUnlessAway(b *upstream.Broker) error {
 
 var errBrokerAway = errors.New("the broker does not respond")
 
-// isUnanswered tells a broker that gives no answer from one that refuses kcoord. A full broker or a proxy in front of a dead one
-// closes the connection, which also fails a TLS handshake or a login.
+// isUnanswered reports whether a broker has given no answer, as opposed to a refusal. A full broker or a proxy in front of a dead
+// one closes the connection, which also fails a TLS handshake or a login.
 func isUnanswered(err error) bool {
 	return errors.Is(err, errBrokerAway) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

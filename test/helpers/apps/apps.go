@@ -19,8 +19,8 @@
 // without the prefix. The others change the exactly-once loop:
 //
 //	app.new.clients   If it is "true", the loop creates new clients instead of exiting. It also gives up calls that keep timing out.
-//	                  Java's does so too after a failed commit, so that InitProducerId meets unfinished transactions
-//	app.always.abort  If it is "true", Java's loop tries to abort after each error. Otherwise it exits after a
+//	                  Java's loop also creates them after a failed commit or an InvalidProducerEpochException
+//	app.always.abort  If it is "true", Java's loop tries to abort, instead of exiting, after a
 //	                  ProducerFencedException, an OutOfOrderSequenceException or an AuthorizationException
 //	app.own.position  If it is "true", the loop goes back to its batch after an abort, and not to the committed offsets. So it
 //	                  writes duplicates if the transaction was committed after all. It must be the group's only member

@@ -30,8 +30,8 @@ func (s *session) notInFuture(at millis) millis {
 	return min(at, millis(s.o.History.LatestDate(shortError).UnixMilli()))
 }
 
-// dateOf returns the time of a record. A record that has just arrived cannot have expired, so dateOf replaces such an old date
-// with the present. No earlier read or poll can have seen it either. So if the progress has a later date, dateOf moves that back.
+// dateOf returns the time of a record. A record that has just arrived cannot have expired, so dateOf replaces an expired date
+// with the present. No earlier read or poll can have seen the record either, so dateOf moves later dates in the progress back.
 //
 // REQUIRES: mu held.
 func (s *session) dateOf(p *partition, at millis) millis {

@@ -60,7 +60,7 @@ func (c *change) reverses(earlier *change) bool {
 	return true
 }
 
-// cause says who has made a change, and what sort of change it is. The changes of a batch have the same cause.
+// cause is the author and the kind of a change. The changes of a batch have the same cause.
 type cause struct {
 	by, presumed         history.Actor
 	isDeletion, isExpiry bool

@@ -313,8 +313,8 @@ func (t track) measure(isConsumer func(*move) bool) {
 // hasSuccessor reports whether the sender of a move has committed the partition again.
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
-// findStrangers sets isStranger for the moves that may come from a tool with the consumer's client id. The consumer has kept
-// committing before, or the previous move was a stranger too. The sender of a stranger commits only once.
+// findStrangers sets isStranger for the moves that may come from a tool with the consumer's client id. A move counts if
+// its sender commits only once, and if the previous sender kept committing or was a stranger too.
 func (t track) findStrangers() {
 	if t.oftenCommitsOnce() {
 		return
