@@ -13,7 +13,7 @@ native=${NATIVE_KCOORD:-$binary}
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
-cp -r packaging/linux/* LICENSE packaging/kcoord.socket packaging/sidecar "$stage"
+cp -r packaging/linux/* LICENSE packaging/kcoord.socket packaging/sidecar docs/alerts.yaml docs/grafana-dashboard.json "$stage"
 cp "$binary" "$stage/kcoord"
 sed -f packaging/linux/unit.sed packaging/kcoord.service >"$stage/kcoord.service"
 sed -f packaging/linux/watch.sed "$stage/kcoord.service" >"$stage/kcoord-watch.service"
