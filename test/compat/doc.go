@@ -22,5 +22,5 @@
 // TestMixedQuorum and TestGoBack. These tests build the releases from git's history, and need the tags kafka and full.
 //
 // Releases before e65fcdbe have no moves, history or backups. Release f91a498 has even fewer files. It has no quorum,
-// and docs/operate/upgrade.md lists how 3e8f25a differs from it.
+// and docs/reference/releases.md lists how 3e8f25a differs from it.
 package compat
