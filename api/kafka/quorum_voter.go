@@ -15,7 +15,9 @@ import (
 // that visits all brokers would count that one twice, or change it by mistake. Therefore the port itself answers the requests
 // about one broker, as a broker without replicas.
 //
-// A change of a voter's settings is forwarded, because a broker refuses to change those of another node id.
+// A voter describes the settings of a real broker, as read-only and without those that belong to that broker alone. A change of a
+// voter's settings is forwarded, because a broker refuses to change those of another node id. Of the voters, only the leader lists
+// groups and transactional ids. While the quorum has no majority, dead voters stay in the list of brokers.
 
 // voterAPIs override their entries in the dispatch table at such a port.
 var voterAPIs = map[kmsg.Key]call.Handler{

@@ -45,6 +45,10 @@
 // dead broker refuses connections, so that producers wait for a new leader without using up their retries. Each new
 // connection to a broker is checked for its cluster id and node id, because another broker may have taken the address.
 //
+// When a broker stops, a single gateway closes the connections to the coordinator that have used that broker. In a quorum, such
+// a connection stays open unless one of its requests waits for the broker, and its next request goes to another one. A SASL
+// login cannot move, so its connection ends with the next request for a broker, or at once if kcoord checks its rights.
+//
 // All ports name the same coordinator for a key, and each group is listed at one port. In a quorum, Metadata lists the
 // leader as a broker, because many clients look up the coordinator's address there. Some clients never return to their
 // bootstrap servers, so Metadata lists all running voters for them. DescribeCluster has the same list, because

@@ -20,7 +20,9 @@
 //
 // The copy must never be ahead of the records that would survive the loss of kcoord. So a round waits for all markers of
 // the transactions whose offsets it has read. For partitions that the brokers no longer list, it waits only for a limited
-// time (package compare). Commands that move an offset back wait for a round.
+// time (package compare), and not at all if a client has deleted their topic through kcoord. If kcoord has restarted during
+// the transaction, the other groups of the same shard wait too. Commands that move an offset back wait for a round. Another
+// tool's reset can reach the broker late, for example around a restart or a failover, or while many offsets expire.
 //
 // The copy must also be usable without kcoord. So a round gives the broker's group a form in which the offsets do not
 // expire early, and in which kcoord's members may join again.
