@@ -10,7 +10,7 @@ import (
 type featureMetrics func() []features.Need
 
 var descFeatureTooLow = desc("kcoord_cluster_feature_too_low",
-	"Groups or transactional ids of kcoord that need a feature which is at level 0 in the cluster. It is 0 for a cluster below 4.0 that never had the feature. Absent on followers, and while kcoord cannot tell.", "feature")
+	"Number of kcoord's groups or transactional ids that need a feature that the cluster has turned off. It is 0 if the cluster is older than 4.0 and never had the feature. Absent on followers, and while kcoord cannot tell.", "feature")
 
 // Describe implements prometheus.Collector.
 func (featureMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- descFeatureTooLow }

@@ -12,7 +12,7 @@ type historyMetrics func() coordinator.HistoryStats
 var (
 	descHistoryBytes   = desc("kcoord_history_bytes", "Estimated disk space of the history, which history.max.bytes limits. After a start it is too low for a minute or two.")
 	descHistorySamples = desc("kcoord_history_samples_total", "Samples of offsets that were added to the history.")
-	descHistoryDropped = desc("kcoord_history_dropped_events_total", "Exact events that were deleted before they expired, because their group or transactional id exceeded its share.")
+	descHistoryDropped = desc("kcoord_history_dropped_events_total", "Events that were deleted early, because the history of their group or transactional id was too large. Samples do not count.")
 )
 
 // Describe implements prometheus.Collector.
