@@ -53,6 +53,12 @@
 //   - While a large assignment of a consumer group is computed, heartbeats get the previous one and an interval of 250 ms.
 //   - A group exists only if it has records, so a first commit whose offsets are all refused creates none.
 //   - The deletion of a group without a group record writes no tombstone for that record.
+//   - A JoinGroup is refused if its metadata exceeds four times max.message.bytes. Kafka refuses the next SyncGroup.
+//   - If a group migrates between a member's JoinGroup and SyncGroup, the member joins again. Kafka can end it with
+//     INCONSISTENT_GROUP_PROTOCOL.
+//   - If the last member of the consumer protocol is static and restarts as a classic one, the group rebalances. Kafka names no
+//     leader, so new partitions are not assigned.
+//   - The retention time of an offset in an empty classic group counts from its commit. Kafka counts from when the group became empty.
 //   - An offset whose retention time overflows never expires. In Kafka it expires at once.
 //   - A stored group of an unsupported type is listed and serves its offsets. It cannot be described or deleted, because it
 //     may have members.

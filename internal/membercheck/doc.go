@@ -12,11 +12,14 @@
 //     never refused here, or one zombie could stop a healthy group.
 //   - Any other commit is accepted. If it passes the way back, the group has a finding, and the operator chooses whether to go back.
 //
+// A Record keeps the last MaxProducers refused producers, and a cure fences only these.
+//
 // # Auto-commit
 //
 // An auto-commit can store the end of a batch before its transaction is refused. The stored way back is then too late, so
 // the cure takes an earlier one from the history (Record.IsPreceded). kcoord does not notice an auto-commit before the
-// transaction's first request, if the application then polls more records for the same transaction.
+// transaction's first request, if the application then polls more records for the same transaction. An idle instance that sends
+// its unchanged offsets looks like an auto-commit, and also causes the finding.
 //
 // # Stored form
 //

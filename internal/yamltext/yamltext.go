@@ -1,5 +1,12 @@
 // Package yamltext puts text with any characters into the YAML and JSON output of commands. It also parses the YAML that
 // people write within limits, and finds slips in it.
+//
+// # Limits
+//
+// A Decoder limits the depth, the number of entries, and the text that aliases repeat. An entry is a key or an item of a list.
+// The Decoder estimates their number from the punctuation before it parses the text, so commas in strings and comments count too.
+// It then counts each alias as a copy of its anchor, in which a key with its value makes two entries. It refuses %TAG directives,
+// and an anchor that contains itself.
 package yamltext
 
 import (

@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
-// The limits of a file with settings, in addition to textfile.Settings. docs/reference/limits.md lists them.
+// The limits of a file with settings, in addition to textfile.Settings. docs/reference/limits.md lists those that users may reach.
 const (
 	maxKeys        = 10_000
 	maxKeyBytes    = 1000 // in YAML, together with the keys above it

@@ -17,6 +17,9 @@
 //   - The retention check keeps an empty group that has just given out a member id, because the member is about to join.
 //   - A static member that replaces one that has not synced yet syncs in its place, without another rebalance.
 //   - A replaced static member's new subscription counts at once, so the result is the same with and without a restart.
+//   - A static member that restarts with another client id or host is described as the new client. Kafka describes the old one.
+//   - After a load, a new member that lacks the group's protocol causes a rebalance, and is accepted if all members share another
+//     one. Kafka answers INCONSISTENT_GROUP_PROTOCOL.
 //   - A parked JoinGroup or SyncGroup is answered if its member repeats it or leaves. Kafka never answers it.
 //   - Only members that join during the initial delay extend it.
 //   - If JoinGroup names a protocol twice, the first entry counts. Kafka's rebalance never ends.

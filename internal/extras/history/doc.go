@@ -1,6 +1,24 @@
 // Package history has the events that kcoord remembers about groups and transactional ids, and their stored form. A Habit
 // selects the commits that get an event.
 //
+// # Commits without an event
+//
+// The first commit of each new consumer gets an event. Its ordinary commits get none, not even after a start of kcoord. A step is
+// ordinary up to JumpFactor times the usual one, or up to MinJump records. The factor applies twice if the previous commit has left
+// the partition out. The first step in a partition is compared with the offset itself. A member that reconnects adds no event.
+//
+// So a tool's forward reset of an ordinary size has no event in two cases, and an undo cannot find it. Package group decides both.
+//
+// A start or an election forgets who commits. For MaxStartPause, any sender can then pass as the consumer, unless it looks like a
+// tool: it has the client id of a known admin tool, joins the group, or commits to a group whose members have left.
+//
+// A consumer that uses assign() is known only by its connection. A script passes as that consumer on a new connection if it does
+// all of this:
+//
+//   - It has the consumer's principal, host and client id, and that id is not the default of a common library.
+//   - It commits most of the group's partitions within a minute of the consumer's last commit, without fetching offsets first.
+//   - It drops no leader epoch or metadata.
+//
 // # Stored form
 //
 //	prefix     12 bytes   kcoord.own.h

@@ -100,7 +100,7 @@ func init() {
 		g.note()
 		m.leave(-2)
 		k = k.restarted("again")
-		k.awaitJoin(k.join()) // after this, only kcoord rebalances: see docs/reference/differences.md
+		k.awaitJoin(k.join()) // after this, only kcoord rebalances: see the comment of package coordinator/group
 	})
 
 	add("consumer/migration-with-another-subscription", func(r *Run) {

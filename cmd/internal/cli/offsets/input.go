@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/textfile"
 )
 
-// These limits leave room for a million partitions with long names. docs/reference/limits.md lists them.
+// These limits leave room for a million partitions with long names. docs/reference/limits.md lists the main ones.
 var (
 	planLimit = textfile.Limit{Bytes: 512 << 20, Lines: 10 * maxChanges} // a plan in JSON is one line
 	csvLimit  = textfile.Limit{Bytes: 512 << 20, Lines: 2_000_000, LineBytes: 16 << 20}
@@ -25,7 +25,8 @@ const (
 	maxChanges = 2_000_000
 	maxCells   = 20_000_000
 	maxColumns = 16384 // as in a spreadsheet
-	// maxTreeBytes and maxTreeEntries limit the part of a plan that is parsed at once.
+	// maxTreeBytes and maxTreeEntries limit the part of a plan that is parsed at once. That is a chunk of changes, or
+	// everything outside the changes. A YAML list in brackets cannot be cut into chunks, so it must fit as a whole.
 	maxTreeBytes, maxTreeEntries = 16 << 20, 500_000
 	maxJSONValueBytes            = 1 << 20
 )

@@ -36,6 +36,7 @@
 //
 // Entries keep the date with which they were written. Package calendar says when they are certainly old enough to expire or
 // to be thinned. A sample can thus sort after a reset that has outdated it. Plans check for that: see restore.Clock.
+// Jumps of the clock and long stops do not count towards the retention time, so entries can stay up to twice as long.
 //
 // # Records that belong to no group
 //

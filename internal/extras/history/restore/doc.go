@@ -41,4 +41,20 @@
 // Only facts become Mistakes, and thus findings. A change that an operator has confirmed is none, but an undo still finds it.
 //
 // Undo reverses the latest change only if no other one can be meant: see history.Doubt.
+//
+// # Groups that an undo of many may miss
+//
+// The plan names a group as possibly missing if:
+//
+//   - its change came shortly before or after the batch;
+//   - its history has a gap;
+//   - it has lost the offsets of a topic that kcoord's account may not describe;
+//   - the broker owns it, and watch.enable is false;
+//   - the broker owns it, it has no members, and its consumers have committed during or after another tool's reset. That reset can
+//     look like their own progress.
+//
+// # Limits of plans
+//
+// A clock that has gone back affects a plan that selects by time, a plan for many groups, and a plan for a group that has changed its
+// owner. kcoord cannot rule out that a Streams application has lost its internal topics before the latest start or election.
 package restore

@@ -5,6 +5,8 @@
 // Some findings are inexact. After a restart, deleted markers and aborted records can count as lost records. At the first
 // look, records with old timestamps can make an idle consumer stuck until its next commit. A share group without members is
 // never judged. A polling watch does not name the transaction that blocks a group without offsets.
+// If a group has its own Facts.LateAfter, its count of rebalances restarts whenever it is empty. So its only consumer can keep
+// crashing without a finding until the group is late.
 //
 // These terms are used:
 //
