@@ -17,7 +17,7 @@ import (
 
 const partitions = 3
 
-// dev is a kcoord dev or a watched Kafka, with the topic "orders".
+// dev is a kcoord, with the topic "orders".
 type dev struct {
 	*rig.Node
 	t      *testing.T
@@ -31,17 +31,7 @@ func startDev(t *testing.T) dev {
 	return withOrders(t, node)
 }
 
-func startWatchedKafka(t *testing.T) dev {
-	broker := rig.StartBrokers(t, 1, rig.Settings{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"})[0]
-	broker.CreateTopic("orders", partitions, 1)
-	watch := rig.NewWatch(broker, rig.Settings{"history.sample.interval.ms": "1000"})
-	watch.Start()
-	watch.AwaitReady()
-	watch.Address = broker.Direct // a watch has no port for clients
-	return dev{watch, t, watch.Franz(t)}
-}
-
-// withOrders creates the topic in a kcoord dev that is started.
+// withOrders creates the topic through a kcoord that is started.
 func withOrders(t *testing.T, node *rig.Node) dev {
 	node.AwaitReady()
 	d := dev{node, t, node.Franz(t)}

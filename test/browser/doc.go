@@ -6,6 +6,6 @@
 // pipes, in the DevTools protocol.
 //
 //	go test -tags browser ./test/browser
-//	go test -tags browser ./test/browser -screenshots DIR    # saves each view that a test opens, light and dark
-//	go test -tags browser ./test/browser -run Group -readme  # writes docs/images/page.png
+//	go test -tags browser ./test/browser -screenshots DIR     # saves each view that a test opens, light and dark
+//	go test -tags browser ./test/browser -run Quorum -readme  # writes docs/images/page.png
 package browser

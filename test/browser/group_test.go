@@ -3,8 +3,6 @@
 package browser
 
 import (
-	"flag"
-	"os"
 	"strings"
 	"testing"
 
@@ -19,21 +17,15 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-var readme = flag.Bool("readme", false, "let TestGroup watch a real Kafka for longer, and write docs/images/page.png")
-
 // TestGroup resets a group by mistake, and undoes that with the command from the page.
 func TestGroup(t *testing.T) {
-	start, rounds := startDev, 1
-	if *readme {
-		start, rounds = startWatchedKafka, 14
-	}
-	d := start(t)
+	d := startDev(t)
 	b := newTab(t, d.Node)
 	b.open("/")
 	first := d.join("billing", "billing-1")
-	d.consume(rounds, 400, first)
+	d.consume(400, first)
 	second := d.join("billing", "billing-2")
-	d.consume(rounds, 300, first)
+	d.consume(300, first)
 	first.Close()
 	second.Close()
 	before := d.offset("billing")
@@ -41,7 +33,7 @@ func TestGroup(t *testing.T) {
 	third := d.join("billing", "billing-3")
 	b.see("#groups tbody", "^billing ")
 	b.follow("#groups tbody a")
-	d.consume(rounds, 35*rounds, third)
+	d.consume(35, third)
 	b.see("#attention", `The group was reset by .*adminclient-1.* Since .* kcoord offsets undo billing .* Stop the group's consumers`)
 	b.see("#summary", "^StateStable reset ")
 	b.see("#history", `reset 3 partitions: [\d,]+ records back\..* adminclient-1 at 127\.0\.0\.1`)
@@ -50,9 +42,6 @@ func TestGroup(t *testing.T) {
 	b.see("#history", "rebalanced .* Generation 2 has 2 members")
 	b.await(`[$$("#lag .line").length, $$("#offsets .line").length, $("#offsets .mark .label").textContent]`, "^1,3,reset$")
 	b.expect(`$$(".line").every(path => path.getBBox().width > 0 && path.getBBox().height > 0)`, "true")
-	if *readme {
-		b.saveReadme()
-	}
 	b.inspect("group")
 	b.follow("#partitions tbody a")
 	b.see("#offsets .legend", "^orders 0$")
@@ -81,9 +70,8 @@ func (d dev) committed() kadm.OffsetResponses {
 	return offsets
 }
 
-// consume produces records in each round, and lets a member commit up to some of them. A round ends when the history has
-// a new sample.
-func (d dev) consume(rounds, records int, member *kgo.Client) {
+// consume produces records, and lets a member commit some of them. It returns when the history has a new sample.
+func (d dev) consume(records int, member *kgo.Client) {
 	conn, err := grpc.NewClient(d.Settings["admin"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	rig.Check(d.t, err)
 	defer conn.Close()
@@ -95,35 +83,23 @@ func (d dev) consume(rounds, records int, member *kgo.Client) {
 		}
 		return 0
 	}
-	for round := range rounds {
-		previous := latestSample()
-		d.produce(d.client, 280+round*37%90)
-		ends, err := kadm.NewClient(d.client).ListEndOffsets(d.t.Context(), "orders")
-		rig.Check(d.t, err)
-		committed, next := d.committed(), map[int32]kgo.EpochOffset{}
-		for p, end := range ends["orders"] {
-			step := int64(records) + int64(records)*int64(p)/2
-			next[p] = kgo.EpochOffset{Epoch: -1, Offset: min(committed["orders"][p].At+step, end.Offset-int64(round*53%150))}
-		}
-		rig.Retry(d.t, "a member's commit", func() (err error) {
-			member.CommitOffsetsSync(d.t.Context(), map[string]map[int32]kgo.EpochOffset{"orders": next},
-				func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failure error) {
-					if err = failure; err == nil {
-						err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-					}
-				})
-			return err
-		})
-		rig.Await(d.t, "a sample", func() bool { return latestSample() > previous })
+	previous := latestSample()
+	d.produce(d.client, 280)
+	ends, err := kadm.NewClient(d.client).ListEndOffsets(d.t.Context(), "orders")
+	rig.Check(d.t, err)
+	committed, next := d.committed(), map[int32]kgo.EpochOffset{}
+	for p, end := range ends["orders"] {
+		step := int64(records) + int64(records)*int64(p)/2
+		next[p] = kgo.EpochOffset{Epoch: -1, Offset: min(committed["orders"][p].At+step, end.Offset)}
 	}
-}
-
-func (b *tab) saveReadme() {
-	const file = "../../docs/images/page.png"
-	b.setScheme("light")
-	b.resize(1280, 1030)
-	b.save(file, false)
-	if info, err := os.Stat(file); err != nil || info.Size() >= 200_000 {
-		b.t.Errorf("%s must be smaller than 200 kB: %v", file, err)
-	}
+	rig.Retry(d.t, "a member's commit", func() (err error) {
+		member.CommitOffsetsSync(d.t.Context(), map[string]map[int32]kgo.EpochOffset{"orders": next},
+			func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failure error) {
+				if err = failure; err == nil {
+					err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+				}
+			})
+		return err
+	})
+	rig.Await(d.t, "a sample", func() bool { return latestSample() > previous })
 }
