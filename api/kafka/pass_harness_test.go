@@ -96,6 +96,8 @@ type passOptions struct {
 	isFollower bool
 	authorize  bool
 	change     func(*Options)
+
+	advertisesOwnPort bool
 }
 
 func newPassServer(t *testing.T, po passOptions) *passServer {
@@ -136,7 +138,11 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 	}
 	s.srv = New(o)
 	served := make(chan error, 1)
-	go func() { served <- s.srv.Serve(l, &Listener{Gateway: s.gateway, Authorize: po.authorize}) }()
+	listener := &Listener{Gateway: s.gateway, Authorize: po.authorize}
+	if po.advertisesOwnPort {
+		listener.Advertised = s.addr
+	}
+	go func() { served <- s.srv.Serve(l, listener) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()

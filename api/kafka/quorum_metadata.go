@@ -39,6 +39,9 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 			}
 		}
 	}
+	if alias, ok := c.aliasAsBroker(); ok {
+		extra = append(extra, alias)
+	}
 	return extra
 }
 

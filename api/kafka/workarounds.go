@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
@@ -96,29 +97,34 @@ func (c *conn) noteResponse(k *slot) {
 	}
 }
 
-// unlistedID is a node id that no Metadata response has.
-const unlistedID = firstGatewayID - 1
-
 // helpWithNewAddress returns the broker's answer to a lookup, or one that makes the client forget its coordinator's old address.
+// Only a quorum of gateways changes the addresses of brokers.
 func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
-	if !c.mayUseOldAddress(f, isOfGroup) {
+	gateway := c.port.listener.Gateway
+	if c.srv.o.Quorum == nil || gateway == nil || f.ErrorCode != 0 {
 		return f
 	}
-	if isOfGroup {
+	now, l := time.Now(), workarounds.Lookup{Key: strings.Clone(f.Key), Node: f.NodeID, Host: f.Host, Port: f.Port, IsOfGroup: isOfGroup}
+	switch alias, hasAlias := c.workarounds.AliasForLookup(now, c.host, l, gateway.MovedAt(f.NodeID)); {
+	case hasAlias:
+		f.NodeID = alias
+	case !c.workarounds.ShouldRefuseLookup(now, l):
+	case isOfGroup:
 		return unavailable(k, f.Key)
+	default: // a producer takes the address from its Metadata, and refreshes that for an unknown id, but not after an error
+		f.NodeID = workarounds.UnlistedID
 	}
-	// A producer takes the address from its Metadata. It refreshes that for an unknown id, but not after an error.
-	f.NodeID = unlistedID
 	return f
 }
 
-// mayUseOldAddress reports whether the client seems unable to reach the broker that coordinates its key. Only a quorum of
-// gateways changes the addresses of brokers.
-func (c *conn) mayUseOldAddress(f foundCoordinator, isOfGroup bool) bool {
-	if c.srv.o.Quorum == nil || c.port.listener.Gateway == nil || f.ErrorCode != 0 {
-		return false
+// aliasAsBroker returns the gateway's own port under the id that a lookup has just given to the client.
+func (c *conn) aliasAsBroker() (proxy.ExtraBroker, bool) {
+	id, ok := c.workarounds.AliasToList(time.Now(), c.host)
+	if !ok {
+		return proxy.ExtraBroker{}, false
 	}
-	return c.workarounds.ShouldRefuseLookup(time.Now(), workarounds.Lookup{Key: strings.Clone(f.Key), Node: f.NodeID, Host: f.Host, Port: f.Port, IsOfGroup: isOfGroup})
+	at, ok := c.ownAddress(id)
+	return proxy.ExtraBroker{ID: id, Address: proxy.Address{Host: at.host, Port: int(at.port)}}, ok
 }
 
 // checkRefusals fails if the client should try another node. A follower closes only connections to a gateway's own port,

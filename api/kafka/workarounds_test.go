@@ -168,8 +168,62 @@ func TestStuckProducerGetsAnUnknownNodeID(t *testing.T) {
 	withEachConn(s.srv, func(w *workarounds.Conn) {
 		w.ShouldRefuseLookup(time.Now().Add(-time.Minute), workarounds.Lookup{Key: "broker", Node: found.NodeID, Host: found.Host, Port: found.Port})
 	})
-	if got := do[*kmsg.FindCoordinatorResponse](c, 2, req); got.ErrorCode != 0 || got.NodeID != unlistedID || got.Port != found.Port {
+	if got := do[*kmsg.FindCoordinatorResponse](c, 2, req); got.ErrorCode != 0 || got.NodeID != workarounds.UnlistedID || got.Port != found.Port {
 		t.Errorf("the producer gets %+v, and other clients get %+v", got, found)
+	}
+}
+
+// TestFranzGoLearnsANewAddress moves the coordinator's port away from a dead gateway, with and without the workaround.
+func TestFranzGoLearnsANewAddress(t *testing.T) {
+	defer func() { workarounds.Off = "" }()
+	for _, off := range []workarounds.Name{"", workarounds.RefuseLookup} {
+		workarounds.Off = string(off)
+		s := newPassServer(t, passOptions{isGateway: true, isFollower: true, advertisesOwnPort: true})
+		// The dead addresses time out, because franz-go can give up by chance after refused connections.
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			if !strings.HasPrefix(address, "127.0.0.1:") {
+				return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}
+		client, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.Dialer(dial), kgo.DisableClientMetrics(), kgo.RequestRetries(50),
+			kgo.RetryBackoffFn(func(int) time.Duration { return 0 }))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		id := s.fake.CoordinatorFor("broker")
+		alive, _ := s.gateway.Address(id, "127.0.0.1")
+		s.gateway.Route(map[int32]proxy.Address{id: {Host: "dead", Port: 9}})
+		if _, err := client.Request(t.Context(), kmsg.NewPtrMetadataRequest()); err != nil {
+			t.Fatal(err)
+		}
+		s.gateway.Route(map[int32]proxy.Address{id: alive})
+		if _, err := client.Request(t.Context(), heartbeatOf("broker")); (err == nil) != (off == "") {
+			t.Errorf("with %q turned off, the error is %v", off, err)
+		}
+	}
+}
+
+// A lookup whose id is missing from the next Metadata can end franz-go's transaction.
+func TestMetadataListsTheAlias(t *testing.T) {
+	s := newPassServer(t, passOptions{isGateway: true, isFollower: true, advertisesOwnPort: true})
+	c, req := greetedAs(s.client(), "kgo"), &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"}
+	id := do[*kmsg.FindCoordinatorResponse](c, 2, req).NodeID
+	s.gateway.Route(map[int32]proxy.Address{id: {Host: "old", Port: 9}})
+	s.gateway.Route(map[int32]proxy.Address{id: {Host: "new", Port: 9}})
+	alias := do[*kmsg.FindCoordinatorResponse](c, 2, req)
+	if alias.NodeID == id || alias.Host != "new" {
+		t.Fatalf("the repeated lookup gets %+v", alias)
+	}
+	for software, want := range map[string]bool{"kgo": true, "sarama": false} {
+		brokers := do[*kmsg.MetadataResponse](greetedAs(s.client(), software), 9, &kmsg.MetadataRequest{}).Brokers
+		isListed := slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
+			return b.NodeID == alias.NodeID && proxy.Address{Host: b.Host, Port: int(b.Port)}.String() == s.addr
+		})
+		if isListed != want {
+			t.Errorf("%s gets the brokers %+v", software, brokers)
+		}
 	}
 }
 

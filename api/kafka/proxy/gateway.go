@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -46,6 +47,7 @@ type Gateway struct {
 	log               zerolog.Logger
 	ports             sync.Map // int32 → *Port; a nil *Port: the broker has none
 	routes            atomic.Pointer[map[int32]Address]
+	latestRoutes      sync.Map // the latest route of each broker that has ever had one, by id
 
 	mu    sync.Mutex // held while a port is opened
 	serve func(*Port)
@@ -208,7 +210,28 @@ func (g *Gateway) Advertised(host string) map[int32]Address {
 
 // Route makes Address return these addresses, which may belong to other gateways. The remaining brokers keep this gateway's
 // ports.
-func (g *Gateway) Route(byBroker map[int32]Address) { g.routes.Store(&byBroker) }
+func (g *Gateway) Route(byBroker map[int32]Address) {
+	for id, at := range byBroker {
+		if latest, ok := g.latestRoutes.Load(id); !ok {
+			g.latestRoutes.Store(id, route{address: at})
+		} else if latest.(route).address != at {
+			g.latestRoutes.Store(id, route{at, time.Now()})
+		}
+	}
+	g.routes.Store(&byBroker)
+}
+
+type route struct {
+	address Address
+	movedAt time.Time
+}
+
+// MovedAt returns when Route has last changed a broker's address, or the zero time if it never has.
+func (g *Gateway) MovedAt(id int32) time.Time {
+	latest, _ := g.latestRoutes.Load(id)
+	r, _ := latest.(route)
+	return r.movedAt
+}
 
 // Serve passes all ports to the function serve: the open ports now, and each new port when it is opened.
 func (g *Gateway) Serve(serve func(*Port)) {

@@ -20,6 +20,7 @@ type Conn struct {
 	producer      atomic.Pointer[producer]  // set from AddOffsetsToTxn to the end of its transaction
 	mayRepeatWake atomic.Bool               // it was opened just after a wake-up, and has carried no Metadata, lookup or telemetry
 	lookups       lookupSeries
+	aliasedAt     time.Time // when a lookup has last named an alias
 	refusals      refusals
 }
 
@@ -34,7 +35,7 @@ func (c *Conn) NoteGreeting(now time.Time, req *kmsg.ApiVersionsRequest, clientI
 		return
 	}
 	c.isNamed = req.ClientSoftwareName != ""
-	c.traits.Store(recognize(req.ClientSoftwareName, req.ClientSoftwareVersion, clientID))
+	c.traits.Store(recognizeByNodeID(recognize(req.ClientSoftwareName, req.ClientSoftwareVersion, clientID), req))
 	c.NoteRequest(kmsg.ApiVersions, req.Version)
 	c.unusedSince.Store(&now)
 	c.client.Store(maphash.String(idSeed, clientID))

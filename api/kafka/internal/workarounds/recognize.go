@@ -20,6 +20,9 @@ const (
 	isLibrdkafka
 	// resemblesLibrdkafka: the name is unknown, and all requests so far had librdkafka's versions.
 	resemblesLibrdkafka
+	isFranz
+	// isAtSeed: the client has the address from its settings, and not from Metadata.
+	isAtSeed
 )
 
 // recognize returns the traits that an ApiVersions request shows.
@@ -31,7 +34,7 @@ func recognize(software, version, clientID string) uint32 {
 	case software == "apache-kafka-java":
 		return guarded | needsStandbys | isJava | renewsEpoch
 	case software == "kgo":
-		return guarded | needsReset | renewsEpoch
+		return guarded | needsReset | renewsEpoch | isFranz
 	case software == "sarama":
 		return guarded
 	case namesLibrdkafka && librdkafkaLacksKIP360(version):
@@ -44,6 +47,21 @@ func recognize(software, version, clientID string) uint32 {
 		return needsStandbys
 	}
 	return needsReset | resemblesLibrdkafka // applications can rename franz-go and librdkafka
+}
+
+// recognizeByNodeID adds the traits that an ApiVersions request shows if its version has the expected node id (KIP-1242). Of the
+// libraries that applications can rename, only franz-go sends that version.
+func recognizeByNodeID(traits uint32, req *kmsg.ApiVersionsRequest) uint32 {
+	if req.Version < 5 {
+		return traits
+	}
+	if traits&resemblesLibrdkafka != 0 {
+		traits |= isFranz
+	}
+	if req.NodeID < 0 {
+		traits |= isAtSeed
+	}
+	return traits
 }
 
 // librdkafkaLacksKIP360 recognizes the releases 1.4 to 1.6. Earlier ones have no transactions. A binding may put its own

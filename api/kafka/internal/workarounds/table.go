@@ -54,9 +54,9 @@ var Table = []Row{
 	},
 	{
 		Name:    RefuseLookup,
-		Library: "librdkafka 2.16",
-		Fault:   "It ignores a coordinator's new address if the id stays the same, as it does when a gateway stops.",
-		Action:  "Refuse a consumer's repeated FindCoordinator. Give a producer an unknown node id, so that it refreshes its Metadata.",
+		Library: "librdkafka 2.16, franz-go 1.22",
+		Fault:   "They ignore a coordinator's new address if the id stays the same, as it does when a gateway stops.",
+		Action:  "Answer a repeated FindCoordinator with an unknown node id, so that the client refreshes its Metadata. Give librdkafka's consumer an error.",
 		Test:    "test/survival TestNamesOfTheBroker",
 	},
 	{
@@ -104,11 +104,12 @@ type Server struct {
 	off     Name
 	count   func(Name)
 	changes changes
+	aliases aliases
 }
 
 // NewServer returns a Server that calls count whenever it uses a workaround.
 func NewServer(count func(Name)) *Server {
-	return &Server{off: Name(Off), count: count, changes: changes{wokenAt: map[uint64]time.Time{}}}
+	return &Server{off: Name(Off), count: count, changes: changes{wokenAt: map[uint64]time.Time{}}, aliases: newAliases()}
 }
 
 // use counts a workaround, or returns false if it is turned off. It must be the last condition of a decision.

@@ -114,6 +114,78 @@ func TestFirstLookupOfAProducerAfterADeparture(t *testing.T) {
 	expect("another address", Lookup{Key: "a", Host: "newer"}, true)
 }
 
+// greeted returns a connection whose client expects the node id, or -1 at a seed.
+func greeted(s *Server, software string, version int16, node int32) *Conn {
+	c := s.NewConn()
+	c.NoteGreeting(start, &kmsg.ApiVersionsRequest{Version: version, ClientSoftwareName: software, NodeID: node}, "")
+	return &c
+}
+
+func TestLibrariesThatGetAnAlias(t *testing.T) {
+	for name, tc := range map[string]struct {
+		software string
+		version  int16
+		node     int32
+		want     bool
+	}{
+		"franz-go":           {"kgo", 5, 1, true},
+		"franz-go at a seed": {"kgo", 5, -1, false},
+		"an older franz-go":  {"kgo", 4, -1, true},
+		"renamed franz-go":   {"shop", 5, 1, true},
+		"an unknown library": {"shop", 4, -1, false},
+		"Java":               {"apache-kafka-java", 5, 1, false},
+	} {
+		c := greeted(newServer(), tc.software, tc.version, tc.node)
+		c.AliasForLookup(start, "host", Lookup{}, start)
+		if _, got := c.AliasForLookup(start, "host", Lookup{}, start); got != tc.want {
+			t.Errorf("%s gets an alias: %t", name, got)
+		}
+	}
+}
+
+func TestOnlyRepeatedLookupsAfterAMoveGetAnAlias(t *testing.T) {
+	s, now, movedAt := newServer(), start, time.Time{}
+	first, second := greeted(s, "kgo", 5, 1), greeted(s, "kgo", 5, 2)
+	expect := func(step string, c *Conn, host, key string, want bool) int32 {
+		t.Helper()
+		id, got := c.AliasForLookup(now, host, Lookup{Key: key}, movedAt)
+		if got != want {
+			t.Errorf("%s: gets an alias: %t", step, got)
+		}
+		return id
+	}
+	expect("the first lookup", first, "a", "g", false)
+	expect("a repeat without a move", first, "a", "g", false)
+	movedAt = now
+	expect("another host", second, "b", "g", false)
+	expect("another key", second, "a", "h", false)
+	id := expect("a repeat on another connection", second, "a", "g", true)
+	if listed, ok := first.AliasToList(now, "a"); !ok || listed != id {
+		t.Errorf("Metadata lists %d, but the alias is %d", listed, id)
+	}
+	if _, ok := first.AliasToList(now, "b"); ok {
+		t.Error("Metadata lists the alias to another host")
+	}
+	if _, ok := first.AliasToList(now.Add(aliasPeriod), "a"); ok {
+		t.Error("Metadata keeps listing the alias")
+	}
+	expect("the lookup after the refresh", first, "a", "g", false)
+	expect("a connection that has had an alias", second, "a", "g", false)
+	now = now.Add(time.Minute)
+	movedAt = now
+	expect("after a gap", second, "a", "g", false)
+	if expect("after the next move", second, "a", "g", true) == id {
+		t.Error("the client already knows the alias")
+	}
+	now = now.Add(2 * maxLookupGap)
+	expect("long after the move", first, "a", "g", false)
+	expect("its repeat", first, "a", "g", false)
+	s.NoteCluster(now.Add(time.Minute), Cluster{})
+	if n := len(s.aliases.lookedUpAt) + len(s.aliases.listed); n > 0 {
+		t.Errorf("%d entries have not expired", n)
+	}
+}
+
 func TestProducerIsWokenOnceForEachChange(t *testing.T) {
 	s, now := newServer(), start
 	for _, step := range []struct {
