@@ -1,0 +1,77 @@
+//go:build kafka && full
+
+package survival
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/test/helpers/apps"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+)
+
+// TestFranzGoGivesUpWithKafkaAlone is the evidence for franz-go's tolerance. If it fails, that tolerance may be obsolete.
+func TestFranzGoGivesUpWithKafkaAlone(t *testing.T) {
+	s := startWorkload(t, kafkaAlone, 1, "^$")
+	if s.commitAfter(s.victimBroker().Kill) == 0 {
+		t.Error("no producer has given up")
+	}
+}
+
+// TestFranzGoFindsAMovedBroker kills the gateway that has the port of the coordinating broker. Nothing but kcoord's answers makes
+// the producers refresh their Metadata.
+func TestFranzGoFindsAMovedBroker(t *testing.T) {
+	s := startWorkload(t, passingGateways, 1, "^$")
+	found := kadm.NewClient(s.Kcoord.Leader().Address.Franz(t)).FindTxnCoordinators(t.Context(), "any.copy")["any.copy"]
+	rig.Check(t, found.Err)
+	for _, n := range s.Kcoord.Nodes {
+		if strings.Contains(n.Settings["gateway.listen"], fmt.Sprint(found.Host, ":", found.Port)) {
+			s.commitAfter(n.Kill)
+			return
+		}
+	}
+	t.Fatalf("no gateway has the address of %+v", found)
+}
+
+// commitAfter opens the transactions of many producers, and commits them just after a crash. It returns how many producers give
+// up early, which is a matter of chance. Any other error fails the test.
+func (s *workload) commitAfter(crash func()) (gaveUp int) {
+	const count = 100
+	var producers []*kgo.Client
+	for i := range count {
+		name := fmt.Sprint(i, ".copy")
+		p, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.ClientID(name), kgo.TransactionalID(name),
+			kgo.TransactionTimeout(5*time.Minute))
+		rig.Check(s.t, err)
+		defer p.Close()
+		rig.Check(s.t, p.BeginTransaction())
+		rig.Check(s.t, p.ProduceSync(s.t.Context(), &kgo.Record{Topic: inputTopic}).FirstErr())
+		producers = append(producers, p)
+	}
+	crash()
+	var wg sync.WaitGroup
+	errs, took := make([]error, count), make([]time.Duration, count)
+	for i, p := range producers {
+		wg.Go(func() {
+			began := time.Now()
+			errs[i] = p.EndTransaction(s.t.Context(), kgo.TryCommit)
+			took[i] = time.Since(began)
+		})
+	}
+	wg.Wait()
+	for i, err := range errs {
+		if apps.FranzGaveUpEarly(err, took[i]) {
+			gaveUp++
+		} else if err != nil {
+			s.t.Errorf("producer %d fails after %.0f s: %v", i, took[i].Seconds(), err)
+		}
+	}
+	s.logf("%d of %d producers have given up early", gaveUp, count)
+	return gaveUp
+}
