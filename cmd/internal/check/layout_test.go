@@ -184,6 +184,10 @@ func TestSidecarForEachBroker(t *testing.T) {
 			f.brokers[3].client = itself
 			f.set(verificationKey, "true", 1, 2, 3, 4)
 		}, []string{"FAIL None of the brokers", "must be false if each broker gets a sidecar, and true if"}, ""},
+		"not begun, as a mere proxy": {func(f *fakeCluster) {
+			f.brokers[3].client = itself
+			f.kcoord = append(f.kcoord, "broker.groups=.*", "broker.transactional.ids=.*")
+		}, []string{"WARN No broker advertises kcoord's address yet"}, "FAIL"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			change := lc.change

@@ -139,6 +139,10 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
 		return
 	}
+	if leavesNewNames(c.config) { // kcoord starts before its broker advertises it
+		c.add(Warn, "No broker advertises kcoord's address yet, so clients still bypass kcoord. When kcoord runs, put %s into advertised.listeners of the broker behind it, and restart that broker.", advertisedBy(l))
+		return
+	}
 	c.add(Fail, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. Set advertised.listeners of the broker behind kcoord to this address, or run kcoord as a gateway (gateway.listen).",
 		strings.Join(at, ", "), advertisedBy(l))
 }
