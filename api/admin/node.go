@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -11,23 +13,33 @@ import (
 type node struct {
 	adminpb.UnimplementedNodeServer
 	description *adminpb.DescribeNodeResponse
-	condition   func(context.Context) *adminpb.NodeCondition // may be nil
+	condition   func(context.Context) *adminpb.NodeCondition     // may be nil
+	replicas    func(context.Context) (*adminpb.Replicas, error) // may be nil
 }
 
 // DescribeNode describes the process. Only its condition changes while it runs.
 func (n *node) DescribeNode(ctx context.Context, req *adminpb.DescribeNodeRequest) (*adminpb.DescribeNodeResponse, error) {
-	if !req.GetCondition() || n.condition == nil {
-		return n.description, nil
+	resp := &adminpb.DescribeNodeResponse{}
+	proto.Merge(resp, n.description)
+	if req.GetCondition() && n.condition != nil {
+		resp.Condition = withValidTexts(n.condition(ctx))
 	}
-	c := n.condition(ctx)
+	if req.GetReplicas() && n.replicas != nil {
+		var err error
+		if resp.Replicas, err = n.replicas(ctx); err != nil {
+			return nil, status.Error(codes.Unavailable, validText(err.Error()))
+		}
+	}
+	return resp, nil
+}
+
+func withValidTexts(c *adminpb.NodeCondition) *adminpb.NodeCondition {
 	c.Problem, c.BrokersUnknown = validText(c.Problem), validText(c.BrokersUnknown)
 	c.NotVerified, c.CheckCommand = validTexts(c.NotVerified), validText(c.CheckCommand)
 	for _, f := range c.PathFaults {
 		f.Text = validText(f.Text)
 	}
-	resp := &adminpb.DescribeNodeResponse{Condition: c}
-	proto.Merge(resp, n.description)
-	return resp, nil
+	return c
 }
 
 type statusService struct {

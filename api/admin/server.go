@@ -78,6 +78,8 @@ type Options struct {
 	Metrics prometheus.Registerer
 	// Condition returns the part of the node's description that changes. It may be nil.
 	Condition func(context.Context) *adminpb.NodeCondition
+	// Replicas asks a broker which replicas are in sync. It may be nil.
+	Replicas func(context.Context) (*adminpb.Replicas, error)
 	// Reload reads the settings of this node again. It fails only if its context ends. nil: ReloadSettings is not implemented.
 	Reload func(context.Context) (*adminpb.ReloadSettingsResponse, error)
 	// Status computes the answer of DescribeStatus. nil: that call is not implemented.
@@ -154,7 +156,7 @@ func New(o Options) *Server {
 		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.node, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterCuresServer(g, &cures{planner: planner, logs: broker.logs, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterRecordsServer(g, recordService)
-		adminpb.RegisterNodeServer(g, &node{description: o.Node, condition: o.Condition})
+		adminpb.RegisterNodeServer(g, &node{description: o.Node, condition: o.Condition, replicas: o.Replicas})
 		adminpb.RegisterStatusServer(g, &statusService{describe: o.Status})
 		grpc_health_v1.RegisterHealthServer(g, s.health)
 		reflection.Register(g)

@@ -252,6 +252,6 @@ func worksAtWatch(command *kong.Node) bool {
 	case "txns":
 		return name == "list" || name == "find-hanging"
 	default:
-		return family == "offsets" || family == "status"
+		return family == "offsets" || family == "status" || family == "wait"
 	}
 }

@@ -32,6 +32,7 @@ type commands struct {
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show each part of kcoord at work. It needs no Kafka."`
 	Status    status.Command            `cmd:"" help:"Show how a running kcoord is doing. One screen says what needs attention, and which commands to run next."`
+	Wait      status.WaitCommand        `cmd:"" help:"Wait until kcoord and the brokers have recovered from a restart. Run this before you restart the next machine."`
 	Groups    groups.Command            `cmd:"" help:"List, describe, watch, move and delete groups."`
 	Offsets   offsets.Command           `cmd:"" help:"List, change, import and export committed offsets."`
 	Txns      txns.Command              `cmd:"" help:"List, explain, move and abort transactions."`

@@ -231,7 +231,7 @@ func (l Listener) checkSecurity() error {
 		return nil
 	case l.Protocol.HasSASL() != up.Protocol.HasSASL():
 		return fmt.Errorf("config: listener %s is %s and its upstream is %s, but both or neither must use SASL, because the broker checks the logins: "+
-			"correct listeners or upstream.security.protocol", l.Name, l.Protocol, up.Protocol)
+			"correct listeners or upstream.security.protocol, or set listener.name.%s.upstream.security.protocol", l.Name, l.Protocol, up.Protocol, strings.ToLower(l.Name))
 	case l.Protocol == SSL && l.SSL.ChecksClients() && up.Protocol == SSL && !up.Issuer.HasKeystore():
 		return fmt.Errorf("config: listener %s accepts client certificates, but cannot pass their subjects to the broker: "+
 			"set upstream.issuer.ssl.keystore.location to a certificate authority that the broker trusts", l.Name)

@@ -60,14 +60,25 @@ func (s screen) format(r *report) string {
 func (s screen) summaryLines(r *report) (lines []string) {
 	for _, row := range r.summary() {
 		line := fmt.Sprintf("%-9s %s", row.label, table.Plain(row.text))
-		if row.command != "" {
-			line = fmt.Sprintf("%-51s  %s", line, row.command)
-		} else if !s.isWide {
-			line = table.Fit(line, s.width())
+		switch {
+		case row.command != "":
+			lines = append(lines, fmt.Sprintf("%-51s  %s", line, row.command))
+		case s.isWide:
+			lines = append(lines, line)
+		default:
+			lines = append(lines, s.fit(line)...)
 		}
-		lines = append(lines, line)
 	}
 	return lines
+}
+
+// fit gives the last part of a long row its own line, because that part is an address.
+func (s screen) fit(line string) []string {
+	last := strings.LastIndex(line, ", ")
+	if last < 0 || s.height([]string{line}) == 1 {
+		return []string{table.Fit(line, s.width())}
+	}
+	return []string{table.Fit(line[:last+1], s.width()), table.Fit(fmt.Sprintf("%-9s%s", "", line[last+1:]), s.width())}
 }
 
 // gapLines says what kcoord cannot tell.

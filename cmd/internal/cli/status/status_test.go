@@ -92,6 +92,14 @@ func TestFailedCallIsNeverHealthy(t *testing.T) {
 	}
 }
 
+func TestLongAddressGetsItsOwnLine(t *testing.T) {
+	r := healthyServer().with("DescribeNode", `version: "1.0.0" advertised: "kafka1.eu-west.example.com:9193" condition {setup: "sidecar" node_id: 2}`).report(t)
+	want := "Set-up    kcoord 1.0.0, sidecar, node 2,\n          clients connect to kafka1.eu-west.example.com:9193\n"
+	if got := (screen{}).format(r); !strings.HasPrefix(got, want) {
+		t.Errorf("want %q at the start of:\n%s", want, got)
+	}
+}
+
 func TestEachFaultShows(t *testing.T) {
 	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // where fake time begins
 	for _, c := range []struct{ method, response, want string }{

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+const (
+	recoveredNode   = `condition {node_id: 2} replicas {}`
+	recoveredQuorum = `leader_id: 1 high_watermark: 7 voters {node_id: 1 silent_ms: -1} voters {node_id: 2 log_end: 7}`
+)
+
+func recoveredServer() server {
+	return healthyServer().with("DescribeNode", recoveredNode).with("DescribeQuorum", recoveredQuorum)
+}
+
+// wait returns the output and the error of kcoord wait, and the time that it has taken.
+func (s server) wait(t *testing.T) (result string) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		w := &waiter{flags: &cli.AdminFlags{Admin: "a:1"}, progress: &out, connect: func(ctx context.Context, f func(context.Context, cli.API) error) error {
+			ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+			defer cancel()
+			return f(ctx, cli.NewAPI(s))
+		}}
+		began := time.Now()
+		err := w.run(t.Context(), time.Minute)
+		result = fmt.Sprintf("%s%v after %s", out.String(), err, time.Since(began))
+	})
+	return result
+}
+
+func TestWaitDoesNotEndDuringAFault(t *testing.T) {
+	for _, c := range []struct{ method, response, want string }{
+		{"DescribeNode", `condition {brokers_unknown: "the broker is down"} replicas {}`, "the broker is down"},
+		{"DescribeNode", `condition {problem: "the disk is full"} replicas {}`, "the disk is full"},
+		{"DescribeNode", `condition {} replicas {brokers_out_of_sync: [2, 3]}`, "these brokers have replicas that are not in sync: 2-3"},
+		{"DescribeNode", "hang", "kcoord on a:1 does not respond"},
+		{"DescribeQuorum", `leader_id: -1`, "the quorum has no leader"},
+		{"DescribeQuorum", `leading_ms: 1 voters {node_id: 3 silent_ms: -1}`, "node 3 does not respond to the leader"},
+		{"DescribeQuorum", `voters {node_id: 3 silent_ms: 5000}`, "node 3 does not respond to the leader"},
+		{"DescribeQuorum", `high_watermark: 7 voters {node_id: 3 log_end: 6}`, "node 3 has not caught up with the leader"},
+	} {
+		want := fmt.Sprintf("Waiting: %s.\nnot ready after 1m0s (%[1]s): do not restart the next machine, and see kcoord status after 1m0s", c.want)
+		if got := recoveredServer().with(c.method, c.response).wait(t); got != want {
+			t.Errorf("with %s:\n got %s\nwant %s", c.response, got, want)
+		}
+	}
+}
+
+func TestWaitEnds(t *testing.T) {
+	var busy []string
+	for end := range 60 {
+		busy = append(busy, fmt.Sprintf(`high_watermark: %d voters {node_id: 3 log_end: %d}`, 100*end+5, 100*end))
+	}
+	for name, c := range map[string]struct {
+		server server
+		want   string
+	}{
+		"all is well":           {recoveredServer(), "<nil> after 5s"},
+		"alone":                 {recoveredServer().with("DescribeNode", `condition {} replicas {}`).with("DescribeQuorum", "old"), "<nil> after 5s"},
+		"a busy leader":         {recoveredServer().with("DescribeQuorum", busy...), "<nil> after 5s"},
+		"a fault that is late":  {recoveredServer().with("DescribeQuorum", recoveredQuorum, `leader_id: -1`, recoveredQuorum), "Waiting: the quorum has no leader.\n<nil> after 7s"},
+		"the server is too old": {recoveredServer().with("DescribeNode", `condition {}`), "this server cannot tell whether the replicas are in sync: that needs kcoord 0.7.0 or later after 0s"},
+	} {
+		if got := c.server.wait(t); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}
