@@ -4,7 +4,6 @@ package supervision
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -86,7 +85,7 @@ func startManager(t *testing.T, h *host) *manager {
 		}
 	})
 	cmd := command("sh", "-c", `echo $$ >"$0/cgroup.procs" && exec unshare --cgroup --mount --pid --fork --kill-child --mount-proc sh -c "$1"`,
-		newCgroup(t), managerScript)
+		rig.NewCgroup(t), managerScript)
 	cmd.Env = append(cmd.Env, "HOME="+m.dir, "XDG_RUNTIME_DIR=/run/user", "SYSTEMD_UNIT_PATH="+units,
 		"SYSTEMD_GENERATOR_PATH="+m.dir+"/none", "SYSTEMD_ENVIRONMENT_GENERATOR_PATH="+m.dir+"/none")
 	m.process = rig.Background(t, fmt.Sprint("systemd ", h.index), cmd)
@@ -99,35 +98,6 @@ func startManager(t *testing.T, h *host) *manager {
 		return err
 	})
 	return m
-}
-
-// newCgroup returns the folder of a new cgroup below that of the test.
-func newCgroup(t *testing.T) string {
-	mount := regexp.MustCompile(`(?m)^\S+ (\S+) cgroup2 `).FindStringSubmatch(read(t, "/proc/self/mounts"))
-	own := regexp.MustCompile(`(?m)^0::(.*)`).FindStringSubmatch(read(t, "/proc/self/cgroup"))
-	if mount == nil || own == nil {
-		t.Fatal("this test needs a mounted cgroup2 file system")
-	}
-	dir, err := os.MkdirTemp(filepath.Join(mount[1], own[1]), "kcoord-test-")
-	rig.Check(t, err)
-	t.Cleanup(func() {
-		rig.Retry(t, "the removal of "+dir, func() error {
-			var folders []string
-			err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-				if err == nil && d.IsDir() {
-					folders = append(folders, path)
-				}
-				return err
-			})
-			for _, folder := range slices.Backward(folders) {
-				if err == nil {
-					err = os.Remove(folder)
-				}
-			}
-			return err
-		})
-	})
-	return dir
 }
 
 func (m *manager) systemctl(args ...string) string {

@@ -1,0 +1,158 @@
+//go:build linux && kafka && full
+
+package production
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/kcoord/kcoord/test/helpers/apps"
+	"github.com/kcoord/kcoord/test/helpers/rig"
+	"github.com/kcoord/kcoord/test/helpers/txnworker"
+)
+
+const (
+	partitions = 3
+	user       = "shop" // of all applications
+)
+
+// workload is a producer of orders, and the two applications of the page. They know only the brokers' own addresses,
+// and nothing restarts them.
+type workload struct {
+	t                *testing.T
+	invoices         txnworker.Topic
+	billing, reports *rig.Process
+	orders           atomic.Int64 // in each partition
+	stopOrders       func()
+}
+
+// describeApps returns the exactly-once application and the plain consumer.
+func describeApps(bootstrap []string, authority string) (billing, reports apps.App) {
+	billing = apps.App{
+		Library: "java", Kind: apps.Copy, Name: "billing", Bootstrap: bootstrap, Input: "orders", Output: "invoices",
+		Settings: javaLogin("common.", user, authority),
+	}
+	reports = apps.App{Library: "librdkafka", Kind: "classic", Name: "reports", Bootstrap: bootstrap, Input: "orders", Settings: rig.Settings{
+		"common.security.protocol": "SASL_SSL", "common.ssl.ca.location": authority,
+		"common.sasl.mechanism": "SCRAM-SHA-512", "common.sasl.username": user, "common.sasl.password": user,
+	}}
+	return billing, reports
+}
+
+func javaLogin(prefix, name, authority string) rig.Settings {
+	return rig.Settings{
+		prefix + "security.protocol": "SASL_SSL", prefix + "ssl.truststore.type": "PEM", prefix + "ssl.truststore.location": authority,
+		prefix + "sasl.mechanism":   "SCRAM-SHA-512",
+		prefix + "sasl.jaas.config": fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%s password=%[1]s;", name),
+	}
+}
+
+func startWorkload(t *testing.T, s *site, authority string) *workload {
+	w := &workload{t: t, invoices: txnworker.Topic{Broker: string(s.direct()), Name: "invoices", Partitions: partitions}}
+	orders := w.invoices
+	orders.Name = "orders"
+	for _, topic := range []txnworker.Topic{orders, w.invoices} {
+		rig.Retry(t, "the topic "+topic.Name, func() error { return topic.Create(t.Context(), int32(len(s.machines))) })
+	}
+	grantRights(t, s)
+
+	var bootstrap []string
+	for _, m := range s.machines {
+		bootstrap = append(bootstrap, m.host()+":9093")
+	}
+	w.startOrders(bootstrap, authority)
+	billing, reports := describeApps(bootstrap, authority)
+	w.billing, w.reports = rig.Background(t, "billing", billing.Command(t)), rig.Background(t, "reports", reports.Command(t))
+	w.awaitProgress()
+	return w
+}
+
+func grantRights(t *testing.T, s *site) {
+	rights := kadm.NewACLs().Allow("User:"+user).Topics("orders", "invoices").Groups("billing", "reports").TransactionalIDs("billing").
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead, kadm.OpWrite)
+	_, err := kadm.NewClient(s.direct().Franz(t)).CreateACLs(t.Context(), rights)
+	rig.Check(t, err)
+	for _, m := range s.machines {
+		client := kadm.NewClient(rig.Address(m.host() + ":9091").Franz(t))
+		rig.Await(t, "the rights at "+m.name, func() bool {
+			found, err := client.DescribeACLs(t.Context(), kadm.NewACLs().Allow().AllowHosts().TransactionalIDs().
+				ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny))
+			return err == nil && len(found[0].Described) > 0
+		})
+	}
+}
+
+// startOrders writes an order to each partition, five times a second.
+func (w *workload) startOrders(bootstrap []string, authority string) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(read(w.t, authority)))
+	client := rig.Address(bootstrap[0]).Franz(w.t, kgo.SeedBrokers(bootstrap...), kgo.UnknownTopicRetries(-1),
+		kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(scram.Auth{User: user, Pass: user}.AsSha512Mechanism()))
+	w.stopOrders = rig.InBackground(w.t, func(ctx context.Context) {
+		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
+			for p := range int32(partitions) {
+				client.Produce(w.t.Context(), &kgo.Record{Topic: "orders", Partition: p}, func(_ *kgo.Record, err error) {
+					if err != nil && w.t.Context().Err() == nil {
+						w.t.Errorf("writing an order: %v", err)
+					}
+				})
+			}
+			w.orders.Add(1)
+		}
+	})
+}
+
+// awaitProgress waits until both applications have read the orders so far, and have committed since.
+func (w *workload) awaitProgress() {
+	w.t.Helper()
+	count := max(1, w.orders.Load())
+	for name, app := range map[string]*rig.Process{"billing": w.billing, "reports": w.reports} {
+		rig.Retry(w.t, name+" to commit", func() error {
+			if !app.Runs() {
+				w.t.Fatalf("%s has exited", name)
+			}
+			if done := w.committedBy(name, app.Log()); slices.Min(done[:]) < count {
+				return fmt.Errorf("it has committed %v of %d orders", done, count)
+			}
+			return nil
+		})
+	}
+}
+
+// committedBy returns the offsets that an application had reached at its last commit. It fails the test if the
+// application has skipped an order.
+func (w *workload) committedBy(name, log string) (committed [partitions]int64) {
+	var next [partitions]int64
+	for line := range strings.Lines(log) {
+		var p int
+		var offset int64
+		if _, err := fmt.Sscanf(line, "read %d %d\n", &p, &offset); err == nil && strings.HasSuffix(line, "\n") {
+			if offset > next[p] {
+				w.t.Fatalf("%s has skipped from %d to %d in partition %d", name, next[p], offset, p)
+			}
+			next[p] = offset + 1
+		} else if line == "committed\n" {
+			committed = next
+		}
+	}
+	return committed
+}
+
+// finish lets the applications reach the last order, and checks that each order has one invoice.
+func (w *workload) finish() {
+	w.stopOrders()
+	w.awaitProgress()
+	w.billing.Kill()
+	rig.Check(w.t, w.invoices.Check(w.t.Context(), slices.Repeat([]int64{w.orders.Load()}, partitions)))
+}
