@@ -103,17 +103,27 @@ func newManual(t *testing.T) *manual {
 		t: t, topic: b.NewTopic(),
 		settings: examples[1], firstStart: examples[2], addition: rig.Examples(t, manualPage, "Add and remove nodes", 1)[0],
 	}
-	certificates := t.TempDir()
-	rig.Check(t, m.run(certificates, strings.NewReplacer("kc3;", "kc3 kc4;", "DNS:$host", "IP:127.0.0.1").Replace(examples[0])))
+	certificates := m.createCertificates(examples[0])
 	for id := 1; id <= 4; id++ {
 		n := rig.NewGateway(b, rig.Settings{"quorum.fetch.timeout.ms": "2000"}) // with the default, a busy machine causes elections
 		n.ID, n.Wrapper, n.Flags = id, []string{"env", "--chdir", host(n)}, []string{"--config", "node.yaml"}
-		for _, file := range []string{"ca.pem", fmt.Sprint("kc", id, ".pem")} {
+		for _, file := range []string{"quorum-ca.pem", fmt.Sprint("kc", id, ".pem")} {
 			rig.Check(t, os.Link(filepath.Join(certificates, file), filepath.Join(host(n), file)))
 		}
 		m.nodes, m.ports = append(m.nodes, n), append(m.ports, freeport.Address())
 	}
 	return m
+}
+
+// createCertificates runs the example for four hosts on loopback, and returns the folder with the files.
+func (m *manual) createCertificates(example string) string {
+	const path = "examples/production/certificates.sh"
+	script, err := os.ReadFile("../../" + path)
+	rig.Check(m.t, err)
+	dir, onLoopback := m.t.TempDir(), strings.ReplaceAll(string(script), "DNS:$host", "IP:127.0.0.1")
+	rig.Check(m.t, os.WriteFile(filepath.Join(dir, "loopback.sh"), []byte(onLoopback), 0o600))
+	rig.Check(m.t, m.run(dir, strings.NewReplacer(path, "sh loopback.sh", "kc3", "kc3 kc4").Replace(example)))
+	return dir
 }
 
 func host(n *rig.Node) string { return filepath.Dir(n.Data()) }
