@@ -17,7 +17,7 @@ type node struct {
 	replicas    func(context.Context) (*adminpb.Replicas, error) // may be nil
 }
 
-// DescribeNode describes the process. Only its condition changes while it runs.
+// DescribeNode describes the process. On request, it adds its current condition and the state of the replicas.
 func (n *node) DescribeNode(ctx context.Context, req *adminpb.DescribeNodeRequest) (*adminpb.DescribeNodeResponse, error) {
 	resp := &adminpb.DescribeNodeResponse{}
 	proto.Merge(resp, n.description)

@@ -6,33 +6,74 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BrokersOutOfSync returns the brokers that have a replica which is not in sync. It sees only the topics that the account
-// may describe. A partition without a leader has no replica in sync, although Kafka keeps its last leader in that list.
-func BrokersOutOfSync(ctx context.Context, broker kmsg.Requestor) ([]int32, error) {
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+// answerTimeout is how long a broker may need for a new connection and a small request.
+const answerTimeout = 5 * time.Second
+
+// Replicas describes the partitions of the topics that the account may describe. The ids are sorted.
+type Replicas struct {
+	Partitions int
+	// OutOfSync has the brokers with a replica that is not in sync. A partition without a leader has no replica in sync,
+	// although Kafka may still list one.
+	OutOfSync []int32
+	// Silent has the other brokers with a replica, if they do not answer. Kafka lists a dead broker as in sync until its
+	// session ends.
+	Silent []int32
+}
+
+// ReadReplicas asks one broker for all partitions, and then each broker with a replica for a sign of life.
+func ReadReplicas(ctx context.Context, s Sender) (r Replicas, err error) {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, Broker(s, AnyBroker))
 	if err != nil {
-		return nil, fmt.Errorf("asking the broker for the replicas: %w", err)
+		return r, fmt.Errorf("asking the broker for the replicas: %w", err)
 	}
 	if len(resp.Brokers) == 0 {
-		return nil, errors.New("the broker's metadata is incomplete")
+		return r, errors.New("the broker's metadata is incomplete")
 	}
-	found := map[int32]bool{}
+	lags := map[int32]bool{}
 	for _, t := range resp.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && len(t.Partitions) == 0 {
-			return nil, fmt.Errorf("the broker cannot describe a topic: %w", err)
+			return Replicas{}, fmt.Errorf("the broker cannot describe a topic: %w", err)
 		}
+		r.Partitions += len(t.Partitions)
 		for _, p := range t.Partitions {
 			for _, id := range p.Replicas {
-				if p.Leader < 0 || !slices.Contains(p.ISR, id) {
-					found[id] = true
-				}
+				lags[id] = lags[id] || p.Leader < 0 || !slices.Contains(p.ISR, id)
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(found)), nil
+	var inSync []int32
+	for _, id := range slices.Sorted(maps.Keys(lags)) {
+		if lags[id] {
+			r.OutOfSync = append(r.OutOfSync, id)
+		} else {
+			inSync = append(inSync, id)
+		}
+	}
+	r.Silent = silentAmong(ctx, s, inSync)
+	return r, nil
+}
+
+func silentAmong(ctx context.Context, s Sender, ids []int32) (silent []int32) {
+	errs := make([]error, len(ids))
+	var calls sync.WaitGroup
+	for i, id := range ids {
+		calls.Go(func() {
+			noTopics := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+			_, errs[i] = noTopics.RequestWith(ctx, Broker(s, id).WithTimeout(answerTimeout))
+		})
+	}
+	calls.Wait()
+	for i, err := range errs {
+		if err != nil {
+			silent = append(silent, ids[i])
+		}
+	}
+	return silent
 }

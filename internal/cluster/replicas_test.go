@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -11,26 +12,41 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// oneTopic is a broker whose metadata has only this topic.
-type oneTopic kmsg.MetadataResponseTopic
-
-func (t oneTopic) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
-	return &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1), Topics: []kmsg.MetadataResponseTopic{kmsg.MetadataResponseTopic(t)}}, nil
+// oneTopic is a cluster with one topic, and possibly a dead broker.
+type oneTopic struct {
+	topic kmsg.MetadataResponseTopic
+	dead  int32
 }
 
-func TestBrokersOutOfSync(t *testing.T) {
-	partition := func(leader int32, inSync ...int32) oneTopic {
-		return oneTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: leader, Replicas: []int32{3, 2, 1}, ISR: inSync}}}
+func (c oneTopic) Send(_ context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	if node == c.dead {
+		return nil, errors.New("connection refused")
 	}
-	for want, broker := range map[string]oneTopic{
-		"[] false":      partition(1, 1, 2, 3),
-		"[2 3] false":   partition(1, 1),
-		"[1 2 3] false": partition(-1, 1),
-		"[] true":       {ErrorCode: kerr.LeaderNotAvailable.Code},
+	resp := &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}
+	if wantsAll := req.(*kmsg.MetadataRequest).Topics == nil; wantsAll {
+		resp.Topics = append(resp.Topics, c.topic)
+	}
+	return resp, nil
+}
+
+func TestReadReplicas(t *testing.T) {
+	partition := func(leader int32, inSync ...int32) kmsg.MetadataResponseTopic {
+		return kmsg.MetadataResponseTopic{Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: leader, Replicas: []int32{3, 2, 1}, ISR: inSync}}}
+	}
+	for _, c := range []struct {
+		brokers oneTopic
+		want    string
+	}{
+		{oneTopic{topic: partition(1, 1, 2, 3)}, "{1 [] []} false"},
+		{oneTopic{topic: partition(1, 1)}, "{1 [2 3] []} false"},
+		{oneTopic{topic: partition(-1, 1)}, "{1 [1 2 3] []} false"},
+		{oneTopic{topic: partition(1, 1, 2), dead: 2}, "{1 [3] [2]} false"},
+		{oneTopic{topic: partition(1, 1, 2, 3), dead: cluster.AnyBroker}, "{0 [] []} true"},
+		{oneTopic{topic: kmsg.MetadataResponseTopic{ErrorCode: kerr.LeaderNotAvailable.Code}}, "{0 [] []} true"},
 	} {
-		ids, err := cluster.BrokersOutOfSync(t.Context(), broker)
-		if got := fmt.Sprint(ids, err != nil); got != want {
-			t.Errorf("got %s, want %s (%v)", got, want, err)
+		r, err := cluster.ReadReplicas(t.Context(), c.brokers)
+		if got := fmt.Sprint(r, err != nil); got != c.want {
+			t.Errorf("got %s, want %s (%v)", got, c.want, err)
 		}
 	}
 }

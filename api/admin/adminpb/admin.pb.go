@@ -196,11 +196,14 @@ func (x *DescribeNodeResponse) GetReplicas() *Replicas {
 
 // Replicas describes the partitions of all topics that kcoord's account may describe.
 type Replicas struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Partitions int32                  `protobuf:"varint,1,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	// The brokers that have a replica which is not in sync, or which belongs to a partition without a leader.
-	BrokersOutOfSync []int32 `protobuf:"varint,1,rep,packed,name=brokers_out_of_sync,json=brokersOutOfSync,proto3" json:"brokers_out_of_sync,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	BrokersOutOfSync []int32 `protobuf:"varint,2,rep,packed,name=brokers_out_of_sync,json=brokersOutOfSync,proto3" json:"brokers_out_of_sync,omitempty"`
+	// The other brokers with a replica, if they do not answer this node. Kafka needs some seconds to notice a dead broker.
+	SilentBrokers []int32 `protobuf:"varint,3,rep,packed,name=silent_brokers,json=silentBrokers,proto3" json:"silent_brokers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Replicas) Reset() {
@@ -233,9 +236,23 @@ func (*Replicas) Descriptor() ([]byte, []int) {
 	return file_admin_proto_rawDescGZIP(), []int{2}
 }
 
+func (x *Replicas) GetPartitions() int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
 func (x *Replicas) GetBrokersOutOfSync() []int32 {
 	if x != nil {
 		return x.BrokersOutOfSync
+	}
+	return nil
+}
+
+func (x *Replicas) GetSilentBrokers() []int32 {
+	if x != nil {
+		return x.SilentBrokers
 	}
 	return nil
 }
@@ -3552,9 +3569,13 @@ const file_admin_proto_rawDesc = "" +
 	"\breplicas\x18\t \x01(\v2\x19.kcoord.admin.v1.ReplicasH\x01R\breplicas\x88\x01\x01B\f\n" +
 	"\n" +
 	"_conditionB\v\n" +
-	"\t_replicas\"9\n" +
-	"\bReplicas\x12-\n" +
-	"\x13brokers_out_of_sync\x18\x01 \x03(\x05R\x10brokersOutOfSync\"\xeb\x03\n" +
+	"\t_replicas\"\x80\x01\n" +
+	"\bReplicas\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x01 \x01(\x05R\n" +
+	"partitions\x12-\n" +
+	"\x13brokers_out_of_sync\x18\x02 \x03(\x05R\x10brokersOutOfSync\x12%\n" +
+	"\x0esilent_brokers\x18\x03 \x03(\x05R\rsilentBrokers\"\xeb\x03\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +

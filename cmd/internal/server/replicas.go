@@ -7,10 +7,13 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// readReplicas asks a broker for kcoord wait.
+// readReplicas asks the brokers for kcoord wait.
 func (s *server) readReplicas(ctx context.Context) (*adminpb.Replicas, error) {
 	sender, disconnect := s.upstream.Sender()
 	defer disconnect()
-	ids, err := cluster.BrokersOutOfSync(ctx, cluster.Broker(sender, cluster.AnyBroker))
-	return &adminpb.Replicas{BrokersOutOfSync: ids}, err
+	r, err := cluster.ReadReplicas(ctx, sender)
+	if err != nil {
+		return nil, err
+	}
+	return &adminpb.Replicas{Partitions: int32(r.Partitions), BrokersOutOfSync: r.OutOfSync, SilentBrokers: r.Silent}, nil
 }

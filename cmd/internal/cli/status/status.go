@@ -1,4 +1,4 @@
-// Package status implements kcoord status and kcoord wait. The first prints the server's status as data or on one screen.
+// Package status implements kcoord status and kcoord wait. kcoord status prints the server's status as data or on one screen.
 package status
 
 import (

@@ -21,7 +21,7 @@ import (
 
 const olderRelease = "the server runs an older release of kcoord"
 
-// server has the responses of each method in protobuf's text format. The last one repeats. "hang" and "old" are failures.
+// server has the responses of each method in protobuf's text format. The last one repeats. Invoke lists the texts that are failures.
 type server struct {
 	grpc.ClientConnInterface
 	responses map[string]*[]string
@@ -57,6 +57,10 @@ func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grp
 	case "hang":
 		<-ctx.Done()
 		return grpcstatus.FromContextError(ctx.Err()).Err()
+	case "unavailable":
+		return grpcstatus.Error(codes.Unavailable, "the broker is gone")
+	case "not gRPC":
+		return grpcstatus.Error(codes.Unavailable, "error reading server preface: EOF")
 	case "old":
 		return grpcstatus.Error(codes.Unimplemented, "unknown service")
 	}

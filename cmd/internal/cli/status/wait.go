@@ -17,15 +17,16 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
 const (
 	waitInterval = time.Second
-	// steadyRounds is how often in a row all must be well. A dead voter counts as silent only after five seconds, and a
-	// broker looks well for a moment after it is told to stop.
+	// steadyRounds is the number of consecutive rounds that must agree. A dead voter counts as silent only after five
+	// seconds, and a broker looks well for a moment after it is told to stop.
 	steadyRounds = 6
+	// minTimeout leaves time for these rounds.
+	minTimeout = 10 * time.Second
 )
 
 // WaitCommand is kcoord wait.
@@ -36,25 +37,22 @@ type WaitCommand struct {
 
 // Help returns the details for --help.
 func (*WaitCommand) Help() string {
-	return "Run it on the machine that you have restarted. It waits until that kcoord serves and reaches its broker, the quorum has a leader, " +
-		"all voters are up to date, and all replicas of Kafka's partitions are in sync. It sees only the topics that kcoord's account may describe. " +
+	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk, " +
+		"all voters are up to date, the brokers answer, and all their replicas are in sync. " +
+		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
 		"Unlike kcoord status, it ignores the problems of groups."
 }
 
 // Run prints each new reason to wait on stderr.
 func (c *WaitCommand) Run(ctx context.Context) error {
-	if c.Timeout <= 0 {
-		return usererror.Errorf("--timeout %s: use a time above 0, such as 10m", c.Timeout)
+	if c.Timeout < minTimeout {
+		return usererror.Errorf("--timeout %s is too short to see that all stays well: use at least %s", c.Timeout, minTimeout)
 	}
 	w := &waiter{flags: &c.AdminFlags, connect: c.CallAPI, progress: os.Stderr}
 	if err := w.run(ctx, c.Timeout); err != nil {
 		return err
 	}
-	text := "Ready: all replicas are in sync, and all voters are up to date."
-	if w.isAlone {
-		text = "Ready: all replicas are in sync."
-	}
-	return c.PrintNote(text)
+	return c.PrintNote(w.summary())
 }
 
 // waiter is one run of kcoord wait.
@@ -64,51 +62,80 @@ type waiter struct {
 	connect  func(context.Context, func(context.Context, cli.API) error) error
 	progress io.Writer
 
-	isAlone   bool
-	committed int64 // the quorum's high watermark in the previous round
+	// The latest round has seen these values.
+	partitions, voters int
+	committed          int64 // the quorum's high watermark
+}
+
+// summary says on which evidence the result rests.
+func (w *waiter) summary() string {
+	text := "Ready: all replicas of " + count(w.partitions, "partition") + " are in sync"
+	if w.partitions == 0 {
+		text = "Ready: kcoord sees no partition whose replicas it could check"
+	}
+	switch {
+	case w.voters == 1:
+		text += ", and the only voter leads"
+	case w.voters > 1:
+		text += fmt.Sprintf(", and %d voters are up to date", w.voters)
+	}
+	return text + "."
 }
 
 func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var latest string
-	for steady := 0; limited.Err() == nil; _ = wait.Sleep(limited, waitInterval) {
-		reason, err := w.round(limited)
-		switch {
-		case limited.Err() != nil:
-		case err != nil:
+	for repeats := 0; limited.Err() == nil; _ = wait.Sleep(limited, waitInterval) {
+		obstacle, err := w.round(limited)
+		if limited.Err() != nil {
+			break
+		}
+		if err != nil {
 			return err
-		case reason == "":
-			if steady++; steady == steadyRounds {
-				return nil
+		}
+		if text := textOf(obstacle); text != latest {
+			latest, repeats = text, 0
+			if obstacle != nil {
+				_, _ = fmt.Fprintf(w.progress, "Waiting: %s.\n", text)
 			}
-		default:
-			if reason != latest {
-				_, _ = fmt.Fprintf(w.progress, "Waiting: %s.\n", table.Plain(reason))
-			}
-			steady, latest = 0, reason
+		}
+		// A server that is stopping can look like a mistake in the flags, but not for long.
+		if repeats++; repeats == steadyRounds && (obstacle == nil || usererror.Is(obstacle)) {
+			return obstacle
 		}
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	latest = cmp.Or(latest, "kcoord has not answered often enough")
+	latest = cmp.Or(latest, "all has been well only for a moment")
 	return fmt.Errorf("not ready after %s (%s): do not restart the next machine, and see kcoord status", timeout, latest)
 }
 
-// round returns a reason to wait, or "". An error means that waiting does not help.
-func (w *waiter) round(ctx context.Context) (reason string, err error) {
-	err = w.connect(ctx, func(ctx context.Context, api cli.API) (err error) {
-		reason, err = w.ask(ctx, api)
+func textOf(obstacle error) string {
+	if obstacle == nil {
+		return ""
+	}
+	return usererror.OneLine(obstacle)
+}
+
+// round returns a reason to wait, or nil. An error means that waiting does not help.
+func (w *waiter) round(ctx context.Context) (obstacle, err error) {
+	err = w.connect(ctx, func(ctx context.Context, api cli.API) error {
+		reason, err := w.ask(ctx, api)
 		switch s := grpcstatus.Convert(err); {
 		case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Unavailable && strings.Contains(s.Message(), "Error while dialing"):
-			reason, err = fmt.Sprintf("kcoord on %s does not respond", w.flags.Admin), nil
+			obstacle = fmt.Errorf("kcoord on %s does not respond", w.flags.Admin)
 		case s.Code() == codes.Unavailable:
-			reason, err = w.flags.ConvertError(err).Error(), nil
+			obstacle = w.flags.ConvertError(err)
+		case err != nil:
+			return err
+		case reason != "":
+			obstacle = errors.New(reason)
 		}
-		return err
+		return nil
 	})
-	return reason, err
+	return obstacle, err
 }
 
 func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error) {
@@ -120,7 +147,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	if reason := cmp.Or(c.GetBrokersUnknown(), c.GetProblem()); reason != "" {
 		return reason, nil
 	}
-	if w.isAlone = c == nil || c.NodeId == nil; !w.isAlone {
+	if c != nil && c.NodeId != nil {
 		quorum, err := api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{})
 		if err != nil {
 			return "", err
@@ -129,13 +156,18 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 			return reason, nil
 		}
 	}
-	switch node, err = api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{Replicas: true}); {
-	case err != nil:
+	if node, err = api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{Replicas: true}); err != nil {
 		return "", err
-	case node.GetReplicas() == nil:
+	}
+	r := node.GetReplicas()
+	w.partitions = int(r.GetPartitions())
+	switch {
+	case r == nil:
 		return "", errors.New("this server cannot tell whether the replicas are in sync: that needs kcoord 0.7.0 or later")
-	case len(node.GetReplicas().GetBrokersOutOfSync()) > 0:
-		return "these brokers have replicas that are not in sync: " + cli.FormatRanges(node.GetReplicas().GetBrokersOutOfSync()), nil
+	case len(r.GetBrokersOutOfSync()) > 0:
+		return "these brokers have replicas that are not in sync: " + cli.FormatRanges(r.GetBrokersOutOfSync()), nil
+	case len(r.GetSilentBrokers()) > 0:
+		return "these brokers do not answer at their advertised addresses: " + cli.FormatRanges(r.GetSilentBrokers()), nil
 	}
 	return "", nil
 }
@@ -146,7 +178,7 @@ func (w *waiter) checkQuorum(quorum *adminpb.DescribeQuorumResponse) (reason str
 		return "the quorum has no leader"
 	}
 	committed := w.committed
-	w.committed = quorum.GetHighWatermark()
+	w.committed, w.voters = quorum.GetHighWatermark(), len(quorum.GetVoters())
 	for _, v := range quorum.GetVoters() {
 		switch {
 		case v.GetNodeId() == quorum.GetLeaderId():

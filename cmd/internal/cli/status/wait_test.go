@@ -41,6 +41,8 @@ func TestWaitDoesNotEndDuringAFault(t *testing.T) {
 		{"DescribeNode", `condition {brokers_unknown: "the broker is down"} replicas {}`, "the broker is down"},
 		{"DescribeNode", `condition {problem: "the disk is full"} replicas {}`, "the disk is full"},
 		{"DescribeNode", `condition {} replicas {brokers_out_of_sync: [2, 3]}`, "these brokers have replicas that are not in sync: 2-3"},
+		{"DescribeNode", `condition {} replicas {silent_brokers: 2}`, "these brokers do not answer at their advertised addresses: 2"},
+		{"DescribeNode", "unavailable", "the broker is gone"},
 		{"DescribeNode", "hang", "kcoord on a:1 does not respond"},
 		{"DescribeQuorum", `leader_id: -1`, "the quorum has no leader"},
 		{"DescribeQuorum", `leading_ms: 1 voters {node_id: 3 silent_ms: -1}`, "node 3 does not respond to the leader"},
@@ -50,6 +52,15 @@ func TestWaitDoesNotEndDuringAFault(t *testing.T) {
 		want := fmt.Sprintf("Waiting: %s.\nnot ready after 1m0s (%[1]s): do not restart the next machine, and see kcoord status after 1m0s", c.want)
 		if got := recoveredServer().with(c.method, c.response).wait(t); got != want {
 			t.Errorf("with %s:\n got %s\nwant %s", c.response, got, want)
+		}
+	}
+}
+
+func TestWaitGivesUpAtAWrongAddress(t *testing.T) {
+	const mistake = "a:1 is not the admin API of a kcoord: set its address with --admin, or add --tls-ca if it uses TLS"
+	for want, responses := range map[string][]string{mistake + " after 5s": {"not gRPC"}, "<nil> after 6s": {"not gRPC", recoveredNode}} {
+		if got := recoveredServer().with("DescribeNode", responses...).wait(t); got != "Waiting: "+mistake+".\n"+want {
+			t.Errorf("want %s at the end of:\n%s", want, got)
 		}
 	}
 }
