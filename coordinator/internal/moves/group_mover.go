@@ -36,7 +36,7 @@ const (
 var steps = map[ownership.Phase]string{
 	copying:   "copying members and offsets",
 	releasing: "removing the members at the broker",
-	undoing:   "undoing the take",
+	undoing:   "leaving the group at the broker for now",
 	draining:  "waiting until no member holds a partition",
 	flushing:  "updating the broker's copy",
 	deleting:  "deleting the group in kcoord",
