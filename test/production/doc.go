@@ -4,12 +4,13 @@
 //	go test -v -tags kafka,full ./test/production    runs the page's commands, and logs their output
 //
 // The second test boots three machines. Each has its own network, files, processes and systemd, and a broker with SASL, TLS
-// and ACLs. kcoord comes from the deb. The test needs root on Debian, and systemd, sudo, ip, curl, OpenSSL 3 and promtool.
+// and ACLs. kcoord comes from the deb, and an ordinary user types the commands.
+// The test needs root on Debian, and systemd, sudo, ip, curl, OpenSSL 3 and promtool.
 // Only scp is a stand-in.
 //
 // # What counts as a failure
 //
 //   - A command fails, or prints something else than the page. No command gets a second attempt.
-//   - The producer gets an error, or an application exits, stops committing or skips a record.
+//   - The producer gets an error, or an application exits, stops committing, skips a record or loses a commit.
 //   - At the end, an order has no invoice or several.
 package production

@@ -47,6 +47,9 @@ func readBlock(t *testing.T, lines string) (b block) {
 	for line := range strings.Lines(lines) {
 		line = strings.TrimPrefix(line, "    ")
 		if found := prompt.FindStringSubmatch(line); found != nil {
+			if found[1] == "laptop" && strings.Contains(line, "sudo") {
+				t.Fatalf("this command could change the computer that runs the test: %s", line)
+			}
 			b = append(b, command{prompt: found[1], script: found[2]})
 			continue
 		}

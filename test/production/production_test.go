@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// commandLimit exceeds the time of any command, even on an overloaded machine.
-const commandLimit = 3 * time.Minute
+// commandLimit lets kcoord wait give up by itself.
+const commandLimit = 11 * time.Minute
 
 // upgradeSection begins with a newer package on the laptop.
 const upgradeSection = "5. Upgrade kcoord"
@@ -32,7 +32,7 @@ func TestPage(t *testing.T) {
 		s, authority := startSite(t, network)
 		w := startWorkload(t, s, authority)
 		packages := os.Getenv(packagesVariable)
-		rig.Check(t, os.CopyFS(filepath.Join(s.laptop, "examples/production"), os.DirFS(examples)))
+		rig.Check(t, os.CopyFS(s.laptop, os.DirFS(examples)))
 		rig.Output(t, exec.Command("cp", filepath.Join(packages, "kcoord.deb"), s.laptop))
 		o := &operator{t: t, site: s, workload: w, variables: map[*machine]string{}}
 		for _, section := range readPage(t) {
@@ -122,7 +122,7 @@ func (o *operator) checkMetrics() {
 
 // checkUpgrade checks that each kcoord runs from the file of the newer package.
 func (o *operator) checkUpgrade() {
-	const script = `dpkg-query --show kcoord; readlink /proc/$(systemctl show --value --property MainPID kcoord)/exe`
+	const script = `dpkg-query --show kcoord; sudo readlink /proc/$(sudo systemctl show --value --property MainPID kcoord)/exe`
 	for _, m := range o.site.machines {
 		if got := rig.Output(o.t, m.command(o.t.Context(), script)); got != fmt.Sprintf("kcoord\t%s\n/usr/bin/kcoord\n", newerVersion) {
 			o.t.Errorf("%s has not been upgraded: %s", m.name, got)

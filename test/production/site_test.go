@@ -40,6 +40,12 @@ var tools = map[string]string{
 	"kafka-consumer-groups.sh": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 }
 
+// tool is such a script. Only root can read the jars.
+const tool = `#!/bin/sh
+[ "$(id -u)" = 0 ] || exec sudo "$0" "$@"
+exec '%s' '%s' "$@"
+`
+
 // brokerUnit formats the broker's folder at its first start. Each user's password is the user's name.
 const brokerUnit = `[Service]
 ExecStartPre=sh -c 'test -e /var/lib/kafka || kafka-storage.sh format -t AAAAAAAAAAAAAAAAAAAAAQ -c /etc/kafka/server.properties \
@@ -63,7 +69,7 @@ paths=()
 for path; do
   case $path in
   *:/*) paths+=("${0%/*}/${path/:/}") ;;
-  *:*) paths+=("${0%/*}/${path/://root/}") ;;
+  *:*) paths+=("${0%/*}/${path/://home/operator/}") ;;
   *) paths+=("$path") ;;
   esac
 done
@@ -102,11 +108,11 @@ func (s *site) filesOf(m *machine, keys string) string {
 		"etc/kafka/broker.p12":             read(s.t, filepath.Join(keys, m.host()+".p12")),
 		"etc/kafka/server.properties":      strings.ReplaceAll(read(s.t, "testdata/server.properties"), "NUMBER", strings.TrimPrefix(m.name, "kafka")),
 		"etc/systemd/system/kafka.service": brokerUnit,
-		"root/admin.properties":            read(s.t, rig.WriteProperties(s.t, javaLogin("", "admin", "/etc/kafka/ca.crt"))),
+		"home/operator/admin.properties":   read(s.t, rig.WriteProperties(s.t, javaLogin("", "admin", "/etc/kafka/ca.crt"))),
 	}
 	for script, class := range tools {
 		java := rig.Java(context.Background(), rig.Jars(s.t, rig.KafkaVersion), class)
-		files["usr/local/bin/"+script] = fmt.Sprintf("#!/bin/sh\nexec '%s' '%s' \"$@\"\n", java.Path, strings.Join(java.Args[1:], "' '"))
+		files["usr/local/bin/"+script] = fmt.Sprintf(tool, java.Path, strings.Join(java.Args[1:], "' '"))
 	}
 	dir := s.t.TempDir()
 	for name, text := range files {
@@ -134,18 +140,18 @@ func (s *site) boot(m *machine, h rig.Host, files string) {
 	})
 	s.t.Cleanup(func() {
 		if s.t.Failed() {
-			log, _ := m.command(context.Background(), "journalctl -u kcoord -o cat | tail -n 60; journalctl -u kafka -o cat | tail -n 20").CombinedOutput()
+			log, _ := m.command(context.Background(), "sudo journalctl -u kcoord -o cat | tail -n 60; sudo journalctl -u kafka -o cat | tail -n 20").CombinedOutput()
 			s.t.Logf("the log of %s ends with:\n%s", m.name, log)
 		}
 	})
 }
 
-// command returns a shell of root that runs a script in the home folder.
+// command returns a shell that runs a script in the home folder of an ordinary user, who may use sudo.
 func (m *machine) command(ctx context.Context, script string) *exec.Cmd {
 	args := []string{fmt.Sprintf("--pid=/proc/%d/ns/pid_for_children", m.process.PID()), "--target", fmt.Sprint(m.process.PID()),
-		"--mount", "--net", "--uts", "--ipc", "--cgroup", "bash", "-ec", "cd; " + script}
+		"--mount", "--net", "--uts", "--ipc", "--cgroup", "setpriv", "--reuid=operator", "--regid=users", "--init-groups", "bash", "-ec", "cd; " + script}
 	cmd := exec.CommandContext(ctx, "nsenter", args...)
-	cmd.Env = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "LANG=C.UTF-8"}
+	cmd.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "HOME=/home/operator", "LANG=C.UTF-8"}
 	return cmd
 }
 

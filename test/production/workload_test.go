@@ -131,7 +131,7 @@ func (w *workload) awaitProgress() {
 }
 
 // committedBy returns the offsets that an application had reached at its last commit. It fails the test if the
-// application has skipped an order.
+// application has skipped an order, or has lost a commit.
 func (w *workload) committedBy(name, log string) (committed [partitions]int64) {
 	var next [partitions]int64
 	for line := range strings.Lines(log) {
@@ -140,6 +140,9 @@ func (w *workload) committedBy(name, log string) (committed [partitions]int64) {
 		if _, err := fmt.Sscanf(line, "read %d %d\n", &p, &offset); err == nil && strings.HasSuffix(line, "\n") {
 			if offset > next[p] {
 				w.t.Fatalf("%s has skipped from %d to %d in partition %d", name, next[p], offset, p)
+			}
+			if offset < committed[p] {
+				w.t.Fatalf("%s has read offset %d of partition %d again, although it has committed %d", name, offset, p, committed[p])
 			}
 			next[p] = offset + 1
 		} else if line == "committed\n" {

@@ -2,7 +2,7 @@
 # Boots a machine: boot.sh NAME EMPTY-FOLDER FILES FOLDER-TO-SHARE
 #
 # It runs as process 1 of new namespaces. The root is an overlay of this computer's, with FILES copied over it. systemd knows
-# none of the computer's units, has no real devices, and can write to neither /sys nor /proc/sys.
+# none of the computer's units, has no disks, and can write to neither /sys nor /proc/sys.
 set -eu
 [ $$ = 1 ] || { echo 'boot.sh: this needs new namespaces' >&2; exit 1; }
 name=$1 folder=$2 files=$3 shared=$4
@@ -18,7 +18,7 @@ mount -t proc proc /proc
 mount --bind -o ro /proc/sys /proc/sys
 mount -t sysfs -o ro sysfs /sys
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-for empty in /dev /run /tmp /root /etc/kafka /etc/dpkg/dpkg.cfg.d /etc/apt/sources.list.d /var/lib/apt/lists; do
+for empty in /dev /run /tmp /root /home /etc/kafka /etc/dpkg/dpkg.cfg.d /etc/apt/sources.list.d /var/lib/apt/lists; do
   mkdir -p $empty
   mount -t tmpfs -o mode=755 tmpfs $empty
 done
@@ -46,6 +46,9 @@ echo "$name" >/etc/hostname
 cp -R "/outside$files/." /
 umount -l /outside
 
+id operator >/dev/null 2>&1 || useradd --gid users --home-dir /home/operator operator
+chown -R operator /home/operator
+echo 'operator ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/operator
 groupadd -f --system kafka
 chgrp -R kafka /etc/kafka
 chmod -R o= /etc/kafka
