@@ -5,6 +5,9 @@ import "github.com/kcoord/kcoord/api/kafka/proxy"
 // firstGatewayID is the node id under which clients see node 0 of a quorum of gateways.
 const firstGatewayID = 1_000_000_000
 
+// The aliases of package workarounds follow the voters' ids, so that kcoord and other programs treat them as voters.
+const firstAliasID, aliasIDs = firstGatewayID + 50_000_000, 20_000_000
+
 // asBroker returns a gateway as a broker without partitions. The ids stay below half of the highest int32, because
 // Java's consumer numbers its connections to coordinators downwards from there.
 func (p Peer) asBroker() proxy.ExtraBroker {
@@ -39,10 +42,7 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 			}
 		}
 	}
-	if alias, ok := c.aliasAsBroker(); ok {
-		extra = append(extra, alias)
-	}
-	return extra
+	return append(extra, c.aliases()...)
 }
 
 // agreesOnAddresses reports whether all gateways of the quorum give clients the same addresses for the brokers.

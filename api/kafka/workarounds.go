@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"fmt"
+	"hash/fnv"
 	"slices"
 	"strings"
 	"time"
@@ -105,9 +107,9 @@ func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bo
 		return f
 	}
 	now, l := time.Now(), workarounds.Lookup{Key: strings.Clone(f.Key), Node: f.NodeID, Host: f.Host, Port: f.Port, IsOfGroup: isOfGroup}
-	switch alias, hasAlias := c.workarounds.AliasForLookup(now, c.host, l, gateway.MovedAt(f.NodeID)); {
-	case hasAlias:
-		f.NodeID = alias
+	switch {
+	case c.workarounds.ShouldNameAlias(now, c.host, l, gateway.MovedAt(f.NodeID)):
+		f.NodeID = aliasID(gateway, f.NodeID)
 	case !c.workarounds.ShouldRefuseLookup(now, l):
 	case isOfGroup:
 		return unavailable(k, f.Key)
@@ -117,14 +119,26 @@ func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bo
 	return f
 }
 
-// aliasAsBroker returns the gateway's own port under the id that a lookup has just given to the client.
-func (c *conn) aliasAsBroker() (proxy.ExtraBroker, bool) {
-	id, ok := c.workarounds.AliasToList(time.Now(), c.host)
-	if !ok {
-		return proxy.ExtraBroker{}, false
+// aliasID returns an id that changes with the broker's address, and that all gateways agree on.
+func aliasID(gateway *proxy.Gateway, broker int32) int32 {
+	at, _ := gateway.Address(broker, "")
+	h := fnv.New32a()
+	h.Write(fmt.Append(nil, broker, "@", at))
+	return firstAliasID + int32(h.Sum32()%aliasIDs)
+}
+
+// aliases returns the gateway's own port under each alias that a lookup may have given to the client.
+func (c *conn) aliases() (extra []proxy.ExtraBroker) {
+	now, gateway := time.Now(), c.port.listener.Gateway
+	for _, broker := range c.srv.o.Upstream.Live() {
+		if !c.workarounds.ShouldListAlias(now, c.host, broker, gateway.MovedAt(broker)) {
+			continue
+		}
+		if at, ok := c.ownAddress(aliasID(gateway, broker)); ok {
+			extra = append(extra, proxy.ExtraBroker{ID: at.id, Address: proxy.Address{Host: at.host, Port: int(at.port)}})
+		}
 	}
-	at, ok := c.ownAddress(id)
-	return proxy.ExtraBroker{ID: id, Address: proxy.Address{Host: at.host, Port: int(at.port)}}, ok
+	return extra
 }
 
 // checkRefusals fails if the client should try another node. A follower closes only connections to a gateway's own port,

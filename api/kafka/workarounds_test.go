@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -205,25 +206,58 @@ func TestFranzGoLearnsANewAddress(t *testing.T) {
 	}
 }
 
-// A lookup whose id is missing from the next Metadata can end franz-go's transaction.
-func TestMetadataListsTheAlias(t *testing.T) {
-	s := newPassServer(t, passOptions{isGateway: true, isFollower: true, advertisesOwnPort: true})
-	c, req := greetedAs(s.client(), "kgo"), &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"}
-	id := do[*kmsg.FindCoordinatorResponse](c, 2, req).NodeID
-	s.gateway.Route(map[int32]proxy.Address{id: {Host: "old", Port: 9}})
-	s.gateway.Route(map[int32]proxy.Address{id: {Host: "new", Port: 9}})
-	alias := do[*kmsg.FindCoordinatorResponse](c, 2, req)
-	if alias.NodeID == id || alias.Host != "new" {
-		t.Fatalf("the repeated lookup gets %+v", alias)
+// A lookup whose id is missing from the next Metadata can end franz-go's transaction, and it asks any gateway for that Metadata.
+func TestBothGatewaysListTheAlias(t *testing.T) {
+	options := passOptions{isGateway: true, isFollower: true, advertisesOwnPort: true}
+	first, second := newPassServer(t, options), newPassServer(t, options)
+	lookUp := func(s *passServer) *kmsg.FindCoordinatorResponse {
+		return do[*kmsg.FindCoordinatorResponse](greetedAs(s.client(), "kgo"), 2, &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"})
 	}
-	for software, want := range map[string]bool{"kgo": true, "sarama": false} {
-		brokers := do[*kmsg.MetadataResponse](greetedAs(s.client(), software), 9, &kmsg.MetadataRequest{}).Brokers
-		isListed := slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
-			return b.NodeID == alias.NodeID && proxy.Address{Host: b.Host, Port: int(b.Port)}.String() == s.addr
-		})
-		if isListed != want {
-			t.Errorf("%s gets the brokers %+v", software, brokers)
+	id := lookUp(second).NodeID
+	moveTo := func(host string) (alias int32) {
+		for _, s := range []*passServer{first, second} {
+			s.gateway.Route(map[int32]proxy.Address{id: {Host: host, Port: 9}})
 		}
+		lookUp(first)
+		return lookUp(first).NodeID
+	}
+	first.gateway.Route(map[int32]proxy.Address{id: {Host: "oldest", Port: 9}})
+	earlier, alias := moveTo("old"), moveTo("new")
+	if alias == id || alias == earlier {
+		t.Errorf("broker %d has the alias %d, and then %d", id, earlier, alias)
+	}
+	for i, s := range []*passServer{first, second} {
+		for software, want := range map[string]bool{"kgo": true, "sarama": false} {
+			brokers := do[*kmsg.MetadataResponse](greetedAs(s.client(), software), 9, &kmsg.MetadataRequest{}).Brokers
+			isListed := slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
+				return b.NodeID == alias && proxy.Address{Host: b.Host, Port: int(b.Port)}.String() == s.addr
+			})
+			if isListed != want {
+				t.Errorf("gateway %d gives %s the brokers %+v", i, software, brokers)
+			}
+		}
+	}
+
+	name := strconv.Itoa(int(alias))
+	described := do[*kmsg.DescribeConfigsResponse](second.client(), 1, &kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name}},
+	}).Resources[0]
+	deleted := do[*kmsg.IncrementalAlterConfigsResponse](second.client(), 1, &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name}},
+	}).Resources[0]
+	if described.ErrorCode != 0 || len(described.Configs) == 0 || deleted.ErrorCode != 0 {
+		t.Errorf("the alias does not answer like a voter: %+v, %+v", described, deleted)
+	}
+}
+
+// A quorum sets its routes again and again.
+func TestSameRouteIsNoMove(t *testing.T) {
+	s := newPassServer(t, passOptions{isGateway: true})
+	for range 2 {
+		s.gateway.Route(map[int32]proxy.Address{0: {Host: "same", Port: 9}})
+	}
+	if at := s.gateway.MovedAt(0); !at.IsZero() {
+		t.Errorf("the broker has moved at %v", at)
 	}
 }
 

@@ -32,19 +32,22 @@ func TestFranzGoFindsAMovedBroker(t *testing.T) {
 	rig.Check(t, found.Err)
 	for _, n := range s.Kcoord.Nodes {
 		if strings.Contains(n.Settings["gateway.listen"], fmt.Sprint(found.Host, ":", found.Port)) {
-			s.commitAfter(n.Kill)
+			if gaveUp := s.commitAfter(n.Kill); gaveUp > producerCount*2/3 { // chance explains at most half as many
+				t.Errorf("%d of %d producers have given up early", gaveUp, producerCount)
+			}
 			return
 		}
 	}
 	t.Fatalf("no gateway has the address of %+v", found)
 }
 
+const producerCount = 100
+
 // commitAfter opens the transactions of many producers, and commits them just after a crash. It returns how many producers give
 // up early, which is a matter of chance. Any other error fails the test.
 func (s *workload) commitAfter(crash func()) (gaveUp int) {
-	const count = 100
 	var producers []*kgo.Client
-	for i := range count {
+	for i := range producerCount {
 		name := fmt.Sprint(i, ".copy")
 		p, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.ClientID(name), kgo.TransactionalID(name),
 			kgo.TransactionTimeout(5*time.Minute))
@@ -56,7 +59,7 @@ func (s *workload) commitAfter(crash func()) (gaveUp int) {
 	}
 	crash()
 	var wg sync.WaitGroup
-	errs, took := make([]error, count), make([]time.Duration, count)
+	errs, took := make([]error, producerCount), make([]time.Duration, producerCount)
 	for i, p := range producers {
 		wg.Go(func() {
 			began := time.Now()
@@ -72,6 +75,6 @@ func (s *workload) commitAfter(crash func()) (gaveUp int) {
 			s.t.Errorf("producer %d fails after %.0f s: %v", i, took[i].Seconds(), err)
 		}
 	}
-	s.logf("%d of %d producers have given up early", gaveUp, count)
+	s.logf("%d of %d producers have given up early", gaveUp, producerCount)
 	return gaveUp
 }

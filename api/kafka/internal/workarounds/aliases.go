@@ -8,93 +8,87 @@ import (
 )
 
 // franz-go takes only the node id from a lookup, and the address from its Metadata. If that address is dead, it repeats the lookup
-// for 30 s, and then fails the transaction. It refreshes its Metadata at once only for an id that it does not know.
+// for 30 s, and then fails the transaction. It refreshes its Metadata at once only for an id that it does not know. So a repeated
+// lookup of a broker that has moved names an alias. That id is the same at all gateways, and leads to a gateway's own port. A
+// request there reaches the coordinator or gets NOT_COORDINATOR, and the next lookup leads to the new address.
 //
-// It also fails if a lookup finds no coordinator just after another one has tried a dead address. So the unknown id must appear in
-// the refreshed Metadata. For a moment, the gateway lists that id to this client, as an alias for its own port. A request there
-// reaches the coordinator or gets NOT_COORDINATOR, and the next lookup leads to the new address.
+// franz-go also fails if a lookup finds no coordinator just after another one has tried a dead address. So the refreshed Metadata
+// should list the alias. The client sends lookups and Metadata to random gateways, and each gateway lists the alias if the client
+// has just looked up that broker there. A gateway that has seen no such lookup does not list it, so the client can still fail.
+// Listing it to all clients would show admin tools one more broker for minutes after each restart of a gateway.
 
-// UnlistedID is a node id that no broker or voter has. The aliases count downwards from it.
+// UnlistedID is a node id that no Metadata response has.
 const UnlistedID = 999_999_999
 
-const (
-	// maxRetryGap is the longest time between two lookups of a stuck client at one gateway. It backs off for up to 5 s, and asks
-	// the gateways in random order.
-	maxRetryGap = 20 * time.Second
-	// aliasPeriod is how long Metadata lists an alias. The client may try dead addresses first.
-	aliasPeriod = 2 * time.Second
-)
+// maxRetryGap is the longest time between two lookups of a stuck client at one gateway. It backs off for up to 5 s, and asks
+// the gateways in random order.
+const maxRetryGap = 20 * time.Second
 
-// aliases tracks clients across their connections, because franz-go sends each lookup to another address.
-type aliases struct {
-	mu         sync.Mutex
-	lookedUpAt map[uint64]time.Time // by the hash of the client and the key
-	listed     map[origin]alias
+// recentLookups tracks clients across their connections, because franz-go sends each lookup to another address.
+type recentLookups struct {
+	mu sync.Mutex
+	at map[uint64]time.Time // by the result of Conn.hash
 }
 
-// origin tells clients apart as far as kcoord can.
-type origin struct {
-	host     string
-	clientID uint64
+func (r *recentLookups) note(now time.Time, hash uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, isKnown := r.at[hash]; isKnown || len(r.at) < maxHelped {
+		r.at[hash] = now
+	}
 }
 
-type alias struct {
-	id    int32
-	until time.Time
+func (r *recentLookups) has(now time.Time, hash uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return now.Sub(r.at[hash]) <= maxRetryGap
 }
 
-func newAliases() aliases {
-	return aliases{lookedUpAt: map[uint64]time.Time{}, listed: map[origin]alias{}}
+func (r *recentLookups) forget(hash uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.at, hash)
 }
 
-func (a *aliases) expire(now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	maps.DeleteFunc(a.lookedUpAt, func(_ uint64, at time.Time) bool { return now.Sub(at) > maxRetryGap })
-	maps.DeleteFunc(a.listed, func(_ origin, l alias) bool { return now.After(l.until) })
+func (r *recentLookups) expire(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.at, func(_ uint64, at time.Time) bool { return now.Sub(at) > maxRetryGap })
 }
 
-// AliasForLookup decides RefuseLookup for franz-go, and returns the node id for the response. The client has connected from the
-// host. The coordinator has got its current address at movedAt.
+// hash identifies a lookup of the client on the host. Clients on one host with the same client id count as one.
+func (c *Conn) hash(host string, l Lookup) uint64 {
+	type clientLookup struct {
+		host   string
+		client uint64
+		lookup Lookup
+	}
+	return maphash.Comparable(idSeed, clientLookup{host, c.client.Load(), l})
+}
+
+// ShouldNameAlias decides RefuseLookup for franz-go. host is the client's host, and movedAt is when the coordinator's address has
+// last changed.
 //
 // Only a repeated lookup gets an alias, and only once for each connection and move. A lookup at a seed never does, because its
 // client may be new.
-func (c *Conn) AliasForLookup(now time.Time, host string, l Lookup, movedAt time.Time) (id int32, ok bool) {
+func (c *Conn) ShouldNameAlias(now time.Time, host string, l Lookup, movedAt time.Time) bool {
 	if !c.hasAny(isFranz) {
-		return 0, false
+		return false
 	}
-	a, from := &c.server.aliases, origin{host, c.client.Load()}
-	type series struct {
-		origin
-		key       string
-		isOfGroup bool
-	}
-	hash := maphash.Comparable(idSeed, series{from, l.Key, l.IsOfGroup})
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	previous, isKnown := a.lookedUpAt[hash]
+	recent, ofKey := &c.server.lookups, c.hash(host, Lookup{Key: l.Key, Node: -1, IsOfGroup: l.IsOfGroup})
+	recent.note(now, c.hash(host, Lookup{Node: l.Node}))
 	mayBeStale := now.Sub(movedAt) <= maxLookupGap && c.aliasedAt.Before(movedAt) && !c.hasAny(isAtSeed)
-	if !mayBeStale || now.Sub(previous) > maxRetryGap || len(a.listed) >= maxHelped || !c.server.use(RefuseLookup) {
-		if isKnown || len(a.lookedUpAt) < maxHelped {
-			a.lookedUpAt[hash] = now
-		}
-		return 0, false
+	if !mayBeStale || !recent.has(now, ofKey) || !c.server.use(RefuseLookup) {
+		recent.note(now, ofKey)
+		return false
 	}
-	delete(a.lookedUpAt, hash)
+	recent.forget(ofKey)
 	c.aliasedAt = now
-	id = UnlistedID - int32(movedAt.Unix()%1000) // the client may still know the alias of an earlier move
-	a.listed[from] = alias{id, now.Add(aliasPeriod)}
-	return id, true
+	return true
 }
 
-// AliasToList returns the alias that a Metadata response must list for a client on the host. Any goroutine may call it.
-func (c *Conn) AliasToList(now time.Time, host string) (id int32, ok bool) {
-	if !c.hasAny(isFranz) {
-		return 0, false
-	}
-	a := &c.server.aliases
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	l := a.listed[origin{host, c.client.Load()}]
-	return l.id, now.Before(l.until)
+// ShouldListAlias reports whether Metadata lists the alias of a broker that has moved at movedAt. Any goroutine may call it.
+func (c *Conn) ShouldListAlias(now time.Time, host string, broker int32, movedAt time.Time) bool {
+	return c.hasAny(isFranz) && now.Sub(movedAt) <= maxLookupGap+maxRetryGap && c.server.off != RefuseLookup &&
+		c.server.lookups.has(now, c.hash(host, Lookup{Node: broker}))
 }

@@ -49,8 +49,8 @@ func recognize(software, version, clientID string) uint32 {
 	return needsReset | resemblesLibrdkafka // applications can rename franz-go and librdkafka
 }
 
-// recognizeByNodeID adds the traits that an ApiVersions request shows if its version has the expected node id (KIP-1242). Of the
-// libraries that applications can rename, only franz-go sends that version.
+// recognizeByNodeID adds the traits that version 5 of ApiVersions shows. In that version, the client names the node that it expects
+// (KIP-1242). Of the libraries that applications can rename, only franz-go sends it.
 func recognizeByNodeID(traits uint32, req *kmsg.ApiVersionsRequest) uint32 {
 	if req.Version < 5 {
 		return traits

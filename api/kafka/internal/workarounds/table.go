@@ -104,12 +104,12 @@ type Server struct {
 	off     Name
 	count   func(Name)
 	changes changes
-	aliases aliases
+	lookups recentLookups
 }
 
 // NewServer returns a Server that calls count whenever it uses a workaround.
 func NewServer(count func(Name)) *Server {
-	return &Server{off: Name(Off), count: count, changes: changes{wokenAt: map[uint64]time.Time{}}, aliases: newAliases()}
+	return &Server{off: Name(Off), count: count, changes: changes{wokenAt: map[uint64]time.Time{}}, lookups: recentLookups{at: map[uint64]time.Time{}}}
 }
 
 // use counts a workaround, or returns false if it is turned off. It must be the last condition of a decision.

@@ -81,7 +81,7 @@ func (r Round) MayWake() bool { return r.wakesProducers || r.wakesUnused }
 
 // NoteCluster is called regularly, and begins a round.
 func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
-	s.aliases.expire(now)
+	s.lookups.expire(now)
 	ch := &s.changes
 	ch.mu.Lock()
 	defer ch.mu.Unlock()

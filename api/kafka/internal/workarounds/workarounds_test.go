@@ -136,8 +136,8 @@ func TestLibrariesThatGetAnAlias(t *testing.T) {
 		"Java":               {"apache-kafka-java", 5, 1, false},
 	} {
 		c := greeted(newServer(), tc.software, tc.version, tc.node)
-		c.AliasForLookup(start, "host", Lookup{}, start)
-		if _, got := c.AliasForLookup(start, "host", Lookup{}, start); got != tc.want {
+		c.ShouldNameAlias(start, "host", Lookup{}, start)
+		if got := c.ShouldNameAlias(start, "host", Lookup{}, start); got != tc.want {
 			t.Errorf("%s gets an alias: %t", name, got)
 		}
 	}
@@ -146,43 +146,63 @@ func TestLibrariesThatGetAnAlias(t *testing.T) {
 func TestOnlyRepeatedLookupsAfterAMoveGetAnAlias(t *testing.T) {
 	s, now, movedAt := newServer(), start, time.Time{}
 	first, second := greeted(s, "kgo", 5, 1), greeted(s, "kgo", 5, 2)
-	expect := func(step string, c *Conn, host, key string, want bool) int32 {
+	expect := func(step string, c *Conn, host, key string, want bool) {
 		t.Helper()
-		id, got := c.AliasForLookup(now, host, Lookup{Key: key}, movedAt)
-		if got != want {
+		if got := c.ShouldNameAlias(now, host, Lookup{Key: key}, movedAt); got != want {
 			t.Errorf("%s: gets an alias: %t", step, got)
 		}
-		return id
 	}
 	expect("the first lookup", first, "a", "g", false)
 	expect("a repeat without a move", first, "a", "g", false)
 	movedAt = now
 	expect("another host", second, "b", "g", false)
 	expect("another key", second, "a", "h", false)
-	id := expect("a repeat on another connection", second, "a", "g", true)
-	if listed, ok := first.AliasToList(now, "a"); !ok || listed != id {
-		t.Errorf("Metadata lists %d, but the alias is %d", listed, id)
-	}
-	if _, ok := first.AliasToList(now, "b"); ok {
-		t.Error("Metadata lists the alias to another host")
-	}
-	if _, ok := first.AliasToList(now.Add(aliasPeriod), "a"); ok {
-		t.Error("Metadata keeps listing the alias")
-	}
+	expect("a repeat on another connection", second, "a", "g", true)
 	expect("the lookup after the refresh", first, "a", "g", false)
 	expect("a connection that has had an alias", second, "a", "g", false)
 	now = now.Add(time.Minute)
 	movedAt = now
 	expect("after a gap", second, "a", "g", false)
-	if expect("after the next move", second, "a", "g", true) == id {
-		t.Error("the client already knows the alias")
-	}
+	expect("after the next move", second, "a", "g", true)
 	now = now.Add(2 * maxLookupGap)
 	expect("long after the move", first, "a", "g", false)
 	expect("its repeat", first, "a", "g", false)
 	s.NoteCluster(now.Add(time.Minute), Cluster{})
-	if n := len(s.aliases.lookedUpAt) + len(s.aliases.listed); n > 0 {
+	if n := len(s.lookups.at); n > 0 {
 		t.Errorf("%d entries have not expired", n)
+	}
+}
+
+func TestAliasIsListedAfterALookupOfItsBroker(t *testing.T) {
+	s := newServer()
+	greeted(s, "kgo", 5, 1).ShouldNameAlias(start, "a", Lookup{Key: "g", Node: 7}, time.Time{})
+	for name, tc := range map[string]struct {
+		host         string
+		broker       int32
+		now, movedAt time.Time
+		want         bool
+	}{
+		"after a move":          {"a", 7, start.Add(maxRetryGap), start.Add(time.Second), true},
+		"without a move":        {"a", 7, start, time.Time{}, false},
+		"long after the move":   {"a", 7, start, start.Add(-2 * maxLookupGap), false},
+		"long after the lookup": {"a", 7, start.Add(2 * maxRetryGap), start, false},
+		"another host":          {"b", 7, start, start, false},
+		"another broker":        {"a", 8, start, start, false},
+	} {
+		if got := greeted(s, "kgo", 5, 2).ShouldListAlias(tc.now, tc.host, tc.broker, tc.movedAt); got != tc.want {
+			t.Errorf("%s: the alias is listed: %t", name, got)
+		}
+	}
+}
+
+func TestRecentLookupsAreBounded(t *testing.T) {
+	s := newServer()
+	c := greeted(s, "kgo", 5, 1)
+	for broker := range int32(maxHelped + 1) {
+		c.ShouldNameAlias(start, "host", Lookup{Node: broker}, time.Time{})
+	}
+	if n := len(s.lookups.at); n != maxHelped {
+		t.Errorf("the server remembers %d lookups", n)
 	}
 }
 
