@@ -57,6 +57,7 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 		return nil
 	}
 	c.setSoftware(req)
+	c.expectedNode = req.NodeID
 	c.workarounds.NoteGreeting(time.Now(), req, c.clientID)
 	if err := c.tellSoftware(req); err != nil {
 		return err

@@ -130,14 +130,14 @@ func (c *conn) dialBroker() (net.Conn, error) {
 	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // it must not get the client's credentials
 		return nil, err
 	}
-	return c.srv.dialFor(c.Context(), c.port, c.certificate)
+	return c.srv.dialFor(c.Context(), c.port, c.brokerToDial(), c.certificate)
 }
 
-func (s *Server) dialFor(ctx context.Context, p *port, client *x509.Certificate) (net.Conn, error) {
+func (s *Server) dialFor(ctx context.Context, p *port, node int32, client *x509.Certificate) (net.Conn, error) {
 	if dial := p.listener.Dial; dial != nil {
-		return dial(ctx, p.node, client)
+		return dial(ctx, node, client)
 	}
-	return s.o.Upstream.DialClient(ctx, p.node, nil)
+	return s.o.Upstream.DialClient(ctx, node, nil)
 }
 
 // checkBrokerAfterLogin runs before the first request of an authenticated client. It also precedes requests for the

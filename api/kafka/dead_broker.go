@@ -62,7 +62,7 @@ func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
 	if !isFollower() || !isDialError(s.o.Upstream.Down()) || time.Since(p.reachedAt) < reachedFor {
 		return false
 	}
-	nc, err := s.dialFor(ctx, p, nil)
+	nc, err := s.dialFor(ctx, p, p.node, nil)
 	if isDialError(err) {
 		return isFollower() // the attempt may have taken seconds
 	}

@@ -127,6 +127,19 @@ func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 	return firstAliasID + int32(h.Sum32()%aliasIDs)
 }
 
+// brokerToDial returns the broker behind the client's port, or a negative id for any broker. An alias leads to its own broker,
+// because each NOT_COORDINATOR costs franz-go up to 5 s of its time for retries.
+func (c *conn) brokerToDial() int32 {
+	if c.isAtOwnPort() && c.expectedNode >= firstAliasID {
+		for _, broker := range c.srv.o.Upstream.Live() {
+			if aliasID(c.port.listener.Gateway, broker) == c.expectedNode && c.srv.o.Upstream.Node(broker).Down(c.Context()) == nil {
+				return broker
+			}
+		}
+	}
+	return c.port.node
+}
+
 // aliases returns the gateway's own port under each alias that a lookup may have given to the client.
 func (c *conn) aliases() (extra []proxy.ExtraBroker) {
 	now, gateway := time.Now(), c.port.listener.Gateway

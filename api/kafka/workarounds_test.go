@@ -250,6 +250,23 @@ func TestBothGatewaysListTheAlias(t *testing.T) {
 	}
 }
 
+func TestAliasLeadsToItsBroker(t *testing.T) {
+	s := newPassServer(t, passOptions{isGateway: true, isFollower: true})
+	cluster, _ := s.up.Cluster()
+	for broker := range int32(3) {
+		c := s.client()
+		do[*kmsg.ApiVersionsResponse](c, 5, &kmsg.ApiVersionsRequest{
+			ClientSoftwareName: "kgo", ClientSoftwareVersion: "1", ClusterID: &cluster.ID, NodeID: aliasID(s.gateway, broker),
+		})
+		described := do[*kmsg.DescribeConfigsResponse](c, 1, &kmsg.DescribeConfigsRequest{ // a broker refuses all other ids
+			Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(broker))}},
+		}).Resources[0]
+		if described.ErrorCode != 0 {
+			t.Errorf("the alias of broker %d leads to another broker: error %d", broker, described.ErrorCode)
+		}
+	}
+}
+
 // A quorum sets its routes again and again.
 func TestSameRouteIsNoMove(t *testing.T) {
 	s := newPassServer(t, passOptions{isGateway: true})
