@@ -97,7 +97,7 @@ type passOptions struct {
 	authorize  bool
 	change     func(*Options)
 
-	advertisesOwnPort bool
+	isItsOwnLeader bool // Metadata gives the server's own address for the leader
 }
 
 func newPassServer(t *testing.T, po passOptions) *passServer {
@@ -132,6 +132,9 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 		q := &fakeQuorum{}
 		q.role.Store(&Role{Leader: ownersLeader{namedOwners: s.owners}})
 		o.Quorum = q
+		if po.isItsOwnLeader {
+			o.Quorum = leaderAt{q, l.Addr().(*net.TCPAddr)}
+		}
 	}
 	if po.change != nil {
 		po.change(&o)
@@ -139,9 +142,6 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 	s.srv = New(o)
 	served := make(chan error, 1)
 	listener := &Listener{Gateway: s.gateway, Authorize: po.authorize}
-	if po.advertisesOwnPort {
-		listener.Advertised = s.addr
-	}
 	go func() { served <- s.srv.Serve(l, listener) }()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -222,4 +222,14 @@ func (s *passServer) create(group string) {
 		s.t.Fatalf("commit of %s: %d", group, code)
 	}
 	s.takeSeen()
+}
+
+// leaderAt is a quorum whose leader clients can reach.
+type leaderAt struct {
+	*fakeQuorum
+	address *net.TCPAddr
+}
+
+func (q leaderAt) Leader() (Peer, bool) {
+	return Peer{Node: 2, Broker: -1, Address: proxy.Address{Host: q.address.IP.String(), Port: q.address.Port}}, true
 }

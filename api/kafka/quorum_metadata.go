@@ -42,7 +42,10 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 			}
 		}
 	}
-	return append(extra, c.aliases()...)
+	if hasLeader {
+		extra = append(extra, c.aliases(leader)...)
+	}
+	return extra
 }
 
 // agreesOnAddresses reports whether all gateways of the quorum give clients the same addresses for the brokers.

@@ -140,15 +140,13 @@ func (c *conn) brokerToDial() int32 {
 	return c.port.node
 }
 
-// aliases returns the gateway's own port under each alias that a lookup may have given to the client.
-func (c *conn) aliases() (extra []proxy.ExtraBroker) {
+// aliases returns the leader's own port under each alias that a lookup may have given to the client. All gateways name the same
+// address, because a change of it ends the client's request.
+func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	now, gateway := time.Now(), c.port.listener.Gateway
 	for _, broker := range c.srv.o.Upstream.Live() {
-		if !c.workarounds.ShouldListAlias(now, c.host, broker, gateway.MovedAt(broker)) {
-			continue
-		}
-		if at, ok := c.ownAddress(aliasID(gateway, broker)); ok {
-			extra = append(extra, proxy.ExtraBroker{ID: at.id, Address: proxy.Address{Host: at.host, Port: int(at.port)}})
+		if c.workarounds.ShouldListAlias(now, c.host, broker, gateway.MovedAt(broker)) {
+			extra = append(extra, proxy.ExtraBroker{ID: aliasID(gateway, broker), Address: leader.Address})
 		}
 	}
 	return extra

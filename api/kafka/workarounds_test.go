@@ -179,7 +179,7 @@ func TestFranzGoLearnsANewAddress(t *testing.T) {
 	defer func() { workarounds.Off = "" }()
 	for _, off := range []workarounds.Name{"", workarounds.RefuseLookup} {
 		workarounds.Off = string(off)
-		s := newPassServer(t, passOptions{isGateway: true, isFollower: true, advertisesOwnPort: true})
+		s := newPassServer(t, passOptions{isGateway: true, isFollower: true, isItsOwnLeader: true})
 		// The dead addresses time out, because franz-go can give up by chance after refused connections.
 		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 			if !strings.HasPrefix(address, "127.0.0.1:") {
@@ -208,7 +208,7 @@ func TestFranzGoLearnsANewAddress(t *testing.T) {
 
 // A lookup whose id is missing from the next Metadata can end franz-go's transaction, and it asks any gateway for that Metadata.
 func TestBothGatewaysListTheAlias(t *testing.T) {
-	options := passOptions{isGateway: true, isFollower: true, advertisesOwnPort: true}
+	options := passOptions{isGateway: true, isFollower: true}
 	first, second := newPassServer(t, options), newPassServer(t, options)
 	lookUp := func(s *passServer) *kmsg.FindCoordinatorResponse {
 		return do[*kmsg.FindCoordinatorResponse](greetedAs(s.client(), "kgo"), 2, &kmsg.FindCoordinatorRequest{CoordinatorKey: "broker"})
@@ -230,7 +230,7 @@ func TestBothGatewaysListTheAlias(t *testing.T) {
 		for software, want := range map[string]bool{"kgo": true, "sarama": false} {
 			brokers := do[*kmsg.MetadataResponse](greetedAs(s.client(), software), 9, &kmsg.MetadataRequest{}).Brokers
 			isListed := slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
-				return b.NodeID == alias && proxy.Address{Host: b.Host, Port: int(b.Port)}.String() == s.addr
+				return b.NodeID == alias && b.Host == "leader"
 			})
 			if isListed != want {
 				t.Errorf("gateway %d gives %s the brokers %+v", i, software, brokers)

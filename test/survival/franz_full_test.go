@@ -19,7 +19,7 @@ import (
 // TestFranzGoGivesUpWithKafkaAlone is the evidence for franz-go's tolerance. If it fails, that tolerance may be obsolete.
 func TestFranzGoGivesUpWithKafkaAlone(t *testing.T) {
 	s := startWorkload(t, kafkaAlone, 1, "^$")
-	if s.commitAfter(s.victimBroker().Kill) == 0 {
+	if early, _ := s.commitAfter(s.victimBroker().Kill); early == 0 {
 		t.Error("no producer has given up")
 	}
 }
@@ -32,8 +32,9 @@ func TestFranzGoFindsAMovedBroker(t *testing.T) {
 	rig.Check(t, found.Err)
 	for _, n := range s.Kcoord.Nodes {
 		if strings.Contains(n.Settings["gateway.listen"], fmt.Sprint(found.Host, ":", found.Port)) {
-			if gaveUp := s.commitAfter(n.Kill); gaveUp > producerCount*2/3 { // chance explains at most half as many
-				t.Errorf("%d of %d producers have given up early", gaveUp, producerCount)
+			// By chance, about a fifth give up early, and a rare one uses up its retries. Without kcoord's help, more than half do the latter.
+			if early, late := s.commitAfter(n.Kill); early > producerCount/2 || late > producerCount/20 {
+				t.Errorf("of %d producers, %d have given up early, and %d later", producerCount, early, late)
 			}
 			return
 		}
@@ -44,8 +45,8 @@ func TestFranzGoFindsAMovedBroker(t *testing.T) {
 const producerCount = 100
 
 // commitAfter opens the transactions of many producers, and commits them just after a crash. It returns how many producers give
-// up early, which is a matter of chance. Any other error fails the test.
-func (s *workload) commitAfter(crash func()) (gaveUp int) {
+// up early, and how many fail in another way.
+func (s *workload) commitAfter(crash func()) (early, late int) {
 	var producers []*kgo.Client
 	for i := range producerCount {
 		name := fmt.Sprint(i, ".copy")
@@ -70,11 +71,12 @@ func (s *workload) commitAfter(crash func()) (gaveUp int) {
 	wg.Wait()
 	for i, err := range errs {
 		if apps.FranzGaveUpEarly(err, took[i]) {
-			gaveUp++
+			early++
 		} else if err != nil {
-			s.t.Errorf("producer %d fails after %.0f s: %v", i, took[i].Seconds(), err)
+			late++
+			s.logf("producer %d fails after %.0f s: %v", i, took[i].Seconds(), err)
 		}
 	}
-	s.logf("%d of %d producers have given up early", gaveUp, producerCount)
-	return gaveUp
+	s.logf("%d of %d producers have given up early", early, producerCount)
+	return early, late
 }

@@ -9,7 +9,7 @@ import (
 
 // franz-go takes only the node id from a lookup, and the address from its Metadata. If that address is dead, it repeats the lookup
 // for 30 s, and then fails the transaction. It refreshes its Metadata at once only for an id that it does not know. So a repeated
-// lookup of a broker that has moved names an alias. That id is the same at all gateways, and leads to a gateway's own port. That
+// lookup of a broker that has moved names an alias. That id is the same at all gateways, and leads to the leader's own port. That
 // port connects to the broker if the client names the alias in ApiVersions. An older franz-go may get NOT_COORDINATOR there, and
 // its next lookup leads to the new address.
 //
