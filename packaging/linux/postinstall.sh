@@ -1,6 +1,7 @@
 #!/bin/sh
 # Never starts or restarts kcoord: it needs settings first, and the nodes of a quorum must restart one at a time.
 set -e
+[ "$1" != abort-remove ] || exit 0 # dpkg undoes a refused removal
 # systemd would create the folder at the first start, but `kcoord storage format` needs it earlier.
 [ -e /var/lib/kcoord ] || [ -L /var/lib/kcoord ] || install -d -o kcoord -g kcoord -m 0700 /var/lib/kcoord
 

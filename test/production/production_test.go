@@ -46,6 +46,7 @@ func TestPage(t *testing.T) {
 			}
 			if section.title == upgradeSection {
 				o.checkUpgrade()
+				o.checkEarlyRemoval()
 			}
 		}
 		w.finish()
@@ -127,6 +128,14 @@ func (o *operator) checkUpgrade() {
 		if got := rig.Output(o.t, m.command(o.t.Context(), script)); got != fmt.Sprintf("kcoord\t%s\n/usr/bin/kcoord\n", newerVersion) {
 			o.t.Errorf("%s has not been upgraded: %s", m.name, got)
 		}
+	}
+}
+
+// checkEarlyRemoval removes the package while a broker is tied to it.
+func (o *operator) checkEarlyRemoval() {
+	out := rig.Output(o.t, o.site.machines[0].command(o.t.Context(), "! sudo apt remove --yes kcoord && sudo systemctl is-active kafka"))
+	if !strings.Contains(out, "kafka.service would stop with kcoord") || strings.Contains(out, "the old version still runs") {
+		o.t.Errorf("the refusal is unclear:\n%s", out)
 	}
 }
 
