@@ -25,10 +25,12 @@ func (n *node) DescribeNode(ctx context.Context, req *adminpb.DescribeNodeReques
 		resp.Condition = withValidTexts(n.condition(ctx))
 	}
 	if req.GetReplicas() && n.replicas != nil {
-		var err error
-		if resp.Replicas, err = n.replicas(ctx); err != nil {
+		r, err := n.replicas(ctx)
+		if err != nil {
 			return nil, status.Error(codes.Unavailable, validText(err.Error()))
 		}
+		r.SilentReason = validText(r.SilentReason)
+		resp.Replicas = r
 	}
 	return resp, nil
 }

@@ -29,6 +29,7 @@ func TestCommandsTakeTheAddressFromTheFile(t *testing.T) {
 		"offsets reset": "g --all-topics --to-latest", "offsets set": "g t:0=1", "offsets delete": "g --all-topics", "offsets restore": "g --at 1h",
 		"offsets apply": "plan.json", "offsets import": "--from " + address, "offsets export": "--to " + address,
 		"txns commit": "--topic t --partition 0 --producer-id 1 --producer-epoch 0", "record list": "--group g", "downgrade": "--to 3.9", "upgrade": "--to 4.4",
+		"wait": "--timeout 10s",
 	}
 	for _, c := range newParser().Model.Leaves(false) {
 		if !callsAPI(c) || c.Path() == "quorum recover" { // it works on a stopped node's folder

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ type Replicas struct {
 	// Silent has the other brokers with a replica, if they do not answer. Kafka lists a dead broker as in sync until its
 	// session ends.
 	Silent []int32
+	// SilentReason tells why the first of them does not answer.
+	SilentReason string
 }
 
 // ReadReplicas asks one broker for all partitions, and then each broker with a replica for a sign of life.
@@ -56,11 +59,11 @@ func ReadReplicas(ctx context.Context, s Sender) (r Replicas, err error) {
 			inSync = append(inSync, id)
 		}
 	}
-	r.Silent = silentAmong(ctx, s, inSync)
+	r.Silent, r.SilentReason = silentAmong(ctx, s, inSync)
 	return r, nil
 }
 
-func silentAmong(ctx context.Context, s Sender, ids []int32) (silent []int32) {
+func silentAmong(ctx context.Context, s Sender, ids []int32) (silent []int32, reason string) {
 	errs := make([]error, len(ids))
 	var calls sync.WaitGroup
 	for i, id := range ids {
@@ -72,8 +75,8 @@ func silentAmong(ctx context.Context, s Sender, ids []int32) (silent []int32) {
 	calls.Wait()
 	for i, err := range errs {
 		if err != nil {
-			silent = append(silent, ids[i])
+			silent, reason = append(silent, ids[i]), cmp.Or(reason, err.Error())
 		}
 	}
-	return silent
+	return silent, reason
 }

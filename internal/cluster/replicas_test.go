@@ -37,12 +37,12 @@ func TestReadReplicas(t *testing.T) {
 		brokers oneTopic
 		want    string
 	}{
-		{oneTopic{topic: partition(1, 1, 2, 3)}, "{1 [] []} false"},
-		{oneTopic{topic: partition(1, 1)}, "{1 [2 3] []} false"},
-		{oneTopic{topic: partition(-1, 1)}, "{1 [1 2 3] []} false"},
-		{oneTopic{topic: partition(1, 1, 2), dead: 2}, "{1 [3] [2]} false"},
-		{oneTopic{topic: partition(1, 1, 2, 3), dead: cluster.AnyBroker}, "{0 [] []} true"},
-		{oneTopic{topic: kmsg.MetadataResponseTopic{ErrorCode: kerr.LeaderNotAvailable.Code}}, "{0 [] []} true"},
+		{oneTopic{topic: partition(1, 1, 2, 3)}, "{1 [] [] } false"},
+		{oneTopic{topic: partition(1, 1)}, "{1 [2 3] [] } false"},
+		{oneTopic{topic: partition(-1, 1)}, "{1 [1 2 3] [] } false"},
+		{oneTopic{topic: partition(1, 1, 2), dead: 2}, "{1 [3] [2] connection refused} false"},
+		{oneTopic{topic: partition(1, 1, 2, 3), dead: cluster.AnyBroker}, "{0 [] [] } true"},
+		{oneTopic{topic: kmsg.MetadataResponseTopic{ErrorCode: kerr.LeaderNotAvailable.Code}}, "{0 [] [] } true"},
 	} {
 		r, err := cluster.ReadReplicas(t.Context(), c.brokers)
 		if got := fmt.Sprint(r, err != nil); got != c.want {

@@ -202,6 +202,8 @@ type Replicas struct {
 	BrokersOutOfSync []int32 `protobuf:"varint,2,rep,packed,name=brokers_out_of_sync,json=brokersOutOfSync,proto3" json:"brokers_out_of_sync,omitempty"`
 	// The other brokers with a replica, if they do not answer this node. Kafka needs some seconds to notice a dead broker.
 	SilentBrokers []int32 `protobuf:"varint,3,rep,packed,name=silent_brokers,json=silentBrokers,proto3" json:"silent_brokers,omitempty"`
+	// Why the first of them does not answer.
+	SilentReason  string `protobuf:"bytes,4,opt,name=silent_reason,json=silentReason,proto3" json:"silent_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +257,13 @@ func (x *Replicas) GetSilentBrokers() []int32 {
 		return x.SilentBrokers
 	}
 	return nil
+}
+
+func (x *Replicas) GetSilentReason() string {
+	if x != nil {
+		return x.SilentReason
+	}
+	return ""
 }
 
 // NodeCondition is the current view of the node that was called, even if that is a follower.
@@ -3569,13 +3578,14 @@ const file_admin_proto_rawDesc = "" +
 	"\breplicas\x18\t \x01(\v2\x19.kcoord.admin.v1.ReplicasH\x01R\breplicas\x88\x01\x01B\f\n" +
 	"\n" +
 	"_conditionB\v\n" +
-	"\t_replicas\"\x80\x01\n" +
+	"\t_replicas\"\xa5\x01\n" +
 	"\bReplicas\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\x05R\n" +
 	"partitions\x12-\n" +
 	"\x13brokers_out_of_sync\x18\x02 \x03(\x05R\x10brokersOutOfSync\x12%\n" +
-	"\x0esilent_brokers\x18\x03 \x03(\x05R\rsilentBrokers\"\xeb\x03\n" +
+	"\x0esilent_brokers\x18\x03 \x03(\x05R\rsilentBrokers\x12#\n" +
+	"\rsilent_reason\x18\x04 \x01(\tR\fsilentReason\"\xeb\x03\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +

@@ -15,5 +15,5 @@ func (s *server) readReplicas(ctx context.Context) (*adminpb.Replicas, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &adminpb.Replicas{Partitions: int32(r.Partitions), BrokersOutOfSync: r.OutOfSync, SilentBrokers: r.Silent}, nil
+	return &adminpb.Replicas{Partitions: int32(r.Partitions), BrokersOutOfSync: r.OutOfSync, SilentBrokers: r.Silent, SilentReason: r.SilentReason}, nil
 }

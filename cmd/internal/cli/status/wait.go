@@ -125,7 +125,7 @@ func (w *waiter) round(ctx context.Context) (obstacle, err error) {
 		reason, err := w.ask(ctx, api)
 		switch s := grpcstatus.Convert(err); {
 		case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Unavailable && strings.Contains(s.Message(), "Error while dialing"):
-			obstacle = fmt.Errorf("kcoord on %s does not respond", w.flags.Admin)
+			obstacle = fmt.Errorf("no kcoord responds on %s", w.flags.Admin)
 		case s.Code() == codes.Unavailable:
 			obstacle = w.flags.ConvertError(err)
 		case err != nil:
@@ -167,7 +167,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	case len(r.GetBrokersOutOfSync()) > 0:
 		return "these brokers have replicas that are not in sync: " + cli.FormatRanges(r.GetBrokersOutOfSync()), nil
 	case len(r.GetSilentBrokers()) > 0:
-		return "these brokers do not answer at their advertised addresses: " + cli.FormatRanges(r.GetSilentBrokers()), nil
+		return fmt.Sprintf("these brokers do not answer at their advertised addresses: %s (%s)", cli.FormatRanges(r.GetSilentBrokers()), r.GetSilentReason()), nil
 	}
 	return "", nil
 }
