@@ -23,7 +23,7 @@ import (
 const (
 	waitInterval = time.Second
 	// steadyRounds is the number of consecutive rounds that must agree. A dead voter counts as silent only after five
-	// seconds, and a broker looks well for a moment after it is told to stop.
+	// seconds, and a broker still looks healthy just after its shutdown has begun.
 	steadyRounds = 6
 	// minTimeout leaves time for these rounds.
 	minTimeout = 10 * time.Second
