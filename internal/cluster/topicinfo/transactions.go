@@ -83,7 +83,19 @@ func (c *Client) DescribeTxns(ctx context.Context, ids ...string) (kadm.Describe
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	described, err := c.client.DescribeTransactions(ctx, ids...)
+	for tries := 1; tries < maxDescribeTries && hasLostConnection(err); tries++ {
+		described, err = c.client.DescribeTransactions(ctx, ids...)
+	}
 	return described, Explain(err)
+}
+
+// maxDescribeTries allows for the idle connections that a rolling restart has closed. Each try can fail at one of them,
+// because franz-go does not repeat the lookup of the coordinator for this request.
+const maxDescribeTries = 6
+
+func hasLostConnection(err error) bool {
+	failed, ok := errors.AsType[*kadm.ShardErrors](err)
+	return ok && slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return kgo.IsRetryableBrokerErr(e.Err) })
 }
 
 // WriteMarker writes a marker to the partition of a hanging transaction. It sends only one request, because a repeated
