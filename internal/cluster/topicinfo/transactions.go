@@ -83,7 +83,7 @@ func (c *Client) DescribeTxns(ctx context.Context, ids ...string) (kadm.Describe
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	described, err := c.client.DescribeTransactions(ctx, ids...)
-	for tries := 1; tries < maxDescribeTries && hasLostConnection(err); tries++ {
+	for tries := 1; tries < maxDescribeTries && ctx.Err() == nil && hasLostLookup(err); tries++ {
 		described, err = c.client.DescribeTransactions(ctx, ids...)
 	}
 	return described, Explain(err)
@@ -93,9 +93,11 @@ func (c *Client) DescribeTxns(ctx context.Context, ids ...string) (kadm.Describe
 // because franz-go does not repeat the lookup of the coordinator for this request.
 const maxDescribeTries = 6
 
-func hasLostConnection(err error) bool {
+// hasLostLookup reports whether a connection has failed before a coordinator was found. franz-go itself repeats a request
+// that has failed at the coordinator.
+func hasLostLookup(err error) bool {
 	failed, ok := errors.AsType[*kadm.ShardErrors](err)
-	return ok && slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return kgo.IsRetryableBrokerErr(e.Err) })
+	return ok && slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return e.Broker.NodeID < 0 && kgo.IsRetryableBrokerErr(e.Err) })
 }
 
 // WriteMarker writes a marker to the partition of a hanging transaction. It sends only one request, because a repeated
