@@ -55,7 +55,7 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
-	expectedNode   int32             // the node id in ApiVersions
+	expectedNode   int32             // the node id in ApiVersions; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 	keepAliveTimer atomic.Pointer[time.Timer]

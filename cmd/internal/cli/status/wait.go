@@ -167,7 +167,8 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	case len(r.GetBrokersOutOfSync()) > 0:
 		return "these brokers have replicas that are not in sync: " + cli.FormatRanges(r.GetBrokersOutOfSync()), nil
 	case len(r.GetSilentBrokers()) > 0:
-		return fmt.Sprintf("these brokers do not answer at their advertised addresses: %s (%s)", cli.FormatRanges(r.GetSilentBrokers()), r.GetSilentReason()), nil
+		return fmt.Sprintf("these brokers do not answer at their advertised addresses: %s (broker %d: %s)",
+			cli.FormatRanges(r.GetSilentBrokers()), r.GetSilentBrokers()[0], r.GetSilentReason()), nil
 	}
 	return "", nil
 }

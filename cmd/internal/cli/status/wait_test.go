@@ -41,7 +41,7 @@ func TestWaitDoesNotEndDuringAFault(t *testing.T) {
 		{"DescribeNode", `condition {brokers_unknown: "the broker is down"} replicas {}`, "the broker is down"},
 		{"DescribeNode", `condition {problem: "the disk is full"} replicas {}`, "the disk is full"},
 		{"DescribeNode", `condition {} replicas {brokers_out_of_sync: [2, 3]}`, "these brokers have replicas that are not in sync: 2-3"},
-		{"DescribeNode", `condition {} replicas {silent_brokers: 2 silent_reason: "refused"}`, "these brokers do not answer at their advertised addresses: 2 (refused)"},
+		{"DescribeNode", `condition {} replicas {silent_brokers: 2 silent_reason: "refused"}`, "these brokers do not answer at their advertised addresses: 2 (broker 2: refused)"},
 		{"DescribeNode", "unavailable", "the broker is gone"},
 		{"DescribeNode", "hang", "no kcoord responds on a:1"},
 		{"DescribeQuorum", `leader_id: -1`, "the quorum has no leader"},
