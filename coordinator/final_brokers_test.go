@@ -12,11 +12,14 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 )
 
-// modelBrokers has the partitions of the topic "t". They check epochs like Kafka before 4.2, which accepts the most
-// markers.
+// offsetsOfBroker is the index of the only partition of the brokers' __consumer_offsets.
+const offsetsOfBroker = 3
+
+// modelBrokers has three partitions of the topic "t", and offsetsOfBroker. They check epochs like Kafka before 4.2, which
+// accepts the most markers.
 type modelBrokers struct {
 	fakeCluster
-	partitions [3]modelPartition
+	partitions [4]modelPartition
 	late       []func()      // requests that are still in flight
 	clockError time.Duration // of producers and brokers
 	topicID    byte
@@ -46,7 +49,8 @@ func (b *modelBrokers) producer(partition int32, id txn.ProducerID) *modelProduc
 		p.producers = map[txn.ProducerID]*modelProducer{}
 	}
 	if p.producers[id] == nil {
-		p.producers[id] = &modelProducer{PartitionState: marker.PartitionState{Topic: "t", Partition: partition, CoordinatorEpoch: -1}}
+		t := modelTopic(partition)
+		p.producers[id] = &modelProducer{PartitionState: marker.PartitionState{Topic: t.Name, Partition: t.Partitions[0], CoordinatorEpoch: -1}}
 	}
 	return p.producers[id]
 }
@@ -90,12 +94,16 @@ func (b *modelBrokers) Route(context.Context, []string) (map[string]marker.Route
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	leaders := map[int32]int32{}
-	for i, p := range b.partitions {
+	for i, p := range b.partitions[:offsetsOfBroker] {
 		if !p.isMissing {
 			leaders[int32(i)] = int32(i)
 		}
 	}
-	return map[string]marker.Route{"t": {Absent: len(leaders) == 0, Leaders: leaders, TopicID: [16]byte{b.topicID}}}, nil
+	offsets := marker.Route{Absent: true}
+	if !b.partitions[offsetsOfBroker].isMissing {
+		offsets = marker.Route{Leaders: map[int32]int32{0: offsetsOfBroker}}
+	}
+	return map[string]marker.Route{"t": {Absent: len(leaders) == 0, Leaders: leaders, TopicID: [16]byte{b.topicID}}, txn.OffsetsTopic: offsets}, nil
 }
 
 func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
@@ -104,8 +112,9 @@ func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.Write
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	write := func() {
 		for _, m := range req.Markers {
+			t := m.Topics[0]
 			resp.Markers = append(resp.Markers, kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID, Topics: []kmsg.WriteTxnMarkersResponseMarkerTopic{{
-				Topic: "t", Partitions: []kmsg.WriteTxnMarkersResponseMarkerTopicPartition{{Partition: partition, ErrorCode: b.mark(partition, m)}},
+				Topic: t.Topic, Partitions: []kmsg.WriteTxnMarkersResponseMarkerTopicPartition{{Partition: t.Partitions[0], ErrorCode: b.mark(partition, m)}},
 			}}})
 		}
 	}
@@ -130,15 +139,23 @@ func (b *modelBrokers) Survey(context.Context) (marker.Survey, error) {
 			continue
 		}
 		if p.isOffline || p.isSilent {
-			s.Unavailable = s.Unavailable.With(partitionOfT(int32(i)))
+			s.Unavailable = s.Unavailable.With(txn.Topics{modelTopic(int32(i))})
 			continue
 		}
-		s.Answered = s.Answered.With(partitionOfT(int32(i)))
+		s.Answered = s.Answered.With(txn.Topics{modelTopic(int32(i))})
 		for id, producer := range p.producers {
 			s.Producers[id] = append(s.Producers[id], producer.PartitionState)
 		}
 	}
 	return s, nil
+}
+
+// modelTopic returns the partition with an index, as a transaction names it.
+func modelTopic(index int32) txn.Topic {
+	if index == offsetsOfBroker {
+		return txn.Topic{Name: txn.BrokerOffsetsTopic, Partitions: []int32{0}}
+	}
+	return partitionOfT(index)[0]
 }
 
 func partitionOfT(partition int32) txn.Topics {

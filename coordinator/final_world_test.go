@@ -185,7 +185,9 @@ func (c *modelClient) accepts(code int16) bool {
 	return code == 0
 }
 
-func (c *modelClient) add(partition int32) bool {
+func (c *modelClient) add(partition int32) bool { return c.addOf("t", partition) }
+
+func (c *modelClient) addOf(topic string, partition int32) bool {
 	if c.producer == nil {
 		c.init()
 		if c.producer == nil {
@@ -196,7 +198,7 @@ func (c *modelClient) add(partition int32) bool {
 		Broker: c.version == 2,
 		AddPartitionsToTxnRequestTransaction: &kmsg.AddPartitionsToTxnRequestTransaction{
 			TransactionalID: c.id, ProducerID: int64(c.producer.ID), ProducerEpoch: int16(c.producer.Epoch),
-			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{partition}}},
+			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{partition}}},
 		},
 	})
 	if !c.accepts(resp.Topics[0].Partitions[0].ErrorCode) {

@@ -228,6 +228,7 @@ func Open(o Options) (*Node, error) {
 	n.markers = marker.New(marker.Options{
 		Brokers: o.Brokers, Group: n.writeGroupMarker, Groups: o.Shards, Report: n.reportMarkers, Log: o.Log,
 		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch, RaiseEpochAbove: o.RaiseEpochAbove,
+		MissingOutputs: func(a txn.Attempt) []string { return n.comparison.MissingOutputs(a) },
 	})
 	n.txns, n.txnTallies, n.txnCodecs = make(shards.Txns, o.TxnShards), make([]txnTally, o.TxnShards), make([]*txnstate.Codec, o.TxnShards)
 	n.drainer = drain.Open(n.ctx, drain.Options{Backend: o.Backend, Shards: n.txns, Epoch: n.markers.Epoch, Space: o.Space, Log: o.Log})

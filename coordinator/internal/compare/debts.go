@@ -38,7 +38,7 @@ type debt struct {
 
 	// Since is the start of the retention time. Releases before 0.7.0 do not store it, and drop the field Commit too.
 	Since time.Time `json:"since,omitzero"`
-	// Commit names the groups whose offsets the mirror holds back. It is nil for an abort, and for topics that are known to be deleted.
+	// Commit identifies the commit whose offsets are held back. It is nil for an abort, and for topics that are known to be deleted.
 	Commit *txn.Committing `json:"commit,omitempty"`
 }
 

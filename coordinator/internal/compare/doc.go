@@ -33,4 +33,9 @@
 // of missing partitions, but these markers are first stored as a debt. They are written when the partitions return. Until
 // then the producer cannot add these partitions again, because one marker would end both transactions. The debt of a
 // deleted topic stays until a new topic has its name, or for 30 days.
+//
+// The offsets of a commit must not reach the brokers before its other markers. If kcoord were lost in between, the operator
+// would abort the records, and their input would be skipped. So a debt holds back both ways there: the mirror, and the marker
+// for a group of the broker. In the second case the transaction stays in PrepareCommit. The wait ends after
+// transaction.max.timeout.ms, and there is none if a client has deleted the topic through kcoord.
 package compare

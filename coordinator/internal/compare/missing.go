@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
@@ -43,44 +42,19 @@ func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopic
 	defer wait.Signal(c.debtsChanged)
 	d := debtOf(x, debtDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...))))
 	d.TopicIDs = map[string][16]byte{}
-	mayReturn := false
+	var deleted txn.Topics
 	for _, t := range d.Topics {
 		name := txn.NameAtBroker(t.Name)
 		d.TopicIDs[t.Name] = vanished.LastID(name)
-		mayReturn = mayReturn || !vanished.SawDeletion(name)
-	}
-	if d.isCommit() && mayReturn {
-		if d.Commit, err = c.committing(r.TransactionalID); err != nil {
-			return err
+		if vanished.SawDeletion(name) {
+			deleted = append(deleted, t)
 		}
 	}
-	return c.debts.put(d)
-}
-
-// committing returns nil if the id has no commit that lacks markers.
-func (c *Comparison) committing(id string) (*txn.Committing, error) {
-	all, err := shards.Ask[[]txn.Committing](c.o.Shards.Of(id), txn.Request(txn.ListCommitting{}))
-	if i := slices.IndexFunc(all, func(commit txn.Committing) bool { return commit.TransactionalID == id }); i >= 0 {
-		return &all[i], nil
+	mayReturn, err := c.holdingOffsets(d.as(debtDue, d.Topics.Without(deleted)))
+	if err != nil {
+		return err
 	}
-	return nil, err
-}
-
-// OwedCommit is a commit that has completed without the markers of missing partitions.
-type OwedCommit struct {
-	txn.Committing
-	Partitions []string // such as "orders-0"
-}
-
-// OwedCommits returns the commits that the mirror must still wait for. Each of them counts for transaction.max.timeout.ms,
-// because a deleted topic would stop the mirror forever.
-func (c *Comparison) OwedCommits() (owed []OwedCommit) {
-	for _, d := range c.debts.all(debtDue, debtRestored) {
-		if d.Commit != nil && !c.isOlder(d, c.o.Config().MaxTimeout) {
-			owed = append(owed, OwedCommit{*d.Commit, partitionNames(d.Topics)})
-		}
-	}
-	return owed
+	return c.debts.put(mayReturn, d.as(debtDue, deleted))
 }
 
 // OwedMarkers returns the missing partitions that still need markers of a transactional id.
@@ -211,6 +185,9 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[
 	for _, d := range debts {
 		var led []txn.Topic
 		for topic, partition := range d.Topics.Without(c.sent.topicsOf(d.Producer.ID)).All() {
+			if topic == txn.BrokerOffsetsTopic && c.holdsOwnOffsets(d) {
+				continue
+			}
 			if leader, exists := routes[txn.NameAtBroker(topic)].Leaders[partition]; exists && leader >= 0 {
 				led = append(led, txn.Topic{Name: topic, Partitions: []int32{partition}})
 			}

@@ -178,7 +178,11 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore(c.o.KeepUndecided)
 	doubtful := e.logged.Topics.Within(txnstate.TopicsOf(r.InDoubt...))
-	if err := c.debts.put(debtOf(e.logged, debtRestored, e.missing), debtOf(e.logged, debtInDoubt, doubtful)); err != nil {
+	missing, err := c.holdingOffsets(debtOf(e.logged, debtRestored, e.missing))
+	if err != nil {
+		return err
+	}
+	if err := c.debts.put(missing, debtOf(e.logged, debtInDoubt, doubtful)); err != nil {
 		return err
 	}
 	defer wait.Signal(c.debtsChanged)

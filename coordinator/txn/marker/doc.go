@@ -12,6 +12,11 @@
 // checks (KIP-1228). In every version, a marker that is sent again after a lost response has a higher coordinator
 // epoch. This epoch fences the first copy of the marker.
 //
+// # The order
+//
+// A commit's marker for a group of the broker comes last. If kcoord were lost before the others, the operator would abort the
+// records, and their input would be skipped. That marker also waits for missing partitions (Options.MissingOutputs).
+//
 // # Retries
 //
 // Consumers with isolation.level=read_committed cannot read beyond a missing marker. So the Sender gives up a partition

@@ -194,6 +194,10 @@ func (s *Sender) dispatch(now time.Time) {
 			if p.topic == txn.OffsetsTopic || !p.ready(now) || !known || j.mustWait(p) {
 				continue
 			}
+			if len(s.missingOutputs(j, p)) > 0 {
+				p.retryAt = now.Add(maxBackoff) // no event ends this wait
+				continue
+			}
 			n := s.nodes[leader]
 			if n == nil {
 				n = s.newNode()
@@ -232,14 +236,6 @@ func (s *Sender) awaitsBusyBrokers(j *job) (awaits bool) {
 		awaits = true
 	}
 	return awaits
-}
-
-// mustWait reports whether a marker would commit offsets at the broker before the transaction's records. If kcoord were
-// lost in between, the operator would abort these records, and their input would be skipped. REQUIRES mu.
-func (j *job) mustWait(p *target) bool {
-	return j.Commit && p.topic == txn.BrokerOffsetsTopic && slices.ContainsFunc(j.targets, func(other target) bool {
-		return other.topic != txn.OffsetsTopic && other.topic != txn.BrokerOffsetsTopic && (other.state == pending || other.state == sent)
-	})
 }
 
 // batch is the content of one request.

@@ -53,6 +53,9 @@ type Options struct {
 	Groups int
 	// Report sends a request to the transaction's shard. reply is called once. It must not block.
 	Report func(req txn.Request, reply func(error))
+	// MissingOutputs returns the partitions, such as "orders-0", that a commit has reported as deleted, but that its offsets
+	// must still wait for. It must not block. Nil: there are none.
+	MissingOutputs func(txn.Attempt) []string
 	// CoordinatorEpoch is sent with every marker. It must be higher than that of any earlier Sender, because partitions
 	// refuse markers with a lower one.
 	CoordinatorEpoch int32

@@ -21,6 +21,10 @@ func (s *Sender) Obstacle(id string) string {
 		return ""
 	}
 	p := j.targets[i]
+	if missing := s.missingOutputs(j, &p); len(missing) > 0 {
+		return missing[0] + " lacks its marker, because the brokers do not list it. The offsets wait until its topic returns or is " +
+			"created again, for at most transaction.max.timeout.ms"
+	}
 	silence := "no broker has responded"
 	if p.topic == txn.OffsetsTopic {
 		silence = "kcoord has not stored it yet"
