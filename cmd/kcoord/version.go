@@ -17,7 +17,7 @@ func init() {
 }
 
 // developmentVersion is the version of each commit without a tag.
-const developmentVersion = "0.7.0-dev"
+const developmentVersion = "0.8.0-dev"
 
 // pseudoVersion matches the version that Go gives to a commit without a tag. Its first group is the commit.
 var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)

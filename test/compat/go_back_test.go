@@ -3,14 +3,11 @@
 package compat
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -19,52 +16,14 @@ import (
 // stays open across each change of the release.
 func TestGoBack(t *testing.T) {
 	settings := rig.Settings{"transaction.offset.commit.legacy": "allow"}
-	for _, commit := range []string{rig.LatestRelease, releaseWithoutRefusals, releaseWithoutLogSamples, releaseWithoutWatch} {
-		t.Run(commit, func(t *testing.T) {
-			release := rig.BuildRelease(t, commit)
-			t.Run("alone", func(t *testing.T) {
-				b := rig.Kafka(t)
-				goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
-			})
-			t.Run("quorum", func(t *testing.T) {
-				b := rig.Kafka(t)
-				goBack(t, b, rig.StartQuorum(b, settings), release)
-			})
-		})
-	}
-}
-
-// TestGoBackToFixedLimits takes one node of a quorum back to 0.3.0, which does not follow the brokers' limits.
-func TestGoBackToFixedLimits(t *testing.T) {
-	release := rig.BuildRelease(t, releaseWithoutWatch)
-	b := rig.StartBrokers(t, 1, rig.Settings{"offsets.retention.minutes": "43200", "transaction.max.timeout.ms": "3600000"})[0]
-	c := rig.StartQuorum(b, nil)
-	current, old := c.Nodes[0], c.Nodes[1]
-	checked, _ := rig.Run(t, old.WithSettings("check")...) // it fails, because the ports are in use
-	for _, m := range regexp.MustCompile(`(\S+)=(\S+)\s+\((from\s+broker|because\s+of)`).FindAllStringSubmatch(checked, -1) {
-		old.Settings[m[1]] = m[2]
-	}
-	if old.Settings["offsets.retention.minutes"] != "43200" {
-		t.Fatalf("the retention time is missing in:\n%s", checked)
-	}
-	old.Stop()
-	old.Executable = release
-	c.Start()
-
-	c.TransferTo(old)
-	_, _, err := old.Franz(t, append(rig.FranzRetries(), kgo.TransactionalID("slow"), kgo.TransactionTimeout(time.Hour))...).ProducerID(t.Context())
-	rig.Check(t, err)
-
-	c.TransferTo(current)
-	downgrade := []string{"downgrade", "--to", "3.9", "--force", "--yes"}
-	refusal, _ := current.Admin(downgrade...)
-	rig.Expect(t, refusal, "runs kcoord 0.3.0 or older, .*: upgrade that node first")
-	old.Stop()
-	old.Executable = ""
-	c.Start()
-	rig.Retry(t, "the downgrade", func() error {
-		_, err := current.Admin(downgrade...)
-		return err
+	release := rig.BuildRelease(t, rig.LatestRelease)
+	t.Run("alone", func(t *testing.T) {
+		b := rig.Kafka(t)
+		goBack(t, b, rig.Alone(rig.NewGateway(b, settings)), release)
+	})
+	t.Run("quorum", func(t *testing.T) {
+		b := rig.Kafka(t)
+		goBack(t, b, rig.StartQuorum(b, settings), release)
 	})
 }
 

@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,24 +14,11 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// These releases are commits in git's history.
-const (
-	releaseWithoutRefusals   = "69387ceb"
-	releaseWithoutLogSamples = "d29c39da"
-	releaseWithoutWatch      = "e65fcdbe"
-	releaseWithoutHistory    = "3e8f25a"
-)
-
-// TestMixedQuorum upgrades a quorum one node at a time, while clients commit offsets. Each node leads at each stage.
-// A transaction stays open across each change, and writes through both followers, so the builds call each other.
-// Its offsets go back, so the leader writes history records if its build has them. The other build must keep these.
+// TestMixedQuorum upgrades a quorum from the latest release, one node at a time, while clients commit offsets.
+// Each node leads at each stage. A transaction stays open across each change, and writes through both followers, so the builds call each other.
+// Its offsets go back, so the leader writes history records. The other build must keep these.
 func TestMixedQuorum(t *testing.T) {
-	for _, commit := range []string{rig.LatestRelease, releaseWithoutRefusals, releaseWithoutLogSamples, releaseWithoutWatch, releaseWithoutHistory} {
-		t.Run(commit, func(t *testing.T) { upgradeQuorum(t, rig.BuildRelease(t, commit), commit != releaseWithoutHistory) })
-	}
-}
-
-func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
+	release := rig.BuildRelease(t, rig.LatestRelease)
 	b := rig.Kafka(t)
 	topic := b.NewTopic()
 	c := rig.NewQuorum(b, rig.Settings{"transaction.offset.commit.legacy": "allow"})
@@ -77,11 +63,7 @@ func upgradeQuorum(t *testing.T, release string, hasHistory bool) {
 		})
 		for _, n := range c.Nodes {
 			inTransactions(func() { c.TransferTo(n) })
-			if hasHistory {
-				expectRewinds(c, upgraded, topic, rewinds)
-			} else if n.Executable == release {
-				expectOldLeader(c, upgraded)
-			}
+			expectRewinds(c, upgraded, topic, rewinds)
 		}
 	}
 	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {
@@ -98,17 +80,6 @@ func expectRewinds(c *rig.Cluster, n *rig.Node, topic string, want int) {
 			return fmt.Errorf("the history has fewer than %d rewinds:\n%s", want, out)
 		}
 		return err
-	})
-}
-
-// expectOldLeader checks that a follower of this build says why the leader lacks a call.
-func expectOldLeader(c *rig.Cluster, follower *rig.Node) {
-	c.Do("a call that the leader lacks", func(*rig.Node) error {
-		out, err := follower.Admin("groups", "deleted")
-		if got := fmt.Sprint(out, err); !strings.Contains(got, "kcoord: the quorum's leader runs an older release") {
-			return errors.New(got)
-		}
-		return nil
 	})
 }
 

@@ -23,7 +23,7 @@ func TestReleasedSetAsideOffsets(t *testing.T) {
 }
 
 // writeSetAside archives kcoord's latest data with an earlier copy of the broker's data. That copy still has the topic,
-// but no mirrored offset.
+// but no mirrored offset. kcoord does not see the deletion, so releases since 0.7.0 also store that the topic is absent.
 func writeSetAside(t *testing.T, file string) {
 	dir, earlier := t.TempDir(), filepath.Join(t.TempDir(), "broker")
 	s := newRecording(t, dir, false)

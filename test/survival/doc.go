@@ -80,6 +80,5 @@
 //   - If a sidecar dies or is cut off, the test stops its broker, as the drop-ins for systemd do.
 //   - The loops of aiokafka, kafkajs and kafka-go are exempt from the member check (kcoordSettings).
 //   - aiokafka's client id begins with "aiokafka-". Otherwise kcoord does not guard it against late requests.
-//   - In an upgrade from 0.5.0, the leader hands over first, and a renamed librdkafka may hang (failWithAbruptRelease).
 //   - TestNamesOfTheBroker leaves out kafkajs.
 package survival

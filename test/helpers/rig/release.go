@@ -7,7 +7,7 @@ import (
 )
 
 // LatestRelease is the commit of the newest release in CHANGELOG.md.
-const LatestRelease = "2323b0f8"
+const LatestRelease = "f3765deb"
 
 // BuildRelease builds kcoord from a commit in git's history, and returns a value for Node.Executable. The test's package
 // must be directly below the folder test.
