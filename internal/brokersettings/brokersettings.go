@@ -38,7 +38,7 @@ const (
 // Known has the last known settings of all brokers. Its maps are shared, and must not be changed.
 type Known struct {
 	Values    map[int32]map[string]string // by node id and name
-	IsPending bool                        // not all brokers have answered since the start
+	IsPending bool                        // a live broker has not answered yet
 	IsRefused bool                        // a broker does not show its settings to kcoord's account
 
 	OffsetsBatchBytes int // max.message.bytes of __consumer_offsets; 0: unknown
@@ -56,6 +56,7 @@ type Watcher struct {
 	cache       cluster.SettingsCache
 	known       Known
 	listed      map[int32]time.Time // when Metadata last contained each broker
+	refusing    map[int32]bool      // the brokers whose latest answer was a refusal
 	hasWarned   bool                // of brokers that have not answered
 	wasRefused  bool
 	topicMaxAge time.Duration // above 0 only after a refusal
@@ -65,7 +66,7 @@ type Watcher struct {
 func New(log zerolog.Logger, names ...string) *Watcher {
 	return &Watcher{
 		log: log, names: names, wake: make(chan struct{}, 1), updates: make(chan Known, 1),
-		known: Known{IsPending: true}, listed: map[int32]time.Time{},
+		known: Known{IsPending: true}, listed: map[int32]time.Time{}, refusing: map[int32]bool{},
 	}
 }
 
@@ -124,19 +125,19 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 	switch {
 	case refusal != nil && !w.wasRefused:
 		w.wasRefused = true
-		w.log.Warn().Err(refusal).Msg("kcoord cannot tell whether its limits and retention times are stricter than the brokers': " +
+		w.log.Warn().Err(refusal).Msg("kcoord cannot tell whether its limits are stricter than the brokers': " +
 			"grant its account DescribeConfigs on the cluster, or pass the broker's server.properties with --properties")
 	case w.known.IsPending && isLasting && !w.hasWarned:
 		w.hasWarned = true
 		w.log.Warn().Err(err).Msg("not all brokers have reported their settings yet; until then, offsets and transactional ids expire only by the retention times that are set in kcoord")
-	case refusal == nil && err == nil && (w.wasRefused || w.hasWarned):
+	case !w.known.IsRefused && err == nil && (w.wasRefused || w.hasWarned):
 		w.wasRefused, w.hasWarned = false, false
 		w.log.Info().Msg("all brokers have reported their settings")
 	}
 }
 
-// askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts as an
-// answer, because otherwise nothing would ever expire.
+// askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts until
+// that broker shows its settings.
 func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
 	nodes, err := cluster.LiveBrokers(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
 	if err != nil {
@@ -152,20 +153,23 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 		switch answer := answers[i]; {
 		case answer.Err == nil:
 			all[node] = answer.Values
+			delete(w.refusing, node)
 		case answer.IsRefused:
+			w.refusing[node] = true
 			refusal = cmp.Or(refusal, fmt.Errorf("broker %d: %w", node, answer.Err))
 		default:
 			err = cmp.Or(err, fmt.Errorf("broker %d: %w", node, answer.Err))
-			isComplete = isComplete && all[node] != nil
+			isComplete = isComplete && (all[node] != nil || w.refusing[node])
 		}
 	}
 	for node, at := range w.listed {
 		if time.Since(at) > keepAbsent {
 			delete(all, node)
 			delete(w.listed, node)
+			delete(w.refusing, node)
 		}
 	}
-	w.known.Values, w.known.IsPending, w.known.IsRefused = all, w.known.IsPending && !isComplete, refusal != nil
+	w.known.Values, w.known.IsPending, w.known.IsRefused = all, !isComplete, len(w.refusing) > 0
 	answered := slices.IndexFunc(answers, func(a cluster.KnownSettings) bool { return a.Err == nil || a.IsRefused })
 	if answered >= 0 {
 		err = cmp.Or(err, w.askOffsetsTopic(ctx, s, nodes[answered]))

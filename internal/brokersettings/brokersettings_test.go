@@ -134,6 +134,33 @@ func TestAccountWithoutTheRight(t *testing.T) {
 	}
 }
 
+func TestNewBrokerIsPending(t *testing.T) {
+	runSteps(t,
+		step{"1", time.Minute, "false [0:[k:1]]"},
+		step{"1 hangs", time.Minute, "true [0:[k:1]]"},
+		step{"1 2", time.Minute, "false [0:[k:1] 1:[k:2]]"},
+	)
+}
+
+func TestRefusalLastsUntilAnAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, w := &fakeCluster{}, New(zerolog.Nop())
+		go w.Run(t.Context(), c)
+		for _, s := range []struct {
+			brokers   string
+			isRefused bool
+		}{{"1 denies", true}, {"1 hangs", true}, {"1 absent", true}, {"1 2", false}} {
+			c.mu.Lock()
+			c.brokers = strings.Fields(s.brokers)
+			c.mu.Unlock()
+			time.Sleep(2 * refusalPause)
+			if got := w.Latest(); got.IsRefused != s.isRefused || got.IsPending {
+				t.Errorf("%s: got %+v", s.brokers, got)
+			}
+		}
+	})
+}
+
 func TestLimitOfTheOffsetsTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, w := &fakeCluster{brokers: []string{"1"}, topicLimit: "denies"}, New(zerolog.Nop())

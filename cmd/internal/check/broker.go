@@ -21,12 +21,13 @@ func (c *checker) settings(ctx context.Context) {
 		err = errors.Join(err, of.Err)
 	}
 	if err != nil {
-		c.add(Warn, "The broker's settings cannot be read (%s), so kcoord cannot tell whether its limits and retention times are stricter than the broker's. "+
+		c.add(Warn, "The broker's settings cannot be read (%s), so kcoord cannot tell whether its limits are stricter than the broker's. "+
 			"Pass the broker's server.properties to kcoord serve with --properties. Make sure yourself that %s is %s. This check needs DescribeConfigs on the cluster.",
 			ShortError(err), verificationKey, c.layout.verification())
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			c.mayAllowEveryone = true
 			c.addGrant("DescribeConfigs", onCluster)
+			c.hiddenRetention(config.Brokers{IsRefused: true})
 		}
 		return
 	}
@@ -75,6 +76,7 @@ func (c *checker) differences(ctx context.Context, own map[string]string) {
 			brokers.Values[node] = valuesOf(of)
 		} else {
 			silent = append(silent, name)
+			brokers.IsRefused = brokers.IsRefused || errors.Is(of.Err, kerr.ClusterAuthorizationFailed)
 		}
 	}
 	if silent != nil {
@@ -90,9 +92,18 @@ func (c *checker) differences(ctx context.Context, own map[string]string) {
 			c.add(OK, "%s.", d.Text)
 		}
 	}
-	if differences == nil && silent == nil {
+	if !c.hiddenRetention(brokers) && differences == nil && silent == nil {
 		c.add(OK, "kcoord has the same limits and retention times as the brokers.")
 	}
+}
+
+// hiddenRetention warns of each retention time that the brokers do not show, and reports whether there is one.
+func (c *checker) hiddenRetention(brokers config.Brokers) bool {
+	hidden := c.config.HiddenRetention(brokers)
+	for _, d := range hidden {
+		c.add(Warn, "%s.", d.Text)
+	}
+	return hidden != nil
 }
 
 const (

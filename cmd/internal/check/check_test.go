@@ -193,6 +193,7 @@ func TestBrokerWithoutRights(t *testing.T) {
 	expect(t, all, Warn, "lacks Read on all groups, so kcoord can neither move nor mirror them")
 	expect(t, all, Fail, "None of the brokers (")
 	expect(t, all, Warn, "The broker's settings cannot be read (CLUSTER_AUTHORIZATION_FAILED)")
+	expect(t, all, Warn, "No offset expires, because a broker does not show its offsets.retention.minutes: grant kcoord's account DescribeConfigs on the cluster")
 	expect(t, all, Fail, "lacks IdempotentWrite on the cluster")
 	expect(t, all, OK, "so kcoord checks the rights of clients")
 	expect(t, all, Fail, "lets every client without a login get producer ids")

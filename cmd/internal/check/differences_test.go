@@ -24,6 +24,7 @@ func TestDifferencesFromAllBrokers(t *testing.T) {
 	settings := []string{"upstream=" + b.ListenAddrs()[0], "listen=127.0.0.1:0"}
 	all := run(t, settings...)
 	expect(t, all, OK, "kcoord uses transaction.max.timeout.ms=3600000 (from broker 1); broker 1 has 3600000; broker 0 has 900000.")
+	expect(t, all, Warn, "No offset expires, because a broker does not show its offsets.retention.minutes: set it in kcoord")
 	expect(t, all, Warn, "cannot be read (2), so kcoord cannot tell")
 	expect(t, run(t, append(settings, "transaction.max.timeout.ms=900000")...), Warn, "broker 0 has 900000. So kcoord is stricter")
 }

@@ -181,6 +181,7 @@ func (f *fakeCluster) configs(of kmsg.DescribeConfigsRequestResource) kmsg.Descr
 	case f.brokers[int32(id)].settings == nil:
 		one.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:
+		values["offsets.retention.minutes"], values["transactional.id.expiration.ms"] = "10080", "604800000"
 		values["advertised.listeners"] = fmt.Sprintf("PLAINTEXT://%s,BROKERS://%s", f.advertised["PLAINTEXT"][int32(id)], f.advertised["BROKERS"][int32(id)])
 		for key, value := range f.brokers[int32(id)].settings {
 			if strings.HasPrefix(value, "+") { // more entries for a list

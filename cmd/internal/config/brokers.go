@@ -20,8 +20,8 @@ type limit struct {
 	direction string
 	// unknown is the value until a broker has answered. It is empty if the default cannot harm a client meanwhile.
 	unknown string
-	// deletes keeps the value unknown in effect until all brokers have answered.
-	deletes bool
+	// whileUnknown is set for a retention time, and says what the value unknown means. It applies unless all brokers show theirs.
+	whileUnknown string
 }
 
 func higher(unknown string) limit {
@@ -35,9 +35,9 @@ func lower(unknown string) limit {
 // highest is the most that a broker can have in a setting of Kafka's type int.
 const highest = "2147483647"
 
-func retention() limit {
+func retention(whileUnknown string) limit {
 	l := higher(highest)
-	l.deletes = true
+	l.whileUnknown = whileUnknown
 	return l
 }
 
@@ -87,7 +87,7 @@ func numberOrZero(value string) int64 {
 // Brokers contains what kcoord knows about the settings of the brokers. The zero value changes no setting.
 type Brokers struct {
 	Values    map[int32]map[string]string // by node id and key
-	IsPending bool                        // not all brokers have answered since the start
+	IsPending bool                        // a live broker has not answered yet
 	IsRefused bool                        // a broker does not show its settings to kcoord's account
 
 	OffsetsBatchBytes int // max.message.bytes of __consumer_offsets; 0: unknown
@@ -156,8 +156,8 @@ func (c Config) following(k *Key, b Brokers) Setting {
 	if _, isSet := c.settings[k.Name]; isSet || k.limit.direction == "" {
 		return s
 	}
-	if b.IsPending && k.limit.unknown != "" && (k.limit.deletes || len(b.Values) == 0) {
-		return Setting{Key: k.Name, Value: k.limit.unknown, Source: "until the brokers have answered"}
+	if c.IsUnknownRetention(k.Name, b) || b.IsPending && k.limit.unknown != "" && len(b.Values) == 0 {
+		return Setting{Key: k.Name, Value: k.limit.unknown, Source: "until all brokers have shown their values"}
 	}
 	for _, node := range slices.Sorted(maps.Keys(b.Values)) {
 		if value, has := b.Values[node][k.Name]; has && k.parse(&Config{}, value) == nil && k.limit.exceeds(value, s.Value) {
@@ -175,11 +175,43 @@ func (c Config) following(k *Key, b Brokers) Setting {
 	return s
 }
 
+// IsUnknownRetention reports whether a key is a retention time that is not set, and that a broker has not shown. kcoord then
+// assumes the longest one that a broker can have.
+func (c Config) IsUnknownRetention(name string, b Brokers) bool {
+	k := byName[name]
+	if _, isSet := c.settings[name]; isSet || k.limit.whileUnknown == "" {
+		return false
+	}
+	for _, values := range b.Values {
+		if k.parse(&Config{}, values[name]) != nil {
+			return true
+		}
+	}
+	return b.IsPending || b.IsRefused
+}
+
+// HiddenRetention describes the retention times that stay unknown although the brokers have answered.
+func (c Config) HiddenRetention(b Brokers) (all []Difference) {
+	remedy := "set it in kcoord"
+	if b.IsRefused {
+		remedy = "grant kcoord's account DescribeConfigs on the cluster, or " + remedy
+	}
+	b.IsPending = false
+	for _, name := range SharedKeys() {
+		if c.IsUnknownRetention(name, b) {
+			text := fmt.Sprintf("%s, because a broker does not show its %s: %s", byName[name].limit.whileUnknown, name, remedy)
+			all = append(all, Difference{Key: name, Text: text, IsHidden: true})
+		}
+	}
+	return all
+}
+
 // Difference describes a key whose value is not the same at all brokers and in kcoord's own settings.
 type Difference struct {
 	Key        string
 	Text       string // names the value in effect, its source, and the values of the brokers; it has no final period
 	IsStricter bool   // a broker allows something that kcoord does not
+	IsHidden   bool   // a broker does not show its value, so Text only says what follows from that
 }
 
 // Differences compares the settings with those of the brokers. A broker that lacks a key does not count for it.

@@ -70,7 +70,11 @@ func TestFollow(t *testing.T) {
 	}
 	values := map[int32]map[string]string{1: {
 		"transaction.max.timeout.ms": "3600000", "offsets.retention.minutes": "14400", "group.max.session.timeout.ms": "90000",
+		"transactional.id.expiration.ms": "604800000",
 	}}
+	withOther := func(key, value string) Brokers {
+		return Brokers{Values: map[int32]map[string]string{1: values[1], 2: {key: value}}}
+	}
 	const longest = maxInt32 * time.Millisecond
 	for _, step := range []struct {
 		brokers                        Brokers
@@ -79,12 +83,31 @@ func TestFollow(t *testing.T) {
 		{Brokers{IsPending: true}, longest, forever, longest},
 		{Brokers{Values: values, IsPending: true}, time.Hour, forever, longest},
 		{Brokers{Values: values}, time.Hour, 10 * day, week},
+		{Brokers{IsRefused: true}, 15 * time.Minute, forever, longest},
+		{Brokers{Values: values, IsRefused: true}, time.Hour, forever, longest},
+		{withOther("offsets.retention.minutes", "1"), time.Hour, 10 * day, longest},
+		{withOther("transactional.id.expiration.ms", "1"), time.Hour, forever, week},
+		{withOther("offsets.retention.minutes", "-1"), time.Hour, forever, longest},
 		{Brokers{}, 15 * time.Minute, week, week},
 	} {
 		c = c.Follow(step.brokers)
 		if c.Txn.MaxTimeout != step.timeout || c.Group.Retention != step.retention || c.Txn.Expiration != step.expiration || c.Group.MaxSessionTimeout != time.Minute {
 			t.Errorf("%+v: got %+v and %+v", step, c.Txn, c.Group)
 		}
+	}
+}
+
+func TestOwnRetentionAppliesWithoutTheBrokers(t *testing.T) {
+	c, err := loadLines(t, "offsets.retention.minutes=60")
+	if err != nil {
+		t.Fatal(err)
+	}
+	refused := Brokers{IsRefused: true}
+	if got := c.Follow(refused).Group.Retention; got != time.Hour {
+		t.Errorf("the retention time is %s", got)
+	}
+	if got := c.HiddenRetention(refused); len(got) != 1 || got[0].Key != "transactional.id.expiration.ms" {
+		t.Errorf("the hidden retention times are %+v", got)
 	}
 }
 

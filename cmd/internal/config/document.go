@@ -93,7 +93,10 @@ func (d *document) limits() {
 	d.line("kcoord is stricter. `kcoord config explain` does not ask the brokers.")
 	d.line("")
 	d.line("kcoord follows a change at the brokers within 10 s, and a shorter retention time also applies to stored offsets. Until the brokers have answered,")
-	d.line("kcoord accepts any timeout, and only the retention times that you have set expire data. Without DescribeConfigs on the cluster, it uses its defaults.")
+	d.line("kcoord accepts any timeout. Without DescribeConfigs on the cluster, it uses its default limits.")
+	d.line("")
+	d.line("If you have not set a retention time, and a broker does not show its own, kcoord assumes the longest one that a broker can have. No offset")
+	d.line("expires then, and transactional ids expire after 24 days. `kcoord check` and the log warn about that.")
 	d.line("")
 }
 

@@ -41,8 +41,8 @@ var reloadable = []string{
 // intervals, have no such direction. Neither have the limits of connections, because a broker counts all clients as one.
 var limits = map[string]limit{
 	"transaction.max.timeout.ms":     higher(highest),
-	"transactional.id.expiration.ms": retention(),
-	"offsets.retention.minutes":      retention(),
+	"transactional.id.expiration.ms": retention("Transactional ids expire only after 24 days"),
+	"offsets.retention.minutes":      retention("No offset expires"),
 	"offset.metadata.max.bytes":      higher(highest),
 
 	"group.min.session.timeout.ms": lower("1"),

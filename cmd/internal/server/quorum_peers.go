@@ -109,14 +109,14 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i.HasDataBrokers, i.Address = q.s.layout.SeesDataBrokers(), q.s.clientPath.Latest().Own
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	i.Claims = q.claims(i.Ports)
-	isKnown, c := q.s.knowsBrokerSettings(), q.s.currentConfig()
+	c, brokers := q.s.configAndBrokers()
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
 		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),
 		"transactional.id.expiration.ms":                             in(c.Txn.Expiration, time.Millisecond),
 		"transaction.remove.expired.transaction.cleanup.interval.ms": in(c.Txn.RemoveInterval, time.Millisecond),
 	}
-	maps.DeleteFunc(i.Retention, func(key, _ string) bool { return !isKnown && c.IsDefault(key) }) // not final yet
+	maps.DeleteFunc(i.Retention, func(key, _ string) bool { return c.IsUnknownRetention(key, brokers) })
 	return i
 }
 

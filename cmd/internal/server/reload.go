@@ -148,30 +148,34 @@ func (s *server) followBrokers(b config.Brokers) {
 func (s *server) logDifferences() {
 	before := s.differences
 	if !s.config.WatchesOnly { // the limits concern only clients
-		s.differences = s.current.Differences(s.brokers)
+		s.differences = slices.Concat(s.current.Differences(s.brokers), s.current.HiddenRetention(s.brokers))
 	}
 	for _, d := range s.differences {
 		switch {
 		case slices.Contains(before, d):
-		case d.IsStricter:
+		case d.IsStricter, d.IsHidden:
 			s.log.Warn().Msg(d.Text)
 		default:
 			s.log.Info().Msg(d.Text)
 		}
 	}
 	for _, old := range before {
-		if !slices.ContainsFunc(s.differences, func(d config.Difference) bool { return d.Key == old.Key }) {
-			x, _ := s.current.Explain(old.Key) // the key is known
+		if slices.ContainsFunc(s.differences, func(d config.Difference) bool { return d.Key == old.Key }) {
+			continue
+		}
+		if x, _ := s.current.Explain(old.Key); old.IsHidden { // the key is known
+			s.log.Info().Msgf("kcoord now uses %s=%s", old.Key, x.Value)
+		} else {
 			s.log.Info().Msgf("kcoord uses %s=%s, like the brokers", old.Key, x.Value)
 		}
 	}
 }
 
-// knowsBrokerSettings reports whether all brokers have answered since the start.
-func (s *server) knowsBrokerSettings() bool {
+// configAndBrokers returns the current settings, and those of the brokers that they follow.
+func (s *server) configAndBrokers() (config.Config, config.Brokers) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.brokers.IsPending
+	return s.current, s.brokers
 }
 
 func (s *server) kafkaLimits(c config.Config) kafka.Limits {
