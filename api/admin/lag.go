@@ -3,17 +3,13 @@ package admin
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
-
-	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
@@ -144,31 +140,4 @@ func findingMessages(findings []lags.Finding) (all []*adminpb.Finding) {
 		})
 	}
 	return all
-}
-
-// AllLags returns the committed offsets of all groups with their lags. It leaves out groups that cannot be read, and
-// lags that are unknown.
-//
-// Deprecated: It loads every group. Call ListGroups of the admin API instead.
-func AllLags(ctx context.Context, c Coordinator, b *Broker) (map[string][]*adminpb.PartitionOffset, error) {
-	shards, err := inspect.Await(ctx, func(reply func([]group.Response, error)) { c.EachGroup(group.IDs{}, reply) })
-	if err != nil {
-		return nil, err
-	}
-	byGroup := map[string][]lags.Partition{}
-	for _, s := range shards {
-		for _, id := range s.([]string) {
-			if offsets, err := inspect.OwnOffsets(ctx, c, id); ctx.Err() != nil {
-				return nil, status.FromContextError(ctx.Err()).Err()
-			} else if err == nil {
-				byGroup[id] = lags.PartitionsOf(&inspect.Group{Offsets: offsets})
-			}
-		}
-	}
-	_, _ = b.logs.Measure(ctx, slices.Collect(maps.Values(byGroup))...)
-	all := map[string][]*adminpb.PartitionOffset{}
-	for id, partitions := range byGroup {
-		all[id] = partitionOffsets(partitions)
-	}
-	return all, nil
 }

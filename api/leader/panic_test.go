@@ -19,7 +19,7 @@ func TestPanicEndsTheSession(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a, err := s.Owner(t.Context(), ownership.Question{}); err == nil {
+		if a := s.Owners(t.Context(), []ownership.Question{{}})[0]; a.Owner != ownership.Nobody {
 			t.Errorf("the follower takes %v for the owner", a.Owner)
 		}
 		<-s.Done()

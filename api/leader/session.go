@@ -131,15 +131,6 @@ func (s *Session) Owners(ctx context.Context, questions []ownership.Question) []
 	return resp.Owners
 }
 
-// Owner is Owners for one name. It fails if the owner cannot be found out.
-func (s *Session) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
-	a := s.Owners(ctx, []ownership.Question{q})[0]
-	if a.Owner == ownership.Nobody && !q.NoWait {
-		return a, coordinator.ErrNotCoordinator
-	}
-	return a, nil
-}
-
 // Marker writes a marker to one of the leader's shards of groups.
 func (s *Session) Marker(partition int32, m group.Marker, reply func(group.Response, error)) {
 	resp, err := s.call(request{Marker: &marker{partition, m}})

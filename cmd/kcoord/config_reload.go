@@ -4,9 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -19,9 +16,6 @@ type configReloadCommand struct{ cli.AdminFlags }
 func (r *configReloadCommand) Run(ctx context.Context) error {
 	return r.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ReloadSettings(ctx, &adminpb.ReloadSettingsRequest{})
-		if status.Code(err) == codes.Unimplemented {
-			return usererror.Errorf("the server on %s lacks this command: send SIGHUP to it, or upgrade it to kcoord 0.7.0 or later", r.Admin)
-		}
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -52,11 +51,8 @@ func (l *recordListCommand) Run(ctx context.Context) error {
 	}
 	return l.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		printed, err := printRecords(ctx, api, req)
-		switch {
-		case err != nil && printed > 0:
+		if err != nil && printed > 0 {
 			return fmt.Errorf("the list is incomplete after %d records: %s", printed, status.Convert(err).Message())
-		case status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err):
-			return usererror.Errorf("the server on %s cannot list records: that needs kcoord 0.5.0 or later", l.Admin)
 		}
 		return err
 	})

@@ -47,9 +47,6 @@ func (b *Builder) Count() int { return int(b.h.Count) }
 // Base returns the offset of the first record.
 func (b *Builder) Base() int64 { return b.h.BaseOffset }
 
-// Cap returns the size of the builder's memory.
-func (b *Builder) Cap() int { return cap(b.buf) }
-
 // Append adds a record at the next offset. It keeps no reference to key and value.
 func (b *Builder) Append(key, value []byte, timestamp int64) {
 	if b.h.Count == 0 {

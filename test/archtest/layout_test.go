@@ -7,7 +7,7 @@ import (
 )
 
 // layers lists the top-level folders from top to bottom.
-var layers = []string{"test", "examples", "packaging", "cmd", "client", "api", "coordinator", "metadataversion", "storage", "groupmeta", "txnlog", "internal"}
+var layers = []string{"test", "examples", "packaging", "cmd", "api", "coordinator", "metadataversion", "storage", "groupmeta", "txnlog", "internal"}
 
 func TestImportsPointDown(t *testing.T) {
 	layer := func(path string) int {

@@ -13,11 +13,10 @@ import (
 	"testing"
 )
 
-// product returns the packages of kcoord itself by their paths. It leaves out those for tests, examples and releases, and the alias
-// client.
+// product returns the packages of kcoord itself by their paths. It leaves out those for tests, examples and releases.
 func product(t *testing.T) map[string]pkg {
 	others := []string{
-		"test/...", "examples/...", "packaging/...", "client", "coordinator/group/internal/simulation",
+		"test/...", "examples/...", "packaging/...", "coordinator/group/internal/simulation",
 		"api/kafka/access/accesstest", "api/kafka/internal/calltest", "api/ssl/ssltest",
 		"coordinator/shard/shardtest", "internal/diskspace/diskspacetest", "internal/panics/panicstest",
 		"internal/recordbin/recordtest", "storage/logtest", "internal/cluster/clustertest", "internal/tcptest",

@@ -8,14 +8,6 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
-// Retries is not used any more. ProduceChecker.Order has its job.
-type Retries map[retryPartition]retry
-
-type (
-	retryPartition struct{}
-	retry          struct{}
-)
-
 // checkOrder returns the codes of the batches that would overtake their producer's first one. It may wait, so it runs before
 // the request counts as in flight.
 func (c *ProduceChecker) checkOrder(client Client, version int16, p *Produce, producer txn.Producer) firstbatch.Codes {

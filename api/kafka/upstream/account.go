@@ -67,13 +67,6 @@ func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return a.TLS.run(ctx, liveness.CloseWhenSilent(nc.(*net.TCPConn), func() {}), addr)
 }
 
-// ClientContext returns ctx.
-//
-// Deprecated: All connections to a broker have the same priority.
-func (b *Broker) ClientContext(ctx context.Context, _ net.Addr, _ Software) context.Context {
-	return ctx
-}
-
 // DialClient opens a connection for a client's requests. It never uses kcoord's account. The node id -1 means the
 // broker behind a sidecar, or any broker in gateway mode.
 func (b *Broker) DialClient(ctx context.Context, node int32, tls Handshake) (net.Conn, error) {

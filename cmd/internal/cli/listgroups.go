@@ -23,7 +23,7 @@ func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, opt
 	if err != nil {
 		return nil, err
 	}
-	for all.NextPage != nil { // older releases send all groups at once
+	for all.NextPage != nil {
 		req.Page = all.GetNextPage()
 		page, err := Call(ctx, a.GroupsClient.ListGroups, req, options...)
 		if err != nil {

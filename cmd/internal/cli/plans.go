@@ -90,20 +90,19 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	return applyChecked(ctx, a, f, plan)
 }
 
-// Check calls CheckOffsets. Older releases lack that call, and a read-only API refuses large plans. In both cases Check lets
-// the plan pass, because ApplyOffsets makes the same checks. If warns is set, the response then has a warning.
+// Check calls CheckOffsets. A read-only API refuses large plans. Check lets such a plan pass, because ApplyOffsets makes the same
+// checks. If warns is set, the response then has a warning.
 func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns bool) (*adminpb.CheckOffsetsResponse, error) {
 	if proto.Size(req) > admin.MaxMessage {
 		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
 	}
 	resp, err := Call(ctx, a.CheckOffsets, req)
-	cause := map[codes.Code]string{codes.Unimplemented: "kcoord runs an older release", codes.ResourceExhausted: "the plan is too large"}[status.Code(err)]
-	if cause == "" {
+	if status.Code(err) != codes.ResourceExhausted {
 		return resp, err
 	}
 	resp = &adminpb.CheckOffsetsResponse{}
 	if warns {
-		resp.Warnings = []string{fmt.Sprintf("the plan for group %q was not checked in advance, because %s", req.GetPlan().GetGroup(), cause)}
+		resp.Warnings = []string{fmt.Sprintf("the plan for group %q was not checked in advance, because the plan is too large", req.GetPlan().GetGroup())}
 	}
 	return resp, nil
 }

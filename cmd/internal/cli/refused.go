@@ -12,7 +12,7 @@ import (
 // RefusedGroups returns the groups whose commits the member check has refused. Other lists lack those that have no offsets yet.
 func RefusedGroups(ctx context.Context, api API) (ids []string, _ error) {
 	resp, err := Call(ctx, api.ListMemberChecks, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.FailedPrecondition { // an older server, or a watch
+	if status.Code(err) == codes.FailedPrecondition { // kcoord watch checks no commits
 		return nil, nil
 	}
 	for _, c := range resp.GetChecks() {

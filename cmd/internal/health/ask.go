@@ -27,8 +27,6 @@ const (
 	restartPatience = 3 * time.Second
 	// nodeTimeout exceeds the time for which another node waits for its broker.
 	nodeTimeout = 4 * time.Second
-
-	olderRelease = "the server runs an older release of kcoord"
 )
 
 // answer is the result of a call. Both fields are nil if the call was not needed.
@@ -47,8 +45,6 @@ func (a *answer[T]) failure() string {
 		return "no leader of the quorum has answered"
 	case admin.IsOldLeader(a.err):
 		return "the quorum's leader runs an older release of kcoord"
-	case s.Code() == codes.Unimplemented:
-		return olderRelease
 	case s.Code() == codes.DeadlineExceeded:
 		return fmt.Sprintf("kcoord has not answered within %s", partTimeout)
 	}
@@ -96,7 +92,7 @@ func (a *answers) conditions() []*adminpb.NodeCondition {
 func (a *answers) spansElection() bool {
 	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
 	if a.quorum.resp.GetLeaderId() < 0 {
-		return a.node.GetCondition() != nil && a.node.GetCondition().GetProblem() == "" // the node had a leader just before
+		return a.node.GetCondition().GetProblem() == "" // the node had a leader just before
 	}
 	return slices.ContainsFunc(errs, admin.IsLeaderChange)
 }

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,14 +20,9 @@ func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember
 		return false
 	}
 	if node.GetSilentMs() < 0 { // it has not responded to this leader yet
-		return quorum.LeadingMs == nil || quorum.GetLeadingMs() >= longSilent.Milliseconds()
+		return quorum.GetLeadingMs() >= longSilent.Milliseconds()
 	}
 	return node.GetSilentMs() >= longSilent.Milliseconds()
-}
-
-// checkCommand returns the next command for a problem of a node. Releases up to 0.6.0 name none.
-func checkCommand(c *adminpb.NodeCondition) string {
-	return cmp.Or(c.GetCheckCommand(), "kcoord check")
 }
 
 // IsCheck reports whether a problem's command is kcoord check. It has the node's settings, and needs no flags for the admin API.
@@ -38,7 +32,7 @@ func IsCheck(command string) bool { return strings.HasPrefix(command, "kcoord ch
 func pathProblems(a *answers) (all []*adminpb.Problem) {
 	for _, c := range a.conditions() {
 		for _, f := range c.GetPathFaults() {
-			p := newProblem("client-path", checkCommand(c), "%s", f.GetText())
+			p := newProblem("client-path", c.GetCheckCommand(), "%s", f.GetText())
 			i := slices.IndexFunc(all, func(other *adminpb.Problem) bool { return other.GetText() == p.GetText() })
 			if i < 0 {
 				i, all = len(all), append(all, p)
@@ -67,7 +61,7 @@ func notVerified(a *answers) (all []string) {
 
 // ownProblems returns the problems that the node which was asked has now.
 func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
-	check := checkCommand(c)
+	check := c.GetCheckCommand()
 	if reason := c.GetBrokersUnknown(); reason != "" {
 		all = append(all, severe(newProblem("brokers", check, "This node has no broker: %s", reason)))
 	}
@@ -90,7 +84,7 @@ func othersProblems(a *answers) (all []*adminpb.Problem) {
 		c := n.condition
 		isNew := c.GetProblem() != "" && c.GetProblem() != a.node.GetCondition().GetProblem()
 		if isNew && c.GetProblemMs() >= clientpath.Patience.Milliseconds() {
-			all = append(all, severe(newProblem("readiness", checkCommand(c), "The readiness check of node %d says: %s", n.id, c.GetProblem())))
+			all = append(all, severe(newProblem("readiness", c.GetCheckCommand(), "The readiness check of node %d says: %s", n.id, c.GetProblem())))
 		}
 	}
 	return all

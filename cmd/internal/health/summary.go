@@ -22,10 +22,6 @@ type summary struct {
 
 func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
 	s := summary{&adminpb.DescribeStatusResponse{Attention: problemsOf(a, now), NotVerified: notVerified(a), Node: a.node}}
-	if a.node.GetCondition() == nil {
-		s.noteUnknown("readiness", olderRelease)
-		s.noteUnknown("brokers", olderRelease)
-	}
 	s.noteUnknown("brokers", a.brokersUnknown())
 	s.addQuorum(a)
 	s.addVersions(a)
@@ -154,8 +150,8 @@ func countDenied(list *adminpb.ListOldClientsResponse) int {
 func (s summary) addFindings(a *answers) {
 	switch survey := a.survey.resp; {
 	case a.skipsLists:
-	case survey.GetAttention() == nil:
-		s.noteUnknown("findings", cmp.Or(a.survey.failure(), olderRelease))
+	case survey == nil:
+		s.noteUnknown("findings", a.survey.failure())
 	case survey.GetLagPending():
 		s.noteUnknown("findings", cmp.Or(a.brokersUnknown(), "kcoord is still computing the lag: try again"))
 	default:

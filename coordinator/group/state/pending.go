@@ -143,11 +143,6 @@ func (s *Groups) endTransaction(offset storage.Offset, marker *Record) {
 	}
 }
 
-// Rewinds is like Outcome, for the offsets that would go back.
-func (s *Groups) Rewinds(producerID int64) [][]Record {
-	return s.Outcome(producerID, func(g *Group, r Record) bool { return g.GoesBack(&r) })
-}
-
 // Outcome returns the wanted ones among the pending offsets of a producer that would take effect if its transaction
 // committed now. There is one list for each group, in the order of their ids. The records no longer belong to the transaction.
 func (s *Groups) Outcome(producerID int64, isWanted func(*Group, Record) bool) (all [][]Record) {

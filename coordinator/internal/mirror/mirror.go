@@ -26,9 +26,6 @@ type Config struct {
 	Enabled  bool
 	Interval time.Duration // how long a change waits for later changes of its group
 	Rate     int           // groups per second; a large group counts once for each 100 offsets
-
-	// Deprecated: RateMayRise has no effect. Set a higher Rate instead.
-	RateMayRise bool
 }
 
 // Group is the durable state of a group in kcoord.

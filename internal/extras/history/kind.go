@@ -58,21 +58,20 @@ const (
 var kinds = map[Kind]struct {
 	name       string
 	class      Class
-	isOptional bool // the leader of a quorum may lack it during an upgrade
 }{
 	Progress:       {name: "progress", class: Samples},
 	Reset:          {name: "reset", class: OffsetChanges},
 	Rewind:         {name: "rewind", class: OffsetChanges},
-	Jump:           {name: "jump", class: OffsetChanges, isOptional: true},
-	SingleCommit:   {name: "single-commit", class: OffsetChanges, isOptional: true},
+	Jump:           {name: "jump", class: OffsetChanges},
+	SingleCommit:   {name: "single-commit", class: OffsetChanges},
 	OffsetsDeleted: {name: "offsets-deleted", class: OffsetChanges},
 	OffsetsExpired: {name: "offsets-expired", class: OffsetChanges},
 	GroupDeleted:   {name: "group-deleted", class: OffsetChanges},
 	GroupExpired:   {name: "group-expired", class: OffsetChanges},
 	Taken:          {name: "taken", class: Moves},
 	GivenBack:      {name: "given-back", class: Moves},
-	Restored:       {name: "restored", class: LostTimes, isOptional: true},
-	Gap:            {name: "gap", class: LostTimes, isOptional: true},
+	Restored:       {name: "restored", class: LostTimes},
+	Gap:            {name: "gap", class: LostTimes},
 	Rebalanced:     {name: "rebalanced", class: MemberEvents},
 	CommitRefused:  {name: "commit-refused", class: MemberEvents},
 }
@@ -104,14 +103,10 @@ func KindsOf(classes ...Class) (found []Kind) {
 	return found
 }
 
-// KindNames is like KindsOf, for a request to the API. An older release may not know the optional names.
-func KindNames(classes ...Class) (names, optional []string) {
+// KindNames is like KindsOf, for a request to the API.
+func KindNames(classes ...Class) (names []string) {
 	for _, k := range KindsOf(classes...) {
-		if kinds[k].isOptional {
-			optional = append(optional, k.Name())
-		} else {
-			names = append(names, k.Name())
-		}
+		names = append(names, k.Name())
 	}
-	return names, optional
+	return names
 }

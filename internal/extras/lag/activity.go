@@ -22,9 +22,6 @@ type activity struct {
 var states = []string{"", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}
 
 func activityOf(g *Scanned, rule Rule) activity {
-	if !g.Active.IsZero() {
-		g.Members, g.Rebalanced = max(g.Members, 1), g.Active
-	}
 	return activity{
 		IsAtBroker: g.IsAtBroker, isShare: g.IsShare, Members: g.Members, Rule: rule, state: int64(max(slices.Index(states, g.State), 0)),
 		committed: millis(g.Committed), rebalanced: millis(g.Rebalanced), rebalancingSince: millis(g.RebalancingSince), retainedSince: millis(g.RetainedSince),

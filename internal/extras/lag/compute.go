@@ -51,11 +51,6 @@ type Scanned struct {
 	Rebalanced       time.Time // without members, this is when the last one left
 	RebalancingSince time.Time // zero: no rebalance runs
 	RetainedSince    time.Time // without members, the retention time of the oldest offset counts from here
-
-	// Active stands in for Members and Rebalanced. It is zero if the group has no members.
-	//
-	// Deprecated: Set those fields.
-	Active time.Time
 }
 
 // BrokerError is an error of Scan that concerns only the broker's groups.

@@ -303,14 +303,6 @@ func (g *Group) Stalled() time.Duration {
 	return duration(min(g.now-g.stillSince, g.slowest.age))
 }
 
-// Rebalancing returns how long the rebalance of a group of kcoord has run, or 0.
-func (g *Group) Rebalancing() time.Duration {
-	if g.rebalancingSince == 0 {
-		return 0
-	}
-	return duration(g.now - g.rebalancingSince)
-}
-
 // Unassigned returns the sum of Topic.Unassigned.
 func (g *Group) Unassigned() int64 { return g.unassigned }
 

@@ -13,17 +13,6 @@ func (g *Group) Topics() iter.Seq[Topic] {
 	}
 }
 
-// Unread returns the topics for which Topic.IsUnread holds.
-func (g *Group) Unread() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for t := range g.allTopics {
-			if t.IsUnread() && !yield(t.Name) {
-				return
-			}
-		}
-	}
-}
-
 // AllTopics is like Topics, but also returns those in which the lag of all partitions is unknown.
 func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
 

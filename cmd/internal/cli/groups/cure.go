@@ -8,13 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -38,9 +33,6 @@ func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	var plan *adminpb.CurePlan
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		plan, err = api.PlanCure(ctx, req)
-		if status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err) {
-			return usererror.Errorf("the server on %s cannot cure groups: upgrade it to kcoord 0.7.0 or later", a.Admin)
-		}
 		return err
 	})
 	if err != nil {

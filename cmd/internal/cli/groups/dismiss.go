@@ -5,10 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -39,9 +35,6 @@ func (d *dismissCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	var plan *adminpb.DismissalPlan
 	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		plan, err = api.PlanDismissal(ctx, req)
-		if status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err) {
-			return usererror.Errorf("the server on %s cannot dismiss accidents: upgrade it to kcoord 0.7.0 or later", a.Admin)
-		}
 		return err
 	})
 	if err != nil {

@@ -3,7 +3,6 @@ package groups
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -31,9 +30,6 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{States: l.State, Types: l.Type, Pattern: l.Pattern, Lag: true, RecentLag: true, Broker: l.WantsBroker()})
 		if err != nil {
 			return err
-		}
-		if l.OnlyWithFindings && !resp.GetJudged() {
-			return errors.New("the server runs an older release, which has no findings: upgrade it, or use --only-with-lag")
 		}
 		resp.Judged = nil
 		if !l.WantsKcoord() { // the output does not need that field

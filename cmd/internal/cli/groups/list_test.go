@@ -59,15 +59,6 @@ func runList(t *testing.T, command runner, resp *adminpb.ListGroupsResponse) (st
 	return string(written), runErr
 }
 
-func TestListNeedsFindingsOfTheServer(t *testing.T) {
-	for _, judged := range []*bool{nil, new(true)} {
-		_, err := runList(t, &listCommand{OnlyWithFindings: true}, &adminpb.ListGroupsResponse{Judged: judged})
-		if isRefused := err != nil && strings.Contains(err.Error(), "older release"); isRefused != (judged == nil) || judged != nil && err != nil {
-			t.Errorf("the server has findings: %t; error: %v", judged != nil, err)
-		}
-	}
-}
-
 func TestListNamesTheProblemOfTheWatcher(t *testing.T) {
 	const problem = "kcoord is 40s behind in __consumer_offsets"
 	if stderr, err := runList(t, &listCommand{}, &adminpb.ListGroupsResponse{OffsetsUnknown: problem}); err != nil || strings.Count(stderr, problem) != 1 {

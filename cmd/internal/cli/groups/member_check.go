@@ -7,13 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -27,9 +22,6 @@ func (m memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListMemberChecks(ctx, &adminpb.ListMemberChecksRequest{})
-		if status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err) {
-			return usererror.Errorf("the server on %s does not list commits without a member: upgrade it to kcoord 0.6.0 or later", a.Admin)
-		}
 		if err != nil {
 			return err
 		}

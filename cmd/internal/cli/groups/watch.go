@@ -35,7 +35,7 @@ func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		changes := groupChanges{past: w.Past}
 		if !a.IsData() {
 			changes.recall = func(since int64, limit int32) []*adminpb.GroupEvent {
-				// The watch goes on without the history, which earlier releases do not have.
+				// The watch goes on without the history.
 				resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: w.Group, SinceMs: since, Kinds: []string{"rebalanced"}, Limit: limit})
 				return resp.GetEvents()
 			}

@@ -16,7 +16,6 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -181,8 +180,6 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		bar.Draw(done, len(names), "planning")
 	})
 	switch {
-	case status.Code(err) == codes.Unimplemented:
-		return nil, usererror.Errorf("the kcoord on %s cannot move %ss: upgrade it, or use kcoord offsets import and export", m.admin.Admin, m.kind.noun())
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
 	case noMatch != nil && err == nil:

@@ -23,10 +23,10 @@ type stream = grpc.ServerStreamingServer[adminpb.MovesResponse]
 // server is an admin API whose broker has the groups g0, g1 and so on. It refuses to move the group "bad\n" without force.
 type server struct {
 	adminpb.UnimplementedGroupsServer
+	adminpb.UnimplementedMemberChecksServer
 	adminpb.UnimplementedMovesServer
 	groups        int
 	hasBad        bool
-	isReleased    bool // it has no service Moves
 	brokerUnknown string
 	afterFirst    func(context.Context) error // may end ApplyMoves
 }
@@ -40,6 +40,10 @@ func (s *server) ListGroups(context.Context, *adminpb.ListGroupsRequest) (*admin
 		resp.BrokerGroups = append(resp.BrokerGroups, &adminpb.ListedGroup{Group: "bad\n"})
 	}
 	return resp, nil
+}
+
+func (*server) ListMemberChecks(context.Context, *adminpb.ListMemberChecksRequest) (*adminpb.ListMemberChecksResponse, error) {
+	return &adminpb.ListMemberChecksResponse{}, nil
 }
 
 func (s *server) PlanMoves(req *adminpb.MovesRequest, out stream) error {
@@ -80,9 +84,8 @@ func (s *server) run(ctx context.Context, t *testing.T, command func(context.Con
 	defer file.Close()
 	g := grpc.NewServer()
 	adminpb.RegisterGroupsServer(g, s)
-	if !s.isReleased {
-		adminpb.RegisterMovesServer(g, s)
-	}
+	adminpb.RegisterMemberChecksServer(g, s)
+	adminpb.RegisterMovesServer(g, s)
 	go g.Serve(l)
 	defer g.Stop()
 	defer func(stdout, stderr *os.File) { os.Stdout, os.Stderr = stdout, stderr }(os.Stdout, os.Stderr)
@@ -114,7 +117,6 @@ func TestTake(t *testing.T) {
 			want: `bad\\n .* refused \(1\)(?s:.*)Refused: member \\x1b(?s:.*)Moved 2 groups to kcoord.\nkcoord: cannot move group "bad\\n": member \\x1b`,
 		},
 		"no match":    {code: 2, want: `^kcoord: no group matches`},
-		"release":     {server: server{isReleased: true}, code: 2, want: `^kcoord: the kcoord on \S+ cannot move groups: upgrade it`},
 		"broker down": {server: server{groups: 1, brokerUnknown: "no answer"}, code: 1, want: `^kcoord: nothing was changed, .*: no answer\n$`},
 		"failover": {
 			server: server{groups: 3, afterFirst: func(context.Context) error { return status.Error(codes.Unavailable, "") }}, code: 1,

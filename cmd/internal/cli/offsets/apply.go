@@ -47,11 +47,7 @@ func askPlan(ctx context.Context, api cli.API, req *adminpb.PlanOffsetsRequest) 
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
 	req.AllowOffline, req.RefuseFuture, req.Broker = true, true, true
-	plan, err := api.PlanOffsets(ctx, req)
-	if plan.GetState() == "Dead" && plan.CreatesGroup == nil { // older releases lack the field
-		plan.CreatesGroup = new(true)
-	}
-	return plan, err
+	return api.PlanOffsets(ctx, req)
 }
 
 // planAndApply asks kcoord for a plan and then applies it.

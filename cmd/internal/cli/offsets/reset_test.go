@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
-// partlyOffline has an offline partition. Like an older release, it lacks CheckOffsets.
+// partlyOffline has an offline partition.
 type partlyOffline struct {
 	adminpb.UnimplementedOffsetsServer
 	applied chan *adminpb.OffsetsPlan
@@ -24,6 +24,10 @@ func (partlyOffline) PlanOffsets(_ context.Context, req *adminpb.PlanOffsetsRequ
 		plan.Changes = []*adminpb.OffsetChange{{Topic: "orders", New: new(int64(3))}}
 	}
 	return plan, nil
+}
+
+func (partlyOffline) CheckOffsets(context.Context, *adminpb.CheckOffsetsRequest) (*adminpb.CheckOffsetsResponse, error) {
+	return &adminpb.CheckOffsetsResponse{}, nil
 }
 
 func (s partlyOffline) ApplyOffsets(_ context.Context, plan *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {

@@ -28,7 +28,7 @@ type report struct {
 }
 
 type setup struct {
-	Kind       string `yaml:"kind"` // dev, sidecar, gateway or watch; serve if an older server does not say which
+	Kind       string `yaml:"kind"` // dev, sidecar, gateway or watch
 	Advertised string `yaml:"advertised"`
 	Upstream   string `yaml:"upstream"`
 	NodeID     *int32 `yaml:"node_id"`
@@ -100,7 +100,7 @@ func newReport(s *adminpb.DescribeStatusResponse) *report {
 	node := s.GetNode()
 	r := &report{
 		Healthy:  health.IsHealthy(s),
-		Setup:    setup{Kind: setupKind(node), Advertised: node.GetAdvertised(), Upstream: node.GetUpstream(), Page: node.GetPage()},
+		Setup:    setup{Kind: node.GetCondition().GetSetup(), Advertised: node.GetAdvertised(), Upstream: node.GetUpstream(), Page: node.GetPage()},
 		Quorum:   quorumOf(s),
 		Versions: versions{IsDowngrading: s.GetDowngrading(), Kcoord: node.GetVersion(), Records: s.MetadataVersion},
 		Groups:   owners{Kcoord: s.Groups, Broker: s.BrokerGroups},
@@ -136,18 +136,6 @@ func (r *report) addCondition(c *adminpb.NodeCondition) {
 	if v := c.GetClusterMetadataVersion(); v != "" {
 		r.Versions.Cluster = &v
 	}
-}
-
-func setupKind(node *adminpb.DescribeNodeResponse) string {
-	switch {
-	case node.GetCondition() != nil:
-		return node.GetCondition().GetSetup()
-	case node.GetWatchesOnly():
-		return "watch"
-	case node.GetUpstream() == "":
-		return "dev"
-	}
-	return "serve"
 }
 
 func quorumOf(s *adminpb.DescribeStatusResponse) *quorum {

@@ -6,12 +6,8 @@ import (
 	"errors"
 	"os"
 
-	"google.golang.org/grpc/codes"
-	grpcstatus "google.golang.org/grpc/status"
-
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
 // Command is kcoord status.
@@ -29,7 +25,7 @@ func (*Command) Help() string {
 // Run prints the status. If a part is unknown, it prints the others and then fails.
 func (c *Command) Run(ctx context.Context) error {
 	return c.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		status, err := read(ctx, api)
+		status, err := api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -46,13 +42,4 @@ func (c *Command) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-}
-
-// read asks the server for its status. For a server up to 0.6.0, it computes the status itself.
-func read(ctx context.Context, api cli.API) (*adminpb.DescribeStatusResponse, error) {
-	status, err := api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
-	if grpcstatus.Code(err) == codes.Unimplemented {
-		return health.Reader{API: api, AwaitsFindings: true}.Read(ctx)
-	}
-	return status, err
 }

@@ -16,10 +16,10 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 )
-
-const olderRelease = "the server runs an older release of kcoord"
 
 // server has the responses of each method in protobuf's text format. The last one repeats. Invoke lists the texts that are failures.
 type server struct {
@@ -46,8 +46,10 @@ func (s server) with(method string, responses ...string) server {
 
 func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grpc.CallOption) error {
 	left := s.responses[path.Base(method)]
-	if left == nil { // DescribeStatus: the command then runs the server's code itself
-		return grpcstatus.Error(codes.Unimplemented, "unknown service")
+	if left == nil { // DescribeStatus
+		status, err := health.Reader{API: cli.NewAPI(s), AwaitsFindings: true}.Read(ctx)
+		proto.Merge(resp.(proto.Message), status)
+		return err
 	}
 	text := (*left)[0]
 	if len(*left) > 1 {
@@ -69,7 +71,7 @@ func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grp
 
 func (s server) report(t *testing.T) (r *report) {
 	synctest.Test(t, func(t *testing.T) {
-		status, err := read(t.Context(), cli.NewAPI(s))
+		status, err := cli.NewAPI(s).DescribeStatus(t.Context(), &adminpb.DescribeStatusRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +93,7 @@ func TestFailedCallIsNeverHealthy(t *testing.T) {
 	for method := range healthyServer().responses {
 		if method != "DescribeNode" {
 			expect(t, healthyServer().with(method, "hang").report(t), false, "has not answered within")
-			expect(t, healthyServer().with(method, "old").report(t), false, olderRelease)
+			expect(t, healthyServer().with(method, "old").report(t), false, "unknown service")
 		}
 	}
 }
@@ -107,7 +109,6 @@ func TestLongAddressGetsItsOwnLine(t *testing.T) {
 func TestEachFaultShows(t *testing.T) {
 	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // where fake time begins
 	for _, c := range []struct{ method, response, want string }{
-		{"DescribeNode", `upstream: "b:1"`, "Unknown (readiness, brokers): " + olderRelease},
 		{"DescribeNode", `condition {problem: "the disk is full"}`, "says: the disk is full"},
 		{"DescribeNode", `condition {brokers_unknown: "down"}`, "3 at kcoord, unknown at the broker"},
 		{"DescribeNode", `condition {missing_brokers: [2, 3]}`, "that are down: 2-3"},
@@ -119,7 +120,6 @@ func TestEachFaultShows(t *testing.T) {
 		{"DescribeQuorum", `observers {node_id: 3 warnings: "slow"}`, "Node 3: slow"},
 		{"DescribeVersions", `rewrite {under_way: true problem: "full"}`, "makes no progress: full"},
 		{"DescribeVersions", `cluster_features {too_low {text: "Low." command: "raise"}}`, "- Low.\n    raise\n"},
-		{"SurveyGroups", ``, "Unknown (findings): " + olderRelease},
 		{"SurveyGroups", `attention {} lag_pending: true`, "still computing"},
 		{"SurveyGroups", `attention {worst {group {findings {kind: "not-judged"}}}} lag_pending: true`, "kcoord cannot tell whether"},
 		{"SurveyGroups", `attention {} broker_pending: true`, "unknown at the broker"},

@@ -1,7 +1,6 @@
 package versions
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +48,7 @@ func (*downgradeToCommand) Help() string {
 
 // Run prints the plan and applies it.
 func (d *downgradeToCommand) Run(ctx context.Context) error {
-	if err := versionarg.Check(d.To); err != nil { // an older kcoord would accept it
+	if err := versionarg.Check(d.To); err != nil {
 		return usererror.Mark(err)
 	}
 	switch {
@@ -88,13 +87,10 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 	})
 }
 
-// refusalOf returns why a plan needs force, or "". Older releases list only the losses and the incompatible versions.
+// refusalOf returns why a plan needs force, or "".
 func refusalOf(plan *adminpb.DowngradePlan) string {
-	switch {
-	case len(plan.GetLosses()) > 0:
-		return cmp.Or(plan.GetRefusal(), "the downgrade to "+plan.GetTo()+" would lose data") + ", as listed in the plan"
-	case len(plan.GetBetween()) > 0:
-		return cmp.Or(plan.GetRefusal(), "the downgrade to "+plan.GetTo()+" is not backward compatible (-o wide lists the versions)")
+	if len(plan.GetLosses()) > 0 {
+		return plan.GetRefusal() + ", as listed in the plan"
 	}
 	return plan.GetRefusal()
 }
@@ -128,8 +124,6 @@ func (d *downgradeToCommand) printDowngradePlan(plan *adminpb.DowngradePlan) err
 	switch {
 	case d.Output == "wide":
 		text, width = plan.GetText(), 1<<20
-	case text == "": // older releases have no summary
-		text = plan.GetText()
 	case len(plan.GetLosses())+len(plan.GetIgnored()) > 0:
 		text += "To see the records, add -o wide.\n"
 	}

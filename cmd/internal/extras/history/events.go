@@ -10,13 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -40,8 +35,6 @@ func (e *Events) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := listAll(ctx, api, &adminpb.ListEventsRequest{SinceMs: since, UntilMs: until, Pattern: e.Pattern, Limit: e.Limit})
 		switch {
-		case status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err):
-			return usererror.Errorf("the server on %s cannot list the events of all groups: upgrade it to kcoord 0.5.0, or use kcoord groups history GROUP", a.Admin)
 		case err != nil:
 			return err
 		case a.IsData():

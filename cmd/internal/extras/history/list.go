@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -31,8 +30,7 @@ type eventFlags struct {
 
 // eventsRequest asks for the exact events about offsets, and for those of further classes.
 func eventsRequest(more ...history.Class) *adminpb.ListGroupEventsRequest {
-	kinds, optional := history.KindNames(append(more, history.OffsetChanges, history.Moves, history.LostTimes)...)
-	return &adminpb.ListGroupEventsRequest{Kinds: kinds, OptionalKinds: optional}
+	return &adminpb.ListGroupEventsRequest{Kinds: history.KindNames(append(more, history.OffsetChanges, history.Moves, history.LostTimes)...)}
 }
 
 // list prints the selected events as data, or with the function show.
@@ -102,9 +100,7 @@ func checkKnown(ctx context.Context, api cli.API, group string) error {
 	}
 	described, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{group}, Broker: true})
 	for _, g := range described.GetGroups() {
-		if g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) && g.GetAtBroker() { // an older release
-			return usererror.Mark(errors.New(admin.AtBroker(group, false)))
-		} else if g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) {
+		if g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code) {
 			return usererror.Errorf("there is no group %q", group)
 		}
 	}

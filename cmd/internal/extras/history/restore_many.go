@@ -10,10 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -107,8 +103,6 @@ func (m *manyPlans) receive(ctx context.Context, api cli.API, req *adminpb.PlanR
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
-	case status.Code(err) == codes.Unimplemented && !admin.IsOldLeader(err):
-		return usererror.Errorf("kcoord runs an older release, which cannot plan for many groups: upgrade it, or name one group at a time")
 	}
 	return err
 }

@@ -79,11 +79,8 @@ func loadGroup(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true, Findings: true})
 	fetch(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
 	// Each call for changes of offsets judges the group's whole history, so there is only one.
-	offsetKinds, optionalOffsetKinds := history.KindNames(history.OffsetChanges, history.Moves, history.LostTimes)
-	memberKinds, _ := history.KindNames(history.MemberEvents)
-	fetch(ctx, v, "the history", &changes, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
-		Group: g.ID, Kinds: offsetKinds, OptionalKinds: optionalOffsetKinds, Limit: maxEvents,
-	})
+	offsetKinds, memberKinds := history.KindNames(history.OffsetChanges, history.Moves, history.LostTimes), history.KindNames(history.MemberEvents)
+	fetch(ctx, v, "the history", &changes, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, Kinds: offsetKinds, Limit: maxEvents})
 	fetch(ctx, v, "the history", &members, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, SinceMs: since, Kinds: memberKinds, Limit: maxEvents})
 	fetch(ctx, v, "the history", &progress, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{
 		Group: g.ID, SinceMs: since, Kinds: []string{"progress"}, Partitions: g.chosenPartition(), Limit: maxSamples,

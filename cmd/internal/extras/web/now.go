@@ -101,9 +101,6 @@ func oneOf(choices []string, value string) string {
 // IsFiltered reports whether the visitor has chosen a state, an owner or a topic.
 func (n *nowView) IsFiltered() bool { return n.State+n.Owner+n.Topic != "" }
 
-// IsOlderRelease reports whether the survey comes from a release without findings and filters.
-func (n *nowView) IsOlderRelease() bool { return n.Survey != nil && n.Survey.GetAttention() == nil }
-
 // LacksGroups reports whether the survey may lack groups of the broker.
 func (n *nowView) LacksGroups() bool {
 	return n.Survey.GetBrokerPending() || n.Survey.GetBrokerUnknown() != ""
@@ -127,7 +124,7 @@ func (*nowView) CatchUp(g *adminpb.ListedGroup) string {
 
 // OpenCount returns the number of open transactions.
 func (n *nowView) OpenCount() string {
-	return atLeast(n.Open.GetTotal()+n.Open.GetBrokerTotal(), n.Open == nil || n.Open.GetBrokerUnknown() != "" || n.IsOlderRelease())
+	return atLeast(n.Open.GetTotal()+n.Open.GetBrokerTotal(), n.Open == nil || n.Open.GetBrokerUnknown() != "")
 }
 
 // quorumNode is a row of the quorum's table.

@@ -67,7 +67,6 @@ func TestNowIsOnlyCalmIfAllGroupsWereJudged(t *testing.T) {
 		survey *pb.SurveyGroupsResponse
 		want   []string
 	}{
-		{&pb.SurveyGroupsResponse{Totals: &pb.GroupTotals{Groups: 14}}, []string{"Unknown (findings): the server runs an older release", "Late groups –"}},
 		{&pb.SurveyGroupsResponse{Attention: none, LagPending: true}, []string{"still computing", "Late groups – Total lag –"}},
 		{&pb.SurveyGroupsResponse{Attention: none, BrokerPending: true}, []string{"the broker has not listed them yet", "Groups – With members –", "!no groups yet"}},
 		{&pb.SurveyGroupsResponse{Attention: none, BrokerUnknown: "no broker", Totals: &pb.GroupTotals{Groups: 2}}, []string{"Unknown (the broker's groups): no broker.", "Groups 2+"}},

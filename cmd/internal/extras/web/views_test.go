@@ -139,7 +139,7 @@ func events(all ...*pb.GroupEvent) answer {
 	return func(_ context.Context, req any) (proto.Message, error) {
 		r := req.(*pb.ListGroupEventsRequest)
 		return &pb.ListGroupEventsResponse{Events: slices.DeleteFunc(slices.Clone(all), func(e *pb.GroupEvent) bool {
-			return e.AtMs < r.SinceMs || r.UntilMs != 0 && e.AtMs > r.UntilMs || !slices.Contains(slices.Concat(r.Kinds, r.OptionalKinds), e.Kind)
+			return e.AtMs < r.SinceMs || r.UntilMs != 0 && e.AtMs > r.UntilMs || !slices.Contains(r.Kinds, e.Kind)
 		})}, nil
 	}
 }
