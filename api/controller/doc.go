@@ -1,9 +1,9 @@
 // Package controller is the quorum port: it serves the other nodes of the quorum and Kafka's tools for controllers.
 //
 // The first four bytes of a connection say what it carries. A Kafka client begins with the length of a request. Another
-// node begins with bytes that would be a negative length, and that name a Service. The port hands such a connection to
-// the service, and does not look at it again. Nodes open all connections as Raft, whose handshake checks the cluster
-// id. The replica returns those of other services through Deliver. Only older releases name these services directly.
+// node begins with bytes that would be a negative length, and that name the service Raft. The port hands such a
+// connection to the replica, whose handshake checks the cluster id. If the connection is for another Service, the replica
+// returns it through Deliver.
 //
 // A node can read and change all data. So the port needs TLS, unless it is on loopback, and it recognizes nodes by their
 // certificates. The same rules apply to the connections that it opens. No broker takes part in this, so replication and

@@ -24,13 +24,13 @@ func (l *shortOfMemory) Accept() (net.Conn, error) {
 
 func TestPortSurvivesPanicsAndFailedAccepts(t *testing.T) {
 	panicstest.Expect(t, 2, 0)
-	p, err := Listen(Options{Address: "127.0.0.1:0", AdmitsUnchecked: func() bool { panic("bug") }})
+	p, err := Listen(Options{Address: "127.0.0.1:0"})
 	check(t, err)
 	defer p.Close()
 	p.listener = &shortOfMemory{Listener: p.listener}
-	go p.Serve("cluster", nil, Brokers{})
+	go p.Serve("cluster", nil, Brokers{}) // a call of the replica panics
 	for range 2 {
-		_, err := io.ReadAll(send(t, p, servicePrefix+string(rune(Calls))))
+		_, err := io.ReadAll(send(t, p, servicePrefix+string(rune(Raft))))
 		check(t, err)
 	}
 }

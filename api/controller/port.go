@@ -41,9 +41,6 @@ type Options struct {
 	// Nodes lists the principals of the nodes' certificates. If it is empty, every trusted certificate belongs to a node.
 	// With Authorize, only those with this node's subject do.
 	Nodes []string
-	// AdmitsUnchecked reports whether a node may use a service other than Raft without showing its cluster id, as older
-	// releases do. If the function is nil, it may.
-	AdmitsUnchecked func() bool
 }
 
 // Port accepts and opens the connections of a node of a quorum.
@@ -137,15 +134,13 @@ func (p *Port) route(raw net.Conn, s *session) error {
 		return s.serve(p.ctx, io.MultiReader(bytes.NewReader(first), conn))
 	case nodeErr != nil:
 		return nodeErr
-	case service == Raft:
-		p.replicas.add(conn)
-		defer p.replicas.remove(conn)
-		s.replica.ServeConn(conn)
-		return conn.Close()
-	case p.options.AdmitsUnchecked != nil && !p.options.AdmitsUnchecked():
+	case service != Raft:
 		return errors.New("the caller has not shown its cluster id, so it is not a member of this quorum: check its quorum.* settings")
 	}
-	return p.Deliver(service, conn)
+	p.replicas.add(conn)
+	defer p.replicas.remove(conn)
+	s.replica.ServeConn(conn)
+	return conn.Close()
 }
 
 // identify authenticates a client and reads its first four bytes.

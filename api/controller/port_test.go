@@ -39,7 +39,7 @@ func openWith(t *testing.T, o Options, brokers Brokers) (*Port, net.Listener) {
 
 // echo sends a byte to the replica at an address, and waits for it to return.
 func echo(t *testing.T, from *Port, address string) error {
-	conn, err := from.Dial(t.Context(), address, Raft)
+	conn, err := from.Dial(t.Context(), address)
 	if err != nil {
 		return err
 	}
@@ -67,10 +67,12 @@ func TestServices(t *testing.T) {
 	for _, o := range []Options{{}, {Authorize: true}, withTLS(t, ssltest.NewCA(t, "ca").Settings(t, "node"))} {
 		p, admin := open(t, o)
 		check(t, echo(t, p, p.Addr().String()))
-		out, err := p.Dial(t.Context(), p.Addr().String(), Admin)
-		check(t, err)
-		_, err = io.WriteString(out, "call")
-		check(t, errors.Join(err, out.Close()))
+		out, accepted := net.Pipe()
+		go func() {
+			_ = p.Deliver(Admin, accepted) // an error fails the read too
+			_, _ = io.WriteString(out, "call")
+			out.Close()
+		}()
 		in, err := admin.Accept()
 		check(t, err)
 		if got, err := io.ReadAll(in); string(got) != "call" {
@@ -145,12 +147,6 @@ func TestOnlyNodesUseServices(t *testing.T) {
 		if (in == nil) != tc.isNode || (out == nil) != tc.isNode {
 			t.Errorf("%+v: accepting: %v; connecting: %v", tc, in, out)
 		}
-		if !tc.isNode {
-			conn, err := other.Dial(t.Context(), p.Addr().String(), Admin)
-			check(t, err)
-			_, _ = io.ReadAll(conn) // returns when the port closes the connection
-			conn.Close()
-		}
 		p.SetNodes([]string{ssl.Principal(other.options.TLS.Certificate())})
 		check(t, echo(t, other, p.Addr().String()))
 	}
@@ -158,7 +154,7 @@ func TestOnlyNodesUseServices(t *testing.T) {
 
 func TestGarbageClosesTheConnection(t *testing.T) {
 	p, _ := open(t, Options{})
-	for _, data := range []string{"GET / HTTP/1.1\r\n", "\x00\x00\x00\x00", "\xff\xff\xff\xff", servicePrefix + "\x63", string(encode(&kmsg.MetadataRequest{}))} {
+	for _, data := range []string{"GET / HTTP/1.1\r\n", "\x00\x00\x00\x00", "\xff\xff\xff\xff", servicePrefix + "\x63", servicePrefix + string(rune(Admin)), string(encode(&kmsg.MetadataRequest{}))} {
 		if got, _ := io.ReadAll(send(t, p, data)); len(got) > 0 {
 			t.Errorf("the response to %q is %q", data, got)
 		}

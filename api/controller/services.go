@@ -29,8 +29,8 @@ func parseService(first []byte) (s Service, ok bool) {
 	return Service(first[len(servicePrefix)]), bytes.HasPrefix(first, []byte(servicePrefix))
 }
 
-// Dial connects to a service of the node whose quorum port has the given address.
-func (p *Port) Dial(ctx context.Context, address string, service Service) (net.Conn, error) {
+// Dial connects to the replica of the node whose quorum port has the given address.
+func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{Control: p.checkAddress}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -48,7 +48,7 @@ func (p *Port) Dial(ctx context.Context, address string, service Service) (net.C
 			return nil, fmt.Errorf("connecting to %s: %w", address, err)
 		}
 	}
-	if _, err := conn.Write(append([]byte(servicePrefix), byte(service))); err != nil {
+	if _, err := conn.Write(append([]byte(servicePrefix), byte(Raft))); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -295,7 +295,7 @@ func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Resp
 
 // keyHolder is a Quorum that knows the keys of its nodes.
 type keyHolder interface {
-	// HasKey reports whether a node that may lead has a key. Nodes of older releases have the empty one.
+	// HasKey reports whether a node that may lead has a key.
 	HasKey(nodekey.Fingerprint) bool
 }
 
@@ -312,14 +312,12 @@ func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool,
 		}
 	}
 	switch q, _ := c.srv.o.Quorum.(keyHolder); {
-	case c.isStranger() || saslAPIs[a.Key] != nil:
+	case c.nodeKey == "" || c.isStranger() || saslAPIs[a.Key] != nil:
 		return false, nil
-	case a.Key == kmsg.ApiVersions && c.nodeKey != "": // a node connects before it leads, and before others know its key
+	case a.Key == kmsg.ApiVersions: // a node connects before it leads, and before others know its key
 		return true, nil
 	case q != nil && q.HasKey(c.nodeKey):
 		return true, nil
-	case c.nodeKey != "":
-		return false, errOtherKcoord
 	}
-	return false, nil
+	return false, errOtherKcoord
 }

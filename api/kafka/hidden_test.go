@@ -230,12 +230,12 @@ func TestOnlyNodesOfTheQuorumReachTheBrokerBehindASidecar(t *testing.T) {
 		hasKey bool
 		want   string
 	}{
-		"node":            {[]nodekey.Fingerprint{"other", nodekey.Own()}, true, "broker"},
-		"older node":      {[]nodekey.Fingerprint{"other", ""}, false, "broker"},
-		"client":          {[]nodekey.Fingerprint{"other", nodekey.Own()}, false, "kcoord"},
-		"client, alone":   {nil, false, "kcoord"},
-		"another quorum":  {[]nodekey.Fingerprint{"other", ""}, true, "closed"},
-		"node, but alone": {nil, true, "closed"},
+		"node":             {[]nodekey.Fingerprint{"other", nodekey.Own()}, true, "broker"},
+		"client, new node": {[]nodekey.Fingerprint{"other", ""}, false, "kcoord"}, // the node has not registered yet
+		"client":           {[]nodekey.Fingerprint{"other", nodekey.Own()}, false, "kcoord"},
+		"client, alone":    {nil, false, "kcoord"},
+		"another quorum":   {[]nodekey.Fingerprint{"other", ""}, true, "closed"},
+		"node, but alone":  {nil, true, "closed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newPassServer(t, passOptions{change: func(o *Options) {

@@ -51,11 +51,11 @@ func TestUnguardedConnectionOutlivesItsSession(t *testing.T) {
 	}
 }
 
-// TestGuardInMixedQuorum uses the signs of kafkajs as 0.5.0 counts them.
+// TestGuardInMixedQuorum uses the field as 0.7.0 sends and reads it.
 func TestGuardInMixedQuorum(t *testing.T) {
 	s := newLeadingServer(t)
 	handler := s.srv.Relay(s.srv.o.Quorum.Role())
-	for id, signs := range map[string]int{"java": 0, "new kafkajs": 1, "kafkajs": 3} {
+	for id, signs := range map[string]int{"java": 0, "kafkajs": 3} {
 		r := relay.Request{Conn: handler.NumberConn(), Client: "127.0.0.1:1", KafkaJSSigns: signs}
 		r.Frame = frame(1, openTransaction(greeted(s.client()), id))
 		older, err := handler.Open(r, nil)
@@ -69,7 +69,7 @@ func TestGuardInMixedQuorum(t *testing.T) {
 	}
 	var r relay.Request
 	r.SetUnguarded()
-	if r.KafkaJSSigns < 3 {
-		t.Error("a leader of 0.5.0 would close the connections of kafkajs")
+	if r.KafkaJSSigns == 0 {
+		t.Error("a leader of 0.7.0 would close the connections of kafkajs")
 	}
 }

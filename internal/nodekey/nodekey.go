@@ -2,7 +2,7 @@
 // id of kcoord's own requests.
 //
 // Each process has a random key, and shares its fingerprint with the quorum. It sends the key in a tagged field of
-// ApiVersions, which brokers and older releases ignore. So the proof needs neither SASL nor TLS, and no setting.
+// ApiVersions, which brokers ignore. So the proof needs neither SASL nor TLS, and no setting.
 package nodekey
 
 import (
@@ -18,7 +18,7 @@ const tag = 0x6b63
 
 var key = []byte(rand.Text())
 
-// Fingerprint identifies a key, and does not reveal it. It is empty for a connection or a node without a key.
+// Fingerprint identifies a key, and does not reveal it. It is empty for a connection without a key, and a node that has not registered.
 type Fingerprint string
 
 func fingerprintOf(key []byte) Fingerprint {

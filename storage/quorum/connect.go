@@ -11,9 +11,9 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum/link"
 )
 
-// protocol has the versions of the protocol between nodes that this build speaks. The ranges of two consecutive releases
-// must overlap. New fields in hello and note need no new version.
-var protocol = Range{Min: 1, Max: 1}
+// protocol has the versions of the protocol between nodes that this build speaks. It alone decides which releases may
+// meet: each release speaks its own version, and that of the previous release. All releases up to 0.7.0 have version 1.
+var protocol = Range{Min: 1, Max: 2}
 
 // A connection has one of these purposes.
 const (
@@ -39,7 +39,7 @@ type hello struct {
 	ID        uint64 `json:"id"`
 	Member    Member `json:"member"`
 	WantsVote bool   `json:"wantsVote,omitempty"`
-	// HasServices means that the sender serves purposeService.
+	// HasServices is always true, and only 0.7.0 reads it. Without it, that release would not use purposeService.
 	HasServices bool `json:"hasServices,omitempty"`
 	// Leader is the address of the leader, if the sender follows one.
 	Leader string `json:"leader,omitempty"`
@@ -67,8 +67,6 @@ type peer struct {
 	incoming net.Conn
 	sender   *link.Sender
 	cancel   context.CancelFunc // stops the sender
-
-	lacksServices bool // from its latest hello
 }
 
 func (r *Replica) peer(id uint64) *peer {
@@ -236,7 +234,7 @@ func (r *Replica) hello() *hello {
 	h := &hello{
 		Protocol: protocol, ClusterID: r.o.ClusterID, Settings: r.o.Settings, ID: r.id, Member: r.self, WantsVote: r.wantsVote(),
 		Founders: r.members.Founders, Origin: r.members.Origin, Floors: r.members.Floors, Voters: r.members.countRegisteredVoters(), Last: r.log.last,
-		HasServices: r.o.ServeService != nil,
+		HasServices: true,
 	}
 	if leader, _, ok := r.Leader(); ok && r.leading == nil {
 		h.Leader = r.addressOf(leader)
@@ -265,7 +263,7 @@ func (r *Replica) accept(h *hello) error {
 		return err
 	}
 	p := r.peer(h.ID)
-	p.member, p.isNewer, p.lacksServices = h.Member, true, !h.HasServices
+	p.member, p.isNewer = h.Member, true
 	if p.sender != nil && h.Purpose != "" {
 		p.sender.Retry()
 	}

@@ -57,12 +57,6 @@
 // Before a change, the leader holds a roll call. A new voter must store a new entry, and so must a majority of the voters
 // that remain after a removal.
 //
-// # Levels
-//
-// Each node reports the level of its release, and CheckLevel compares it with a wanted one. A node below Levels.Needed
-// still stores the log and keeps its vote, but gets neither a new vote nor a handover. If it wins an election, its
-// Options.Lead must fail.
-//
 // # Empty folders
 //
 // A folder that was formatted to begin a quorum cannot know whether that quorum exists already. So a sole voter asks the

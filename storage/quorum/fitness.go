@@ -145,7 +145,7 @@ func (r *Replica) checkFound(node int32) error {
 func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
 	f := l.followers[id]
 	return f != nil && r.members.isVoter(id) && f.flags&flagsUnreliable == 0 && !r.lacksSpace(l, f.space) &&
-		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout) && r.checkNeededLevel(r.latest(id)) == nil
+		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
 }
 
 // isFittest reports whether no other follower is a better successor. Only a right clock is worth waiting for one that lags.

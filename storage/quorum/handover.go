@@ -27,7 +27,7 @@ func (r *Replica) Transfer(ctx context.Context, node int32) error {
 		if !ok {
 			return fmt.Errorf("%w: node %d is not a voter", ErrVoterNotFound, node)
 		}
-		if err := cmp.Or(r.checkNeededLevel(r.latest(id)), r.checkClock(l, id), r.checkFound(node)); err != nil {
+		if err := cmp.Or(r.checkClock(l, id), r.checkFound(node)); err != nil {
 			return err
 		}
 	}

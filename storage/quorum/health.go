@@ -25,9 +25,6 @@ type Health struct {
 	HasClock    bool
 	// Differences are sorted by setting.
 	Differences []Difference
-	// Missing names the first level that the leader has and the member lacks. CannotLead means that the data needs it.
-	Missing    string
-	CannotLead bool
 
 	space diskspace.Level
 }
@@ -54,11 +51,6 @@ func (h Health) Warnings() (all []string) {
 			direction = "behind"
 		}
 		all = append(all, fmt.Sprintf("its clock is %s %s the leader's: synchronize the clocks", h.ClockOffset.Abs().Round(time.Second), direction))
-	}
-	if h.CannotLead {
-		all = append(all, fmt.Sprintf("it cannot lead, because its release of kcoord lacks %s: upgrade it", h.Missing))
-	} else if h.Missing != "" {
-		all = append(all, fmt.Sprintf("its release of kcoord lacks %s, so the quorum does not serve them: upgrade it", h.Missing))
 	}
 	for _, d := range h.Differences {
 		all = append(all, fmt.Sprintf("its %s is %s, but the leader's is %s: set the same value on all nodes", d.Setting, d.Value, d.LeaderValue))
@@ -98,9 +90,6 @@ func (r *Replica) healthOf(id uint64, m Member) Health {
 	}
 	if isRunning || r.members.hasVote(id) {
 		h.Differences = r.differences(m, r.self)
-		if m := r.latest(id); r.o.Levels.Of != nil && r.lacksLevel(m, r.o.Levels.Of(r.self)) {
-			h.Missing, h.CannotLead = r.missingAt(m), r.checkNeededLevel(m) != nil
-		}
 	}
 	return h
 }

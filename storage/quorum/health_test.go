@@ -89,15 +89,8 @@ func TestServicesCheckTheCluster(t *testing.T) {
 		stranger := c.newNode()
 		stranger.options.ClusterID, stranger.options.ServeService = "other", nil
 		_, err := c.start(stranger).DialService(l.alive, a.addressOf(l.options.Self), 's')
-		if err == nil || !strings.Contains(err.Error(), "cluster id") || l.HasMemberWithoutServices() {
+		if err == nil || !strings.Contains(err.Error(), "cluster id") {
 			t.Errorf("a stranger got %v", err)
-		}
-
-		a.options.ServeService = nil // like an older release
-		_, err = l.DialService(l.alive, l.addressOf(c.start(a).options.Self), 'm')
-		c.expectError(err, ErrNoServices)
-		if !l.HasMemberWithoutServices() {
-			t.Error("the leader would refuse the older node")
 		}
 	})
 }

@@ -100,3 +100,19 @@ func TestProtocolOfOtherRelease(t *testing.T) {
 		c.awaitLog("upgrade one release at a time")
 	})
 }
+
+func TestHelloSuitsThePreviousRelease(t *testing.T) {
+	simulate(t, 1, nil, func(c *cluster) {
+		client, server := net.Pipe()
+		defer client.Close()
+		go c.leader().ServeConn(server)
+		m := member(7, 0)
+		must(link.WriteJSON(client, hello{Protocol: Range{1, 1}, intent: intent{Purpose: purposeRegister}, ClusterID: "cluster", ID: raftID(m, false), Member: m}))
+		var reply map[string]any
+		must(link.ReadJSON(client, &reply))
+		time.Sleep(time.Second)
+		if observers := c.leader().Status().Observers; reply["hasServices"] != true || len(observers) != 1 {
+			t.Errorf("a node of 0.7.0 gets the hello %v, and the observers are %v", reply, observers)
+		}
+	})
+}

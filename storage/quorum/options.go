@@ -55,8 +55,6 @@ type Options struct {
 	// Finalized returns the finalized metadata version, or 0 if it is unknown. AddVoter refuses nodes that do not
 	// support it. The function is optional.
 	Finalized func() int16
-	// Levels is optional.
-	Levels Levels
 	// Fatal is called once if the Replica cannot continue. The Replica can then only be closed.
 	Fatal  func(error)
 	Logger zerolog.Logger

@@ -216,3 +216,24 @@ func (r *Replica) CheckVersion(version int16) error {
 	}
 	return nil
 }
+
+// latest returns the most recent description of a member, which may not be in the roster yet.
+func (r *Replica) latest(id uint64) Member {
+	if id == r.id {
+		return r.self
+	}
+	if p := r.peer(id); p.isNewer {
+		return p.member
+	}
+	return r.members.Members[id]
+}
+
+// activeMembers returns the latest descriptions of the members. The leader leaves out silent observers.
+func (r *Replica) activeMembers() (all []Member) {
+	for _, id := range r.members.sorted() {
+		if l := r.leading; l == nil || id == r.id || r.members.hasVote(id) || r.isRecent(l.followers[id].heardAt, r.o.RequestTimeout) {
+			all = append(all, r.latest(id))
+		}
+	}
+	return all
+}

@@ -42,9 +42,6 @@ func (r *Replica) AddVoter(ctx context.Context, m Member, ackWhenCommitted bool)
 	case f == nil || f.flags&flagRecovering != 0 || !r.isRecent(f.caughtUpAt, 2*r.o.RequestTimeout):
 		return fmt.Errorf("%w: %v is lagging behind", ErrTimedOut, m)
 	}
-	if err := r.checkNeededLevel(found.Member); err != nil {
-		return err
-	}
 	if err := r.checkAddition(ctx, l, id); err != nil {
 		return err
 	}

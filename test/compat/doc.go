@@ -18,5 +18,6 @@
 //	go test ./test/compat ./api/leader -run Release -record NAME
 //
 // Then delete the previous release's *.txt, and its files in api/leader/testdata. Add the release's date and commit to CHANGELOG.md, and
-// set rig.LatestRelease. TestMixedQuorum and TestGoBack build that release from git's history, and need the tags kafka and full.
+// set rig.LatestRelease. In package quorum, raise both ends of the variable protocol. TestMixedQuorum and TestGoBack build the latest
+// release from git's history, and need the tags kafka and full.
 package compat

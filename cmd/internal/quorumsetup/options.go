@@ -3,7 +3,6 @@ package quorumsetup
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net"
 	"strconv"
@@ -62,9 +61,7 @@ func ReplicaOptions(c config.Config, m *datafolder.Membership, port *controller.
 		FetchTimeout: q.FetchTimeout, ElectionTimeout: q.ElectionTimeout, RequestTimeout: q.RequestTimeout,
 		SnapshotBytesPerSecond: int64(q.SnapshotRate),
 		Settings:               fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", c.Shards, c.TxnShards),
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return port.Dial(ctx, address, controller.Raft)
-		},
+		Dial:                   port.Dial,
 	}
 	// The host comes from the setting, because certificates contain names. The port in the setting may be 0.
 	host, _, _ := net.SplitHostPort(q.Listen)

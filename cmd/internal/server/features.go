@@ -17,9 +17,6 @@ import (
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
 	o := featureguard.Options{Node: node, Brokers: sender, Log: s.log}
-	if s.quorum != nil {
-		o.CheckTxnVersionChange = s.quorum.checkTxnVersionChange
-	}
 	if !s.isEmbedded && !s.config.WatchesOnly {
 		o.ClusterFeatures = s.clusterFeatures
 	}

@@ -59,7 +59,6 @@ func (s *server) openQuorumStorage(m *datafolder.Membership) (err error) {
 	if err != nil {
 		return err
 	}
-	o.AdmitsUnchecked = func() bool { return q.replica.HasMemberWithoutServices() }
 	if q.port, err = controller.Listen(o); err != nil {
 		return usererror.Mark(err)
 	}
@@ -98,11 +97,6 @@ func (q *quorumNode) join() error {
 	o.Log, o.Space, o.Lead, o.Fatal, o.Logger = q.store, s.space, q.lead, q.fail, s.log
 	o.Drain = q.drain
 	o.Finalized = func() int16 { return int16(q.Finalized().Version) }
-	o.Levels = quorum.Levels{
-		Of:     func(m quorum.Member) int { return int(infoOf(m).Level) },
-		Needed: func() int { return int(q.Finalized().NeededLevel()) },
-		Name:   func(level int) string { return upgrade.Level(level).String() },
-	}
 	if q.replica, err = quorum.Open(o); err != nil {
 		return err
 	}
@@ -212,10 +206,4 @@ func (q *quorumNode) Change(ctx context.Context, c upgrade.Change) (*upgrade.Res
 func (q *quorumNode) checkVersion(to metadataversion.Target) error {
 	<-q.opened
 	return q.replica.CheckVersion(int16(to.Version))
-}
-
-// checkLevel refuses a level that the build of a member does not have.
-func (q *quorumNode) checkLevel(l upgrade.Level) error {
-	<-q.opened
-	return q.replica.CheckLevel(int(l))
 }

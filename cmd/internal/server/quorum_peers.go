@@ -16,7 +16,6 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/storage/quorum"
@@ -32,8 +31,9 @@ type info struct {
 
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
 	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
-	Level     upgrade.Level            `json:"level,omitempty"`     // of the node's release
-	// Key lets the node's own requests pass the other sidecars. It is empty in older releases.
+	// Level is always 2, and only 0.7.0 reads it. Without it, a leader of that release could claim the broker's groups.
+	Level int `json:"level,omitempty"`
+	// Key lets the node's own requests pass the other sidecars.
 	Key nodekey.Fingerprint `json:"key,omitempty"`
 	// Silent has the node ids of the voters that do not answer this node, if it leads. It is nil in older releases.
 	Silent []int32 `json:"silent"`
@@ -60,6 +60,7 @@ type parsedInfo struct {
 }
 
 func (i info) encode() []byte {
+	i.Level = 2
 	raw, _ := json.Marshal(i) // cannot fail for these types
 	return raw
 }
@@ -104,7 +105,7 @@ func (q *quorumNode) ownInfo() info {
 func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
-	i.Level, i.Key, i.Silent = upgrade.OwnLevel, nodekey.Own(), append([]int32{}, silent...)
+	i.Key, i.Silent = nodekey.Own(), append([]int32{}, silent...)
 	i.Missed = append([]int32{}, q.s.markers.Missed()...)
 	i.HasDataBrokers, i.Address = q.s.layout.SeesDataBrokers(), q.s.clientPath.Latest().Own
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
@@ -140,18 +141,14 @@ func (q *quorumNode) leadersInfo() (_ *info, node int32, ok bool) {
 	return &parsed.info, m.Node, ok
 }
 
-// HasKey tells package kafka whether the leader or another voter has a key. So a client id is enough only while one of
-// them runs a release without keys.
+// HasKey tells package kafka whether the leader or another voter has a key.
 func (q *quorumNode) HasKey(key nodekey.Fingerprint) bool {
 	s := q.replica.Status()
 	return hasKey([]quorum.Member{s.Leader}, key) || hasKey(s.Voters, key)
 }
 
 func hasKey(members []quorum.Member, key nodekey.Fingerprint) bool {
-	return slices.ContainsFunc(members, func(m quorum.Member) bool {
-		i := infoOf(m)
-		return i.Port != 0 && i.Key == key
-	})
+	return slices.ContainsFunc(members, func(m quorum.Member) bool { return infoOf(m).Key == key })
 }
 
 // Standbys implements kafka.Quorum. A dead voter in Metadata would make clients fail to list groups, and only the leader

@@ -2,6 +2,7 @@ package server
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,13 +10,16 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-func TestOnlyOlderReleasesLackAKey(t *testing.T) {
-	current, unregistered := quorum.Member{Info: info{Port: 1, Key: nodekey.Own()}.encode()}, quorum.Member{}
-	if voters := []quorum.Member{unregistered, current}; !hasKey(voters, nodekey.Own()) || hasKey(voters, "") || hasKey(voters, "other") {
-		t.Error("a quorum of this release must accept exactly its own keys")
+func TestQuorumAcceptsOnlyItsOwnKeys(t *testing.T) {
+	registered, unregistered := quorum.Member{Info: info{Port: 1, Key: nodekey.Own()}.encode()}, quorum.Member{}
+	if voters := []quorum.Member{unregistered, registered}; !hasKey(voters, nodekey.Own()) || hasKey(voters, "other") {
+		t.Error("a quorum must accept exactly its own keys")
 	}
-	if older := (quorum.Member{Info: []byte(`{"host":"h","port":1,"level":2}`)}); !hasKey([]quorum.Member{current, older}, "") {
-		t.Error("the requests of an older release are not accepted")
+}
+
+func TestInfoSuitsThePreviousRelease(t *testing.T) {
+	if raw := string(info{}.encode()); !strings.Contains(raw, `"level":2`) {
+		t.Errorf("a leader of 0.7.0 would claim the broker's groups: %s", raw)
 	}
 }
 

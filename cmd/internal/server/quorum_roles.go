@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -105,7 +104,7 @@ func (q *quorumNode) AwaitLeader(ctx context.Context) {
 // lead opens the coordinator for one term. No state in memory survives a term: other leaders may have changed the log.
 func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err error) {
 	node, closeNode, err := q.s.openNode(coordinator.Options{
-		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkChange, CheckLevel: q.checkLevel, Failover: q.roles.hasBegun.Load(),
+		Backend: log, Checkpoint: log.Checkpoint, CheckVersion: q.checkVersion, Failover: q.roles.hasBegun.Load(),
 		SessionsFrom: *q.roles.sessionsFrom.Load(),
 		RaiseEpochAbove: func(seen int32) (int32, error) {
 			lowest, err := datafolder.LowestEpoch(q.s.config.Data, seen)
@@ -248,9 +247,5 @@ func (q *quorumNode) runSession(ctx context.Context, address string) error {
 
 // dial connects to a service of another node, if that node belongs to this quorum.
 func (q *quorumNode) dial(ctx context.Context, address string, service controller.Service) (net.Conn, error) {
-	c, err := q.replica.DialService(ctx, address, byte(service))
-	if errors.Is(err, quorum.ErrNoServices) {
-		return q.port.Dial(ctx, address, service)
-	}
-	return c, err
+	return q.replica.DialService(ctx, address, byte(service))
 }

@@ -23,9 +23,6 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	if to, err = g.supportedTarget(ctx, part); err != nil {
 		return to, "", err
 	}
-	if obstacle := g.own.CheckTxnVersionChange(); obstacle != nil && g.mayChangeTxnVersion(ctx, r, to) {
-		return to, fmt.Sprintf("Nothing was changed, because %v.", obstacle), nil
-	}
 	if r.IsUnsafe || !slices.ContainsFunc(r.Updates, func(u features.Update) bool { return u.IsDowngrade }) {
 		return to, "", nil
 	}
@@ -48,20 +45,6 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 		reasons = fmt.Sprintf("It crosses %s. %s", crossed, cmp.Or(reasons, "Nothing would be lost, in kcoord or at the brokers."))
 	}
 	return to, "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe.", nil
-}
-
-// mayChangeTxnVersion reports whether a request may change transaction.version, in kcoord or in the cluster.
-func (g *Guard) mayChangeTxnVersion(ctx context.Context, r features.Request, to mv.Target) bool {
-	if to.Levels[mv.TransactionVersion] != g.own.Finalized().Levels[mv.TransactionVersion] {
-		return true
-	}
-	for _, u := range r.Updates {
-		if u.Name == mv.TransactionVersion.String() {
-			versions, err := g.brokers.Versions(ctx)
-			return err != nil || features.Level(versions, u.Name) != u.Level
-		}
-	}
-	return false
 }
 
 // checkOwn returns why kcoord's records forbid a change, as a sentence, or "".

@@ -27,8 +27,6 @@ type Versions interface {
 	RewriteStatus() upgrade.RewriteStatus
 	Pending() *features.Request
 	SetPending(r *features.Request) error
-	// CheckTxnVersionChange fails if a node of the quorum could lose records when transaction.version changes.
-	CheckTxnVersionChange() error
 	// IDsOfVersion2 returns the transactional ids whose producer is known to use transaction version 2.
 	IDsOfVersion2(ctx context.Context) ([]string, error)
 	// IDsOfUnknownVersion returns those whose producer may use it.

@@ -31,7 +31,6 @@ type world struct {
 	isLossy     bool // each downgrade of kcoord loses the offsets of a group
 	hasVersion2 bool // a producer of kcoord has used transaction version 2
 	unknownIDs  []string
-	oldNode     error // the result of CheckTxnVersionChange
 	isRewriting bool
 	highest     mv.Version // that all nodes know
 	failure     error      // of changes and of writes to the ledger
@@ -98,8 +97,6 @@ func (w *world) Change(_ context.Context, c upgrade.Change) (*upgrade.Result, er
 	}
 	return &upgrade.Result{}, nil
 }
-
-func (w *world) CheckTxnVersionChange() error { return w.oldNode }
 
 func (w *world) IDsOfVersion2(context.Context) ([]string, error) {
 	if w.hasVersion2 {
@@ -348,27 +345,6 @@ func TestOnlyALostLeaderIsRetried(t *testing.T) {
 		run(t, w, func(_ *testing.T, do func(features.Step, features.Request, string)) {
 			do(features.Begin, request(tv+"-1"), want)
 		})
-	}
-}
-
-func TestAnOldNodePinsTheTransactionVersion(t *testing.T) {
-	for _, c := range []struct {
-		cluster   int16
-		update    features.Update
-		isRefused bool
-	}{
-		{2, features.Update{Name: tv, Level: 1, IsDowngrade: true}, true},
-		{1, features.Update{Name: tv, Level: 2}, true},
-		{2, features.Update{Name: tv, Level: 2}, false},
-		{2, features.Update{Name: gv, Level: 0, IsDowngrade: true}, false},
-	} {
-		w := newWorld()
-		w.oldNode, w.levels[tv] = errors.New("node 2 is old"), c.cluster
-		r := features.Request{Updates: []features.Update{c.update}, IsUnsafe: true}
-		refusal, err := New(w, w, zerolog.Nop()).begin(t.Context(), r, false)
-		if err != nil || strings.Contains(refusal, "node 2 is old") != c.isRefused {
-			t.Errorf("%+v: %q, %v", c, refusal, err)
-		}
 	}
 }
 

@@ -17,8 +17,6 @@ import (
 type Options struct {
 	Node    *coordinator.Node
 	Brokers cluster.Sender
-	// CheckTxnVersionChange is described in Versions. It is nil if kcoord runs alone.
-	CheckTxnVersionChange func() error
 	// ClusterFeatures returns a broker's latest response, or nil while no broker responds. Without it, no Monitor runs.
 	ClusterFeatures func() *kmsg.ApiVersionsResponse
 	Log             zerolog.Logger
@@ -33,7 +31,7 @@ type Service struct {
 // Start serves a coordinator until stop is called. Call it regardless of features.scope, because other nodes may have another
 // scope, and a request may be pending from an earlier start.
 func (s *Service) Start(o Options) (stop func()) {
-	own := ownNode{o.Node.Versions, o.Node, o.CheckTxnVersionChange}
+	own := ownNode{o.Node.Versions, o.Node}
 	guard := New(own, clusterBrokers{cluster.New(o.Brokers)}, o.Log)
 	s.guard.Store(guard)
 	ctx, cancel := context.WithCancel(context.Background())

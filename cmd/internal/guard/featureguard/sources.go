@@ -20,15 +20,7 @@ import (
 // ownNode implements Versions and Coordinator.
 type ownNode struct {
 	*upgrade.Versions
-	node        *coordinator.Node
-	checkQuorum func() error // nil if kcoord runs alone
-}
-
-func (n ownNode) CheckTxnVersionChange() error {
-	if n.checkQuorum == nil {
-		return nil
-	}
-	return n.checkQuorum()
+	node *coordinator.Node
 }
 
 func (n ownNode) ConsumerGroups(ctx context.Context) (ids []string, err error) {
