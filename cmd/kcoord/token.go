@@ -31,6 +31,11 @@ func (t *tokenCreateCommand) Run() error {
 	if textfile.IsExceeded(err) { // a missing or unreadable file may still be writable
 		return usererror.Errorf("cannot add the token: %w", err)
 	}
+	if len(old) > 0 { // another line would damage any other file, such as a backup
+		if _, err := admin.OpenTokens(t.File); err != nil {
+			return usererror.Errorf("cannot add the token: %w", err)
+		}
+	}
 	if text := textfile.Decode(old); text != "" && !strings.HasSuffix(text, "\n") {
 		line = "\n" + line
 	}

@@ -76,6 +76,8 @@ type Exported struct {
 	IsEntity bool
 	// Latest is set once for each key in the key table. It is never a pending record.
 	Latest storage.Record
+	// Folded is set once for each shard. It is the end of the records in the key table, so it is not lower in a later export.
+	Folded storage.Offset
 }
 
 // DecodeExported decodes a key and value of Export. The result shares their memory.
@@ -84,6 +86,11 @@ func DecodeExported(key, value []byte) (e Exported, err error) {
 		return e, fmt.Errorf("%w: unknown key %.32x", storage.ErrCorrupt, key)
 	}
 	e.Shard = shardOfKey(key)
+	if key[0] == spaceMeta {
+		m, err := parseMeta(value)
+		e.Folded = m.folded
+		return e, err
+	}
 	if key[0] != spaceKeys || key[regionKeySize-1] == regionPending {
 		return e, nil
 	}

@@ -19,6 +19,8 @@ type Contents struct {
 	TransactionalIDs int64  `yaml:"transactional_ids"`
 	LatestRecord     int64  `yaml:"latest_record"` // in milliseconds since 1970
 	PrefersCluster   bool   `yaml:"-"`             // see upgrade.Finalized
+
+	lineage lineage
 }
 
 // Add counts a key and value of pebblelog.Backend.Export. It fails if this build does not know the finalized version.
@@ -27,6 +29,7 @@ func (c *Contents) Add(key, value []byte) error {
 	if err != nil {
 		return err
 	}
+	c.lineage.add(e)
 	c.LatestRecord = max(c.LatestRecord, e.Latest.Time.UnixMilli())
 	switch isGroup := e.Shard < coordinator.TxnShards; {
 	case e.IsEntity && isGroup:

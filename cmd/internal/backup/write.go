@@ -1,4 +1,4 @@
-// Package backup writes and reads the files of kcoord backup. Both work on streams, with constant memory.
+// Package backup writes and reads the files of kcoord backup. Both work on streams.
 //
 //	file  = "kcoord backup 1\n", body in Snappy's framing format, SHA-256 of all previous bytes
 //	body  = (key, value)…, an empty field, Source as JSON
@@ -34,6 +34,7 @@ type Source struct {
 	Shards           int    `json:"group_shards" yaml:"group_shards"`
 	TxnShards        int    `json:"transaction_shards" yaml:"transaction_shards"`
 	CoordinatorEpoch int32  `json:"coordinator_epoch" yaml:"coordinator_epoch"`
+	IsMarked         bool   `json:"marked,omitempty" yaml:"-"` // Marker.Mark has succeeded for this save
 }
 
 // Writer writes a backup.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"io"
 	"time"
@@ -17,12 +18,18 @@ const (
 	backupPause = time.Millisecond
 )
 
+// markTimeout limits the wait for a backup's mark. A quorum that cannot write, for example because of full disks, still needs backups.
+const markTimeout = 5 * time.Second
+
 // WriteBackup implements admin.Backups.
 func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksum string, err error) {
 	if s.space.IsBlocked() { // an export begins with a synced write
 		return "", errors.New("kcoord's disk is full, and its reserve is used up: free some space or inodes there")
 	}
 	began := time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), markTimeout)
+	defer cancel()
+	isMarked := s.nodes.marker.Load().Mark(ctx) == nil
 	w, err := backup.NewWriter(out)
 	if err != nil {
 		return "", err
@@ -46,6 +53,7 @@ func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksu
 	if err != nil {
 		return "", err
 	}
+	source.IsMarked = isMarked
 	return w.Finish(source)
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/oldtxns"
@@ -23,6 +24,7 @@ type nodes struct {
 	// after this process has led.
 	latest atomic.Pointer[coordinator.Node]
 	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
+	marker atomic.Pointer[backup.Marker]    // for the log of latest
 }
 
 // openNode opens a coordinator. The caller sets the options that concern storage.
@@ -60,6 +62,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	node.LimitTxns(s.current.Txn.MaxTimeout, s.current.Txn.Expiration)
 	node.ConfigureHistory(s.historyConfig(s.current))
 	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
+	s.nodes.marker.Store(backup.NewMarker(o.Backend))
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)
 	stopGuard := s.startGuard(node)

@@ -15,13 +15,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
 type saveCommand struct {
-	File string `arg:"" placeholder:"FILE" help:"File for the backup, or - for stdout. An existing file is replaced when the backup is complete."`
+	File      string `arg:"" placeholder:"FILE" help:"File for the backup, or - for stdout. When the backup is complete, it replaces an older backup of the same data."`
+	Overwrite bool   `help:"Also replace any other file, such as a backup of data that this kcoord lacks."`
 	cli.AdminFlags
 }
 
@@ -35,7 +37,7 @@ func (s *saveCommand) Run(ctx context.Context) (err error) {
 	report, name := os.Stdout, table.Plain(s.File)
 	switch {
 	case s.File != "-":
-		err = replaceFile(s.File, save)
+		err = replaceFile(s.File, save, func() error { return s.checkReplaceable(ctx, &d.Description) })
 	case isatty.IsTerminal(os.Stdout.Fd()):
 		err = usererror.Errorf("stdout is a terminal: redirect it, or name a file")
 	default:
@@ -48,6 +50,26 @@ func (s *saveCommand) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("no backup was saved: %w", err)
 	}
 	return cli.PrintResult(report, s.Output, d.Description, "Saved a backup to "+name+".\n"+backupText(d))
+}
+
+// checkReplaceable refuses to replace a file whose content would be lost.
+func (s *saveCommand) checkReplaceable(ctx context.Context, saved *backup.Description) error {
+	if info, err := os.Stat(s.File); s.Overwrite || errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+		return nil
+	}
+	existing := backupInput{File: s.File}
+	var what string
+	switch old, err := existing.verify(ctx); {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		what = "exists, and cannot be read as a backup"
+	case !saved.Continues(&old.Description):
+		what = fmt.Sprintf("is a backup of %s, and may have data that this kcoord lacks", cli.UTCTime(old.Saved))
+	default:
+		return nil
+	}
+	return cli.Refuse(fmt.Errorf("%s %s: name another file, or replace it with --overwrite", existing.name(), what))
 }
 
 // download writes a backup and verifies it meanwhile.
@@ -100,8 +122,8 @@ func (b *backupStream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// replaceFile gives a file its name only when it is complete and synced. Only its owner may read it.
-func replaceFile(name string, write func(io.Writer) error) error {
+// replaceFile gives a file its name only when it is complete and synced, and if check then succeeds. Only its owner may read it.
+func replaceFile(name string, write func(io.Writer) error, check func() error) error {
 	if info, err := os.Stat(name); name == "" || err == nil && !info.Mode().IsRegular() {
 		return usererror.Errorf("%q is not a regular file: name a file, or use - for stdout", name)
 	}
@@ -118,6 +140,9 @@ func replaceFile(name string, write func(io.Writer) error) error {
 		return err
 	}
 	if err = cmp.Or(write(f), f.Sync(), f.Close()); err == nil {
+		err = check()
+	}
+	if err == nil {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {

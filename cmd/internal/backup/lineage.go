@@ -1,0 +1,54 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/pebblelog"
+)
+
+// lineage says which log a backup comes from, and how far that log had come.
+type lineage struct {
+	saves map[string]uint64 // by the key of each Marker
+	ends  map[storage.ShardID]storage.Offset
+
+	ledger        []byte
+	ledgerWritten time.Time
+}
+
+func (l *lineage) add(e pebblelog.Exported) {
+	if l.ends == nil {
+		l.saves, l.ends = map[string]uint64{}, map[storage.ShardID]storage.Offset{}
+	}
+	switch {
+	case e.Folded > 0:
+		l.ends[e.Shard] = e.Folded
+	case e.Shard == markShard && len(e.Latest.Value) == 8:
+		l.saves[string(e.Latest.Key)] = binary.BigEndian.Uint64(e.Latest.Value)
+	case e.Shard == upgrade.LedgerShard && e.Latest.Value != nil:
+		l.ledger, l.ledgerWritten = bytes.Clone(e.Latest.Value), e.Latest.Time
+	}
+}
+
+// Continues reports whether a backup is proven to be a later state of the log in an older one. The proof is the older
+// one's mark. If it has none, the ledger must be unchanged: each new data folder and each restore writes its own.
+func (d *Description) Continues(older *Description) bool {
+	now, before := &d.lineage, &older.lineage
+	for shard, end := range before.ends {
+		if now.ends[shard] < end {
+			return false
+		}
+	}
+	for key, saves := range before.saves {
+		if now.saves[key] < saves {
+			return false
+		}
+	}
+	if older.IsMarked {
+		return len(before.saves) > 0
+	}
+	return before.ledger != nil && bytes.Equal(now.ledger, before.ledger) && now.ledgerWritten.Equal(before.ledgerWritten)
+}

@@ -1,0 +1,57 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// markShard has one record for each Marker that has counted a save. Kafka's clients never see it.
+const markShard = upgrade.LedgerShard - 16
+
+// markPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.
+const markPrefix = "kcoord.backup."
+
+// Marker counts the saves of one start or term in the log, under a random key. So only the backup itself and the later states of
+// its log contain its mark. It is safe for concurrent use.
+type Marker struct {
+	backend storage.Backend
+	key     []byte
+
+	mu      sync.Mutex
+	saves   uint64
+	log     storage.Log // it stays open, because Open would wait for the record of a save that has given up
+	end     storage.Offset
+	durable *wait.Durable[storage.Offset]
+}
+
+// NewMarker returns a marker that writes nothing before its first Mark.
+func NewMarker(b storage.Backend) *Marker {
+	return &Marker{backend: b, key: []byte(markPrefix + rand.Text())}
+}
+
+// Mark counts a save, and waits until that is durable. The export must begin afterwards.
+func (m *Marker) Mark(ctx context.Context) (err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.log == nil {
+		m.durable = wait.NewDurable[storage.Offset]()
+		if m.log, err = m.backend.Open(markShard, m.durable.Report); err != nil {
+			return err
+		}
+		m.end = m.log.End()
+	}
+	m.saves++
+	if err := m.log.Append([]storage.Record{{Key: m.key, Value: binary.BigEndian.AppendUint64(nil, m.saves), Time: time.Now()}}); err != nil {
+		m.log = nil
+		return err
+	}
+	m.end++
+	return m.durable.Await(ctx, m.end)
+}
