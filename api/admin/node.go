@@ -2,19 +2,22 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 type node struct {
 	adminpb.UnimplementedNodeServer
 	description *adminpb.DescribeNodeResponse
-	condition   func(context.Context) *adminpb.NodeCondition     // may be nil
-	replicas    func(context.Context) (*adminpb.Replicas, error) // may be nil
+	condition   func(context.Context) *adminpb.NodeCondition    // may be nil
+	replicas    func(context.Context) (cluster.Replicas, error) // may be nil
 }
 
 // DescribeNode describes the process. On request, it adds its current condition and the state of the replicas.
@@ -29,10 +32,22 @@ func (n *node) DescribeNode(ctx context.Context, req *adminpb.DescribeNodeReques
 		if err != nil {
 			return nil, status.Error(codes.Unavailable, validText(err.Error()))
 		}
-		r.SilentReason = validText(r.SilentReason)
-		resp.Replicas = r
+		resp.Replicas = replicasMessage(r)
 	}
+	resp.NowMs = time.Now().UnixMilli()
 	return resp, nil
+}
+
+func replicasMessage(r cluster.Replicas) *adminpb.Replicas {
+	m := &adminpb.Replicas{Partitions: int32(r.Partitions), BrokersOutOfSync: r.OutOfSync, SilentBrokers: r.Silent, SilentReason: validText(r.SilentReason)}
+	if r.Risks != nil {
+		m.RestartRisks = &adminpb.RestartRisks{
+			Unreplicated:  topicMessages(entity.ByTopic(r.Risks.Unreplicated)),
+			AtMinIsr:      topicMessages(entity.ByTopic(r.Risks.AtMinISR)),
+			UnknownMinIsr: topicMessages(entity.ByTopic(r.Risks.UnknownMinISR)),
+		}
+	}
+	return m
 }
 
 func withValidTexts(c *adminpb.NodeCondition) *adminpb.NodeCondition {

@@ -24,6 +24,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/features"
 )
@@ -78,8 +79,8 @@ type Options struct {
 	Metrics prometheus.Registerer
 	// Condition returns the part of the node's description that changes. It may be nil.
 	Condition func(context.Context) *adminpb.NodeCondition
-	// Replicas asks a broker which replicas are in sync. It may be nil.
-	Replicas func(context.Context) (*adminpb.Replicas, error)
+	// Replicas asks the brokers which replicas are in sync. It may be nil.
+	Replicas func(context.Context) (cluster.Replicas, error)
 	// Reload reads the settings of this node again. It fails only if its context ends. nil: ReloadSettings is not implemented.
 	Reload func(context.Context) (*adminpb.ReloadSettingsResponse, error)
 	// Status computes the answer of DescribeStatus. nil: that call is not implemented.

@@ -3,80 +3,189 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// answerTimeout is how long a broker may need for a new connection and a small request.
-const answerTimeout = 5 * time.Second
+// MinISRKey is a setting of a topic.
+const MinISRKey = "min.insync.replicas"
 
-// Replicas describes the partitions of the topics that the account may describe. The ids are sorted.
+const (
+	// answerTimeout is how long a broker may need for a new connection and one request.
+	answerTimeout = 5 * time.Second
+	// brokersAtOnce limits the memory for responses that describe all topics.
+	brokersAtOnce = 16
+)
+
+// Replicas describes the partitions of the topics that the account may describe. The lists are sorted.
 type Replicas struct {
 	Partitions int
-	// OutOfSync has the brokers with a replica that is not in sync. A partition without a leader has no replica in sync,
-	// although Kafka may still list one.
+	// OutOfSync has the brokers with a replica that any broker shows as not in sync. A partition without a leader has no replica
+	// in sync, although Kafka may still list one.
 	OutOfSync []int32
-	// Silent has the other brokers with a replica, if they do not answer. Kafka lists a dead broker as in sync until its
-	// session ends.
+	// Silent has the other brokers, if they do not answer. Kafka lists a dead broker as in sync until its session ends.
 	Silent []int32
 	// SilentReason tells why the first of them does not answer.
 	SilentReason string
+	// Risks is nil while a broker is silent or out of sync.
+	Risks *RestartRisks
 }
 
-// ReadReplicas asks one broker for all partitions, and then each broker with a replica for a sign of life.
+// RestartRisks has the partitions that the restart of one broker may stop, although all their replicas are in sync.
+type RestartRisks struct {
+	Unreplicated []entity.TopicPartition
+	// These have several replicas. The account may not read the min.insync.replicas of UnknownMinISR.
+	AtMinISR, UnknownMinISR []entity.TopicPartition
+}
+
+// ReadReplicas asks all brokers, because a fenced broker keeps answering from its old metadata.
 func ReadReplicas(ctx context.Context, s Sender) (r Replicas, err error) {
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, Broker(s, AnyBroker))
+	live, err := LiveBrokers(ctx, Broker(s, AnyBroker))
 	if err != nil {
 		return r, fmt.Errorf("asking the broker for the replicas: %w", err)
 	}
-	if len(resp.Brokers) == 0 {
-		return r, errors.New("the broker's metadata is incomplete")
+	v := &replicaView{lags: map[int32]bool{}, replicas: map[entity.TopicPartition]int{}}
+	for _, id := range live {
+		v.lags[id] = false
 	}
-	lags := map[int32]bool{}
-	for _, t := range resp.Topics {
-		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && len(t.Partitions) == 0 {
-			return Replicas{}, fmt.Errorf("the broker cannot describe a topic: %w", err)
+	failures := map[int32]error{}
+	for unasked := live; len(unasked) > 0; { // an answer may name more brokers
+		for i, err := range askEach(unasked, func(id int32) error { return v.ask(ctx, s, id) }) {
+			failures[unasked[i]] = err
 		}
-		r.Partitions += len(t.Partitions)
-		for _, p := range t.Partitions {
-			for _, id := range p.Replicas {
-				lags[id] = lags[id] || p.Leader < 0 || !slices.Contains(p.ISR, id)
+		unasked = slices.DeleteFunc(slices.Collect(maps.Keys(v.lags)), func(id int32) bool {
+			_, wasAsked := failures[id]
+			return wasAsked || v.lags[id]
+		})
+	}
+	brokers := slices.Sorted(maps.Keys(v.lags))
+	for _, id := range brokers {
+		switch {
+		case v.lags[id]:
+			r.OutOfSync = append(r.OutOfSync, id)
+		case failures[id] != nil:
+			if r.Silent = append(r.Silent, id); len(r.Silent) == 1 {
+				r.SilentReason = failures[id].Error()
 			}
 		}
 	}
-	var inSync []int32
-	for _, id := range slices.Sorted(maps.Keys(lags)) {
-		if lags[id] {
-			r.OutOfSync = append(r.OutOfSync, id)
-		} else {
-			inSync = append(inSync, id)
+	r.Partitions, err = len(v.replicas), v.incomplete
+	if err == nil && r.OutOfSync == nil && r.Silent == nil {
+		r.Risks, err = v.risks(ctx, s, brokers)
+	}
+	return r, err
+}
+
+func askEach(brokers []int32, ask func(id int32) error) []error {
+	errs := make([]error, len(brokers))
+	var calls errgroup.Group
+	calls.SetLimit(brokersAtOnce)
+	for i, id := range brokers {
+		calls.Go(func() error {
+			errs[i] = panics.Try(func() error { return ask(id) })
+			return nil
+		})
+	}
+	_ = calls.Wait() // errs has the failures
+	return errs
+}
+
+// replicaView has the worst that any broker has shown.
+type replicaView struct {
+	mu         sync.Mutex
+	lags       map[int32]bool // for each known broker
+	replicas   map[entity.TopicPartition]int
+	incomplete error
+}
+
+func (v *replicaView) ask(ctx context.Context, s Sender, broker int32) error {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, Broker(s, broker).WithTimeout(answerTimeout))
+	if err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if len(resp.Brokers) == 0 {
+		v.incomplete = fmt.Errorf("the metadata of broker %d is incomplete", broker)
+	}
+	note := func(id int32, lags bool) { v.lags[id] = v.lags[id] || lags }
+	for _, b := range resp.Brokers {
+		note(b.NodeID, false)
+	}
+	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); t.Topic == nil || err != nil && len(t.Partitions) == 0 {
+			v.incomplete = fmt.Errorf("broker %d cannot describe a topic: %w", broker, cmp.Or(err, errNoAnswer))
+			continue
+		}
+		for _, p := range t.Partitions {
+			tp := entity.PartitionOf(*t.Topic, p.Partition)
+			if known, has := v.replicas[tp]; !has || len(p.Replicas) < known {
+				v.replicas[tp] = len(p.Replicas)
+			}
+			for _, id := range p.Replicas {
+				note(id, p.Leader < 0 || !slices.Contains(p.ISR, id))
+			}
 		}
 	}
-	r.Silent, r.SilentReason = silentAmong(ctx, s, inSync)
+	return nil
+}
+
+func (v *replicaView) risks(ctx context.Context, s Sender, brokers []int32) (*RestartRisks, error) {
+	partitions := slices.SortedFunc(maps.Keys(v.replicas), entity.TopicPartition.Compare)
+	var replicated []string
+	for _, p := range partitions {
+		if v.replicas[p] > 1 {
+			replicated = append(replicated, p.Topic)
+		}
+	}
+	minISR, unknown, err := readMinISR(ctx, s, brokers, slices.Compact(replicated))
+	if err != nil {
+		return nil, err
+	}
+	r := &RestartRisks{}
+	for _, p := range partitions {
+		switch replicas := v.replicas[p]; {
+		case replicas <= 1:
+			r.Unreplicated = append(r.Unreplicated, p)
+		case replicas <= minISR[p.Topic]:
+			r.AtMinISR = append(r.AtMinISR, p)
+		case unknown[p.Topic]:
+			r.UnknownMinISR = append(r.UnknownMinISR, p)
+		}
+	}
 	return r, nil
 }
 
-func silentAmong(ctx context.Context, s Sender, ids []int32) (silent []int32, reason string) {
-	errs := make([]error, len(ids))
-	var calls sync.WaitGroup
-	for i, id := range ids {
-		calls.Go(func() {
-			noTopics := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
-			_, errs[i] = noTopics.RequestWith(ctx, Broker(s, id).WithTimeout(answerTimeout))
-		})
+// readMinISR returns the highest min.insync.replicas of each topic, because each broker can have its own default.
+func readMinISR(ctx context.Context, s Sender, brokers []int32, topics []string) (highest map[string]int, unknown map[string]bool, _ error) {
+	if len(topics) == 0 {
+		return nil, nil, nil
 	}
-	calls.Wait()
-	for i, err := range errs {
-		if err != nil {
-			silent, reason = append(silent, ids[i]), cmp.Or(reason, err.Error())
+	highest, unknown = map[string]int{}, map[string]bool{}
+	var mu sync.Mutex
+	errs := askEach(brokers, func(id int32) error {
+		all := readSettings(ctx, Broker(s, id).WithTimeout(answerTimeout), kmsg.ConfigResourceTypeTopic, topics, []string{MinISRKey})
+		mu.Lock()
+		defer mu.Unlock()
+		for topic, known := range all {
+			if known.Err != nil && !known.IsRefused {
+				return fmt.Errorf("asking broker %d for %s: %w", id, MinISRKey, known.Err)
+			}
+			n, err := strconv.Atoi(known.Values[MinISRKey])
+			highest[topic], unknown[topic] = max(highest[topic], n), unknown[topic] || err != nil
 		}
-	}
-	return silent, reason
+		return nil
+	})
+	return highest, unknown, cmp.Or(errs...)
 }

@@ -27,7 +27,7 @@ type DescribeNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return "condition" too. This waits up to two seconds for a broker.
 	Condition bool `protobuf:"varint,1,opt,name=condition,proto3" json:"condition,omitempty"`
-	// Return "replicas" too. This asks a broker for the metadata of all topics, and fails with UNAVAILABLE if it does not answer.
+	// Return "replicas" too. This asks each broker for the metadata of all topics, and fails with UNAVAILABLE if the first one does not answer.
 	Replicas      bool `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -96,7 +96,9 @@ type DescribeNodeResponse struct {
 	// The URL of the page, for a browser on the node's machine. Empty: the page is off.
 	Page string `protobuf:"bytes,8,opt,name=page,proto3" json:"page,omitempty"`
 	// Absent unless it is requested, and in releases before 0.7.0.
-	Replicas      *Replicas `protobuf:"bytes,9,opt,name=replicas,proto3,oneof" json:"replicas,omitempty"`
+	Replicas *Replicas `protobuf:"bytes,9,opt,name=replicas,proto3,oneof" json:"replicas,omitempty"`
+	// The node's clock, in milliseconds since 1970.
+	NowMs         int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -194,16 +196,25 @@ func (x *DescribeNodeResponse) GetReplicas() *Replicas {
 	return nil
 }
 
+func (x *DescribeNodeResponse) GetNowMs() int64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
+}
+
 // Replicas describes the partitions of all topics that kcoord's account may describe.
 type Replicas struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Partitions int32                  `protobuf:"varint,1,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	// The brokers that have a replica which is not in sync, or which belongs to a partition without a leader.
+	// The brokers that have a replica which any broker shows as not in sync, or which belongs to a partition without a leader.
 	BrokersOutOfSync []int32 `protobuf:"varint,2,rep,packed,name=brokers_out_of_sync,json=brokersOutOfSync,proto3" json:"brokers_out_of_sync,omitempty"`
-	// The other brokers with a replica, if they do not answer this node. Kafka needs some seconds to notice a dead broker.
+	// The other brokers, if they do not answer this node. Kafka needs some seconds to notice a dead broker.
 	SilentBrokers []int32 `protobuf:"varint,3,rep,packed,name=silent_brokers,json=silentBrokers,proto3" json:"silent_brokers,omitempty"`
 	// Why the first of them does not answer.
-	SilentReason  string `protobuf:"bytes,4,opt,name=silent_reason,json=silentReason,proto3" json:"silent_reason,omitempty"`
+	SilentReason string `protobuf:"bytes,4,opt,name=silent_reason,json=silentReason,proto3" json:"silent_reason,omitempty"`
+	// Absent while a broker is silent or out of sync.
+	RestartRisks  *RestartRisks `protobuf:"bytes,5,opt,name=restart_risks,json=restartRisks,proto3,oneof" json:"restart_risks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +277,77 @@ func (x *Replicas) GetSilentReason() string {
 	return ""
 }
 
+func (x *Replicas) GetRestartRisks() *RestartRisks {
+	if x != nil {
+		return x.RestartRisks
+	}
+	return nil
+}
+
+// RestartRisks has the partitions that the restart of one broker may stop, although all their replicas are in sync.
+type RestartRisks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// They have one replica.
+	Unreplicated []*TopicPartitions `protobuf:"bytes,1,rep,name=unreplicated,proto3" json:"unreplicated,omitempty"`
+	// They have several replicas, but no more than their min.insync.replicas.
+	AtMinIsr []*TopicPartitions `protobuf:"bytes,2,rep,name=at_min_isr,json=atMinIsr,proto3" json:"at_min_isr,omitempty"`
+	// They have several replicas, and kcoord's account may not read their min.insync.replicas.
+	UnknownMinIsr []*TopicPartitions `protobuf:"bytes,3,rep,name=unknown_min_isr,json=unknownMinIsr,proto3" json:"unknown_min_isr,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartRisks) Reset() {
+	*x = RestartRisks{}
+	mi := &file_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartRisks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartRisks) ProtoMessage() {}
+
+func (x *RestartRisks) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartRisks.ProtoReflect.Descriptor instead.
+func (*RestartRisks) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RestartRisks) GetUnreplicated() []*TopicPartitions {
+	if x != nil {
+		return x.Unreplicated
+	}
+	return nil
+}
+
+func (x *RestartRisks) GetAtMinIsr() []*TopicPartitions {
+	if x != nil {
+		return x.AtMinIsr
+	}
+	return nil
+}
+
+func (x *RestartRisks) GetUnknownMinIsr() []*TopicPartitions {
+	if x != nil {
+		return x.UnknownMinIsr
+	}
+	return nil
+}
+
 // NodeCondition is the current view of the node that was called, even if that is a follower.
 type NodeCondition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -299,7 +381,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_admin_proto_msgTypes[3]
+	mi := &file_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -311,7 +393,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[3]
+	mi := &file_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -324,7 +406,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{3}
+	return file_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *NodeCondition) GetSetup() string {
@@ -423,7 +505,7 @@ type PathFault struct {
 
 func (x *PathFault) Reset() {
 	*x = PathFault{}
-	mi := &file_admin_proto_msgTypes[4]
+	mi := &file_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -435,7 +517,7 @@ func (x *PathFault) String() string {
 func (*PathFault) ProtoMessage() {}
 
 func (x *PathFault) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[4]
+	mi := &file_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +530,7 @@ func (x *PathFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathFault.ProtoReflect.Descriptor instead.
 func (*PathFault) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{4}
+	return file_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PathFault) GetText() string {
@@ -492,7 +574,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_admin_proto_msgTypes[5]
+	mi := &file_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +586,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[5]
+	mi := &file_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +599,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{5}
+	return file_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListGroupsRequest) GetStates() []string {
@@ -605,7 +687,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_admin_proto_msgTypes[6]
+	mi := &file_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -617,7 +699,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[6]
+	mi := &file_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -630,7 +712,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{6}
+	return file_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ListedGroup {
@@ -750,7 +832,7 @@ type ListedGroup struct {
 
 func (x *ListedGroup) Reset() {
 	*x = ListedGroup{}
-	mi := &file_admin_proto_msgTypes[7]
+	mi := &file_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +844,7 @@ func (x *ListedGroup) String() string {
 func (*ListedGroup) ProtoMessage() {}
 
 func (x *ListedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[7]
+	mi := &file_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +857,7 @@ func (x *ListedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedGroup.ProtoReflect.Descriptor instead.
 func (*ListedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{7}
+	return file_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListedGroup) GetGroup() string {
@@ -936,7 +1018,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_admin_proto_msgTypes[8]
+	mi := &file_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1030,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[8]
+	mi := &file_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1043,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{8}
+	return file_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Finding) GetKind() string {
@@ -1028,7 +1110,7 @@ type DescribeGroupsRequest struct {
 
 func (x *DescribeGroupsRequest) Reset() {
 	*x = DescribeGroupsRequest{}
-	mi := &file_admin_proto_msgTypes[9]
+	mi := &file_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1040,7 +1122,7 @@ func (x *DescribeGroupsRequest) String() string {
 func (*DescribeGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[9]
+	mi := &file_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1053,7 +1135,7 @@ func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{9}
+	return file_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DescribeGroupsRequest) GetGroups() []string {
@@ -1093,7 +1175,7 @@ type DescribeGroupsResponse struct {
 
 func (x *DescribeGroupsResponse) Reset() {
 	*x = DescribeGroupsResponse{}
-	mi := &file_admin_proto_msgTypes[10]
+	mi := &file_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1187,7 @@ func (x *DescribeGroupsResponse) String() string {
 func (*DescribeGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[10]
+	mi := &file_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1200,7 @@ func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{10}
+	return file_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DescribeGroupsResponse) GetGroups() []*DescribedGroup {
@@ -1180,7 +1262,7 @@ type DescribedGroup struct {
 
 func (x *DescribedGroup) Reset() {
 	*x = DescribedGroup{}
-	mi := &file_admin_proto_msgTypes[11]
+	mi := &file_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1274,7 @@ func (x *DescribedGroup) String() string {
 func (*DescribedGroup) ProtoMessage() {}
 
 func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[11]
+	mi := &file_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1287,7 @@ func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedGroup.ProtoReflect.Descriptor instead.
 func (*DescribedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{11}
+	return file_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DescribedGroup) GetGroup() string {
@@ -1389,7 +1471,7 @@ type BlockingTransaction struct {
 
 func (x *BlockingTransaction) Reset() {
 	*x = BlockingTransaction{}
-	mi := &file_admin_proto_msgTypes[12]
+	mi := &file_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1483,7 @@ func (x *BlockingTransaction) String() string {
 func (*BlockingTransaction) ProtoMessage() {}
 
 func (x *BlockingTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[12]
+	mi := &file_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1496,7 @@ func (x *BlockingTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingTransaction.ProtoReflect.Descriptor instead.
 func (*BlockingTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{12}
+	return file_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BlockingTransaction) GetTransactionalId() string {
@@ -1488,7 +1570,7 @@ type Rebalance struct {
 
 func (x *Rebalance) Reset() {
 	*x = Rebalance{}
-	mi := &file_admin_proto_msgTypes[13]
+	mi := &file_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1582,7 @@ func (x *Rebalance) String() string {
 func (*Rebalance) ProtoMessage() {}
 
 func (x *Rebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[13]
+	mi := &file_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1595,7 @@ func (x *Rebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalance.ProtoReflect.Descriptor instead.
 func (*Rebalance) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{13}
+	return file_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Rebalance) GetCause() string {
@@ -1584,7 +1666,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_admin_proto_msgTypes[14]
+	mi := &file_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1678,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[14]
+	mi := &file_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1691,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{14}
+	return file_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Member) GetMemberId() string {
@@ -1681,7 +1763,7 @@ type ConsumerMember struct {
 
 func (x *ConsumerMember) Reset() {
 	*x = ConsumerMember{}
-	mi := &file_admin_proto_msgTypes[15]
+	mi := &file_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1775,7 @@ func (x *ConsumerMember) String() string {
 func (*ConsumerMember) ProtoMessage() {}
 
 func (x *ConsumerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[15]
+	mi := &file_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1788,7 @@ func (x *ConsumerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerMember.ProtoReflect.Descriptor instead.
 func (*ConsumerMember) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{15}
+	return file_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ConsumerMember) GetEpoch() int32 {
@@ -1773,7 +1855,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_admin_proto_msgTypes[16]
+	mi := &file_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1867,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[16]
+	mi := &file_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1880,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{16}
+	return file_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Revocation) GetPartitions() []*TopicPartitions {
@@ -1832,7 +1914,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_admin_proto_msgTypes[17]
+	mi := &file_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1926,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[17]
+	mi := &file_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1939,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{17}
+	return file_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -1882,7 +1964,7 @@ type ListQuarantinedRequest struct {
 
 func (x *ListQuarantinedRequest) Reset() {
 	*x = ListQuarantinedRequest{}
-	mi := &file_admin_proto_msgTypes[18]
+	mi := &file_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1894,7 +1976,7 @@ func (x *ListQuarantinedRequest) String() string {
 func (*ListQuarantinedRequest) ProtoMessage() {}
 
 func (x *ListQuarantinedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[18]
+	mi := &file_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +1989,7 @@ func (x *ListQuarantinedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantinedRequest.ProtoReflect.Descriptor instead.
 func (*ListQuarantinedRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{18}
+	return file_admin_proto_rawDescGZIP(), []int{19}
 }
 
 type ListQuarantinedResponse struct {
@@ -1919,7 +2001,7 @@ type ListQuarantinedResponse struct {
 
 func (x *ListQuarantinedResponse) Reset() {
 	*x = ListQuarantinedResponse{}
-	mi := &file_admin_proto_msgTypes[19]
+	mi := &file_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2013,7 @@ func (x *ListQuarantinedResponse) String() string {
 func (*ListQuarantinedResponse) ProtoMessage() {}
 
 func (x *ListQuarantinedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[19]
+	mi := &file_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2026,7 @@ func (x *ListQuarantinedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantinedResponse.ProtoReflect.Descriptor instead.
 func (*ListQuarantinedResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{19}
+	return file_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListQuarantinedResponse) GetGroups() []*QuarantinedGroup {
@@ -1965,7 +2047,7 @@ type QuarantinedGroup struct {
 
 func (x *QuarantinedGroup) Reset() {
 	*x = QuarantinedGroup{}
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2059,7 @@ func (x *QuarantinedGroup) String() string {
 func (*QuarantinedGroup) ProtoMessage() {}
 
 func (x *QuarantinedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2072,7 @@ func (x *QuarantinedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantinedGroup.ProtoReflect.Descriptor instead.
 func (*QuarantinedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{20}
+	return file_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QuarantinedGroup) GetGroup() string {
@@ -2022,7 +2104,7 @@ type UnreadableRecord struct {
 
 func (x *UnreadableRecord) Reset() {
 	*x = UnreadableRecord{}
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2116,7 @@ func (x *UnreadableRecord) String() string {
 func (*UnreadableRecord) ProtoMessage() {}
 
 func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2129,7 @@ func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableRecord.ProtoReflect.Descriptor instead.
 func (*UnreadableRecord) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{21}
+	return file_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UnreadableRecord) GetType() string {
@@ -2090,7 +2172,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2184,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2197,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{22}
+	return file_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -2152,7 +2234,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2246,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2259,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{23}
+	return file_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Command) GetId() int64 {
@@ -2204,7 +2286,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2298,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2311,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{24}
+	return file_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteGroupResponse) GetMirrorProblem() string {
@@ -2250,7 +2332,7 @@ type WatchGroupRequest struct {
 
 func (x *WatchGroupRequest) Reset() {
 	*x = WatchGroupRequest{}
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2344,7 @@ func (x *WatchGroupRequest) String() string {
 func (*WatchGroupRequest) ProtoMessage() {}
 
 func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2357,7 @@ func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchGroupRequest.ProtoReflect.Descriptor instead.
 func (*WatchGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{25}
+	return file_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WatchGroupRequest) GetGroup() string {
@@ -2307,7 +2389,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2319,7 +2401,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2332,7 +2414,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{26}
+	return file_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListOffsetsRequest) GetGroup() string {
@@ -2374,7 +2456,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2468,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2481,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListOffsetsResponse) GetOffsets() []*PartitionOffset {
@@ -2453,7 +2535,7 @@ type PartitionOffset struct {
 
 func (x *PartitionOffset) Reset() {
 	*x = PartitionOffset{}
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2547,7 @@ func (x *PartitionOffset) String() string {
 func (*PartitionOffset) ProtoMessage() {}
 
 func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2560,7 @@ func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionOffset.ProtoReflect.Descriptor instead.
 func (*PartitionOffset) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PartitionOffset) GetTopic() string {
@@ -2616,7 +2698,7 @@ type PlanOffsetsRequest struct {
 
 func (x *PlanOffsetsRequest) Reset() {
 	*x = PlanOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2710,7 @@ func (x *PlanOffsetsRequest) String() string {
 func (*PlanOffsetsRequest) ProtoMessage() {}
 
 func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2641,7 +2723,7 @@ func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*PlanOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PlanOffsetsRequest) GetGroup() string {
@@ -2817,7 +2899,7 @@ type OffsetsToSet struct {
 
 func (x *OffsetsToSet) Reset() {
 	*x = OffsetsToSet{}
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2829,7 +2911,7 @@ func (x *OffsetsToSet) String() string {
 func (*OffsetsToSet) ProtoMessage() {}
 
 func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2842,7 +2924,7 @@ func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsToSet.ProtoReflect.Descriptor instead.
 func (*OffsetsToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OffsetsToSet) GetOffsets() []*OffsetToSet {
@@ -2866,7 +2948,7 @@ type OffsetToSet struct {
 
 func (x *OffsetToSet) Reset() {
 	*x = OffsetToSet{}
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2960,7 @@ func (x *OffsetToSet) String() string {
 func (*OffsetToSet) ProtoMessage() {}
 
 func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2973,7 @@ func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetToSet.ProtoReflect.Descriptor instead.
 func (*OffsetToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OffsetToSet) GetTopic() string {
@@ -2953,7 +3035,7 @@ type OffsetsPlan struct {
 
 func (x *OffsetsPlan) Reset() {
 	*x = OffsetsPlan{}
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2965,7 +3047,7 @@ func (x *OffsetsPlan) String() string {
 func (*OffsetsPlan) ProtoMessage() {}
 
 func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2978,7 +3060,7 @@ func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsPlan.ProtoReflect.Descriptor instead.
 func (*OffsetsPlan) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OffsetsPlan) GetGroup() string {
@@ -3048,7 +3130,7 @@ type OfflinePartitions struct {
 
 func (x *OfflinePartitions) Reset() {
 	*x = OfflinePartitions{}
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3060,7 +3142,7 @@ func (x *OfflinePartitions) String() string {
 func (*OfflinePartitions) ProtoMessage() {}
 
 func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3073,7 +3155,7 @@ func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflinePartitions.ProtoReflect.Descriptor instead.
 func (*OfflinePartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OfflinePartitions) GetPartitions() []*TopicPartitions {
@@ -3105,7 +3187,7 @@ type CheckOffsetsRequest struct {
 
 func (x *CheckOffsetsRequest) Reset() {
 	*x = CheckOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3199,7 @@ func (x *CheckOffsetsRequest) String() string {
 func (*CheckOffsetsRequest) ProtoMessage() {}
 
 func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3212,7 @@ func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckOffsetsRequest) GetPlan() *OffsetsPlan {
@@ -3174,7 +3256,7 @@ type CheckOffsetsResponse struct {
 
 func (x *CheckOffsetsResponse) Reset() {
 	*x = CheckOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3268,7 @@ func (x *CheckOffsetsResponse) String() string {
 func (*CheckOffsetsResponse) ProtoMessage() {}
 
 func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3281,7 @@ func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckOffsetsResponse) GetWarnings() []string {
@@ -3244,7 +3326,7 @@ type OffsetChange struct {
 
 func (x *OffsetChange) Reset() {
 	*x = OffsetChange{}
-	mi := &file_admin_proto_msgTypes[36]
+	mi := &file_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3338,7 @@ func (x *OffsetChange) String() string {
 func (*OffsetChange) ProtoMessage() {}
 
 func (x *OffsetChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[36]
+	mi := &file_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3351,7 @@ func (x *OffsetChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetChange.ProtoReflect.Descriptor instead.
 func (*OffsetChange) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{36}
+	return file_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OffsetChange) GetTopic() string {
@@ -3339,7 +3421,7 @@ type ApplyOffsetsResponse struct {
 
 func (x *ApplyOffsetsResponse) Reset() {
 	*x = ApplyOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[37]
+	mi := &file_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3351,7 +3433,7 @@ func (x *ApplyOffsetsResponse) String() string {
 func (*ApplyOffsetsResponse) ProtoMessage() {}
 
 func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[37]
+	mi := &file_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3364,7 +3446,7 @@ func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ApplyOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{37}
+	return file_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ApplyOffsetsResponse) GetMirrorProblem() string {
@@ -3386,7 +3468,7 @@ type GroupInUse struct {
 
 func (x *GroupInUse) Reset() {
 	*x = GroupInUse{}
-	mi := &file_admin_proto_msgTypes[38]
+	mi := &file_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3480,7 @@ func (x *GroupInUse) String() string {
 func (*GroupInUse) ProtoMessage() {}
 
 func (x *GroupInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[38]
+	mi := &file_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3493,7 @@ func (x *GroupInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInUse.ProtoReflect.Descriptor instead.
 func (*GroupInUse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{38}
+	return file_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GroupInUse) GetGroup() string {
@@ -3446,7 +3528,7 @@ type OffsetsDiffer struct {
 
 func (x *OffsetsDiffer) Reset() {
 	*x = OffsetsDiffer{}
-	mi := &file_admin_proto_msgTypes[39]
+	mi := &file_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3540,7 @@ func (x *OffsetsDiffer) String() string {
 func (*OffsetsDiffer) ProtoMessage() {}
 
 func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[39]
+	mi := &file_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3553,7 @@ func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsDiffer.ProtoReflect.Descriptor instead.
 func (*OffsetsDiffer) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{39}
+	return file_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OffsetsDiffer) GetGroup() string {
@@ -3500,7 +3582,7 @@ type OffsetDifference struct {
 
 func (x *OffsetDifference) Reset() {
 	*x = OffsetDifference{}
-	mi := &file_admin_proto_msgTypes[40]
+	mi := &file_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3594,7 @@ func (x *OffsetDifference) String() string {
 func (*OffsetDifference) ProtoMessage() {}
 
 func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[40]
+	mi := &file_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3607,7 @@ func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetDifference.ProtoReflect.Descriptor instead.
 func (*OffsetDifference) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{40}
+	return file_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OffsetDifference) GetTopic() string {
@@ -3563,7 +3645,7 @@ const file_admin_proto_rawDesc = "" +
 	"\vadmin.proto\x12\x0fkcoord.admin.v1\"O\n" +
 	"\x13DescribeNodeRequest\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\bR\tcondition\x12\x1a\n" +
-	"\breplicas\x18\x02 \x01(\bR\breplicas\"\xf1\x02\n" +
+	"\breplicas\x18\x02 \x01(\bR\breplicas\"\x88\x03\n" +
 	"\x14DescribeNodeResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06listen\x18\x02 \x01(\tR\x06listen\x12\x1e\n" +
@@ -3575,17 +3657,26 @@ const file_admin_proto_rawDesc = "" +
 	"\fwatches_only\x18\x06 \x01(\bR\vwatchesOnly\x12A\n" +
 	"\tcondition\x18\a \x01(\v2\x1e.kcoord.admin.v1.NodeConditionH\x00R\tcondition\x88\x01\x01\x12\x12\n" +
 	"\x04page\x18\b \x01(\tR\x04page\x12:\n" +
-	"\breplicas\x18\t \x01(\v2\x19.kcoord.admin.v1.ReplicasH\x01R\breplicas\x88\x01\x01B\f\n" +
+	"\breplicas\x18\t \x01(\v2\x19.kcoord.admin.v1.ReplicasH\x01R\breplicas\x88\x01\x01\x12\x15\n" +
+	"\x06now_ms\x18\n" +
+	" \x01(\x03R\x05nowMsB\f\n" +
 	"\n" +
 	"_conditionB\v\n" +
-	"\t_replicas\"\xa5\x01\n" +
+	"\t_replicas\"\x80\x02\n" +
 	"\bReplicas\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\x05R\n" +
 	"partitions\x12-\n" +
 	"\x13brokers_out_of_sync\x18\x02 \x03(\x05R\x10brokersOutOfSync\x12%\n" +
 	"\x0esilent_brokers\x18\x03 \x03(\x05R\rsilentBrokers\x12#\n" +
-	"\rsilent_reason\x18\x04 \x01(\tR\fsilentReason\"\xeb\x03\n" +
+	"\rsilent_reason\x18\x04 \x01(\tR\fsilentReason\x12G\n" +
+	"\rrestart_risks\x18\x05 \x01(\v2\x1d.kcoord.admin.v1.RestartRisksH\x00R\frestartRisks\x88\x01\x01B\x10\n" +
+	"\x0e_restart_risks\"\xde\x01\n" +
+	"\fRestartRisks\x12D\n" +
+	"\funreplicated\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\funreplicated\x12>\n" +
+	"\n" +
+	"at_min_isr\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\batMinIsr\x12H\n" +
+	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\xeb\x03\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +
@@ -3968,112 +4059,117 @@ func file_admin_proto_rawDescGZIP() []byte {
 	return file_admin_proto_rawDescData
 }
 
-var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_admin_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),     // 0: kcoord.admin.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),    // 1: kcoord.admin.v1.DescribeNodeResponse
 	(*Replicas)(nil),                // 2: kcoord.admin.v1.Replicas
-	(*NodeCondition)(nil),           // 3: kcoord.admin.v1.NodeCondition
-	(*PathFault)(nil),               // 4: kcoord.admin.v1.PathFault
-	(*ListGroupsRequest)(nil),       // 5: kcoord.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),      // 6: kcoord.admin.v1.ListGroupsResponse
-	(*ListedGroup)(nil),             // 7: kcoord.admin.v1.ListedGroup
-	(*Finding)(nil),                 // 8: kcoord.admin.v1.Finding
-	(*DescribeGroupsRequest)(nil),   // 9: kcoord.admin.v1.DescribeGroupsRequest
-	(*DescribeGroupsResponse)(nil),  // 10: kcoord.admin.v1.DescribeGroupsResponse
-	(*DescribedGroup)(nil),          // 11: kcoord.admin.v1.DescribedGroup
-	(*BlockingTransaction)(nil),     // 12: kcoord.admin.v1.BlockingTransaction
-	(*Rebalance)(nil),               // 13: kcoord.admin.v1.Rebalance
-	(*Member)(nil),                  // 14: kcoord.admin.v1.Member
-	(*ConsumerMember)(nil),          // 15: kcoord.admin.v1.ConsumerMember
-	(*Revocation)(nil),              // 16: kcoord.admin.v1.Revocation
-	(*TopicPartitions)(nil),         // 17: kcoord.admin.v1.TopicPartitions
-	(*ListQuarantinedRequest)(nil),  // 18: kcoord.admin.v1.ListQuarantinedRequest
-	(*ListQuarantinedResponse)(nil), // 19: kcoord.admin.v1.ListQuarantinedResponse
-	(*QuarantinedGroup)(nil),        // 20: kcoord.admin.v1.QuarantinedGroup
-	(*UnreadableRecord)(nil),        // 21: kcoord.admin.v1.UnreadableRecord
-	(*DeleteGroupRequest)(nil),      // 22: kcoord.admin.v1.DeleteGroupRequest
-	(*Command)(nil),                 // 23: kcoord.admin.v1.Command
-	(*DeleteGroupResponse)(nil),     // 24: kcoord.admin.v1.DeleteGroupResponse
-	(*WatchGroupRequest)(nil),       // 25: kcoord.admin.v1.WatchGroupRequest
-	(*ListOffsetsRequest)(nil),      // 26: kcoord.admin.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),     // 27: kcoord.admin.v1.ListOffsetsResponse
-	(*PartitionOffset)(nil),         // 28: kcoord.admin.v1.PartitionOffset
-	(*PlanOffsetsRequest)(nil),      // 29: kcoord.admin.v1.PlanOffsetsRequest
-	(*OffsetsToSet)(nil),            // 30: kcoord.admin.v1.OffsetsToSet
-	(*OffsetToSet)(nil),             // 31: kcoord.admin.v1.OffsetToSet
-	(*OffsetsPlan)(nil),             // 32: kcoord.admin.v1.OffsetsPlan
-	(*OfflinePartitions)(nil),       // 33: kcoord.admin.v1.OfflinePartitions
-	(*CheckOffsetsRequest)(nil),     // 34: kcoord.admin.v1.CheckOffsetsRequest
-	(*CheckOffsetsResponse)(nil),    // 35: kcoord.admin.v1.CheckOffsetsResponse
-	(*OffsetChange)(nil),            // 36: kcoord.admin.v1.OffsetChange
-	(*ApplyOffsetsResponse)(nil),    // 37: kcoord.admin.v1.ApplyOffsetsResponse
-	(*GroupInUse)(nil),              // 38: kcoord.admin.v1.GroupInUse
-	(*OffsetsDiffer)(nil),           // 39: kcoord.admin.v1.OffsetsDiffer
-	(*OffsetDifference)(nil),        // 40: kcoord.admin.v1.OffsetDifference
-	nil,                             // 41: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	(*RestartRisks)(nil),            // 3: kcoord.admin.v1.RestartRisks
+	(*NodeCondition)(nil),           // 4: kcoord.admin.v1.NodeCondition
+	(*PathFault)(nil),               // 5: kcoord.admin.v1.PathFault
+	(*ListGroupsRequest)(nil),       // 6: kcoord.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),      // 7: kcoord.admin.v1.ListGroupsResponse
+	(*ListedGroup)(nil),             // 8: kcoord.admin.v1.ListedGroup
+	(*Finding)(nil),                 // 9: kcoord.admin.v1.Finding
+	(*DescribeGroupsRequest)(nil),   // 10: kcoord.admin.v1.DescribeGroupsRequest
+	(*DescribeGroupsResponse)(nil),  // 11: kcoord.admin.v1.DescribeGroupsResponse
+	(*DescribedGroup)(nil),          // 12: kcoord.admin.v1.DescribedGroup
+	(*BlockingTransaction)(nil),     // 13: kcoord.admin.v1.BlockingTransaction
+	(*Rebalance)(nil),               // 14: kcoord.admin.v1.Rebalance
+	(*Member)(nil),                  // 15: kcoord.admin.v1.Member
+	(*ConsumerMember)(nil),          // 16: kcoord.admin.v1.ConsumerMember
+	(*Revocation)(nil),              // 17: kcoord.admin.v1.Revocation
+	(*TopicPartitions)(nil),         // 18: kcoord.admin.v1.TopicPartitions
+	(*ListQuarantinedRequest)(nil),  // 19: kcoord.admin.v1.ListQuarantinedRequest
+	(*ListQuarantinedResponse)(nil), // 20: kcoord.admin.v1.ListQuarantinedResponse
+	(*QuarantinedGroup)(nil),        // 21: kcoord.admin.v1.QuarantinedGroup
+	(*UnreadableRecord)(nil),        // 22: kcoord.admin.v1.UnreadableRecord
+	(*DeleteGroupRequest)(nil),      // 23: kcoord.admin.v1.DeleteGroupRequest
+	(*Command)(nil),                 // 24: kcoord.admin.v1.Command
+	(*DeleteGroupResponse)(nil),     // 25: kcoord.admin.v1.DeleteGroupResponse
+	(*WatchGroupRequest)(nil),       // 26: kcoord.admin.v1.WatchGroupRequest
+	(*ListOffsetsRequest)(nil),      // 27: kcoord.admin.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),     // 28: kcoord.admin.v1.ListOffsetsResponse
+	(*PartitionOffset)(nil),         // 29: kcoord.admin.v1.PartitionOffset
+	(*PlanOffsetsRequest)(nil),      // 30: kcoord.admin.v1.PlanOffsetsRequest
+	(*OffsetsToSet)(nil),            // 31: kcoord.admin.v1.OffsetsToSet
+	(*OffsetToSet)(nil),             // 32: kcoord.admin.v1.OffsetToSet
+	(*OffsetsPlan)(nil),             // 33: kcoord.admin.v1.OffsetsPlan
+	(*OfflinePartitions)(nil),       // 34: kcoord.admin.v1.OfflinePartitions
+	(*CheckOffsetsRequest)(nil),     // 35: kcoord.admin.v1.CheckOffsetsRequest
+	(*CheckOffsetsResponse)(nil),    // 36: kcoord.admin.v1.CheckOffsetsResponse
+	(*OffsetChange)(nil),            // 37: kcoord.admin.v1.OffsetChange
+	(*ApplyOffsetsResponse)(nil),    // 38: kcoord.admin.v1.ApplyOffsetsResponse
+	(*GroupInUse)(nil),              // 39: kcoord.admin.v1.GroupInUse
+	(*OffsetsDiffer)(nil),           // 40: kcoord.admin.v1.OffsetsDiffer
+	(*OffsetDifference)(nil),        // 41: kcoord.admin.v1.OffsetDifference
+	nil,                             // 42: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
 }
 var file_admin_proto_depIdxs = []int32{
-	3,  // 0: kcoord.admin.v1.DescribeNodeResponse.condition:type_name -> kcoord.admin.v1.NodeCondition
+	4,  // 0: kcoord.admin.v1.DescribeNodeResponse.condition:type_name -> kcoord.admin.v1.NodeCondition
 	2,  // 1: kcoord.admin.v1.DescribeNodeResponse.replicas:type_name -> kcoord.admin.v1.Replicas
-	4,  // 2: kcoord.admin.v1.NodeCondition.path_faults:type_name -> kcoord.admin.v1.PathFault
-	7,  // 3: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
-	7,  // 4: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
-	8,  // 5: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
-	11, // 6: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
-	14, // 7: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
-	28, // 8: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	28, // 9: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
-	13, // 10: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	12, // 11: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
-	8,  // 12: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
-	17, // 13: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	17, // 14: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	15, // 15: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
-	17, // 16: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 17: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
-	17, // 18: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	20, // 19: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
-	21, // 20: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
-	23, // 21: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
-	17, // 22: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	28, // 23: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	17, // 24: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	30, // 25: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
-	31, // 26: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	36, // 27: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	33, // 28: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
-	23, // 29: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
-	17, // 30: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	32, // 31: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	41, // 32: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
-	14, // 33: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	40, // 34: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 35: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	5,  // 36: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	9,  // 37: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	22, // 38: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	25, // 39: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	18, // 40: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	26, // 41: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	29, // 42: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	32, // 43: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	34, // 44: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
-	1,  // 45: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	6,  // 46: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	10, // 47: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	24, // 48: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	11, // 49: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	19, // 50: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	27, // 51: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	32, // 52: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	37, // 53: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	35, // 54: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
-	45, // [45:55] is the sub-list for method output_type
-	35, // [35:45] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	3,  // 2: kcoord.admin.v1.Replicas.restart_risks:type_name -> kcoord.admin.v1.RestartRisks
+	18, // 3: kcoord.admin.v1.RestartRisks.unreplicated:type_name -> kcoord.admin.v1.TopicPartitions
+	18, // 4: kcoord.admin.v1.RestartRisks.at_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
+	18, // 5: kcoord.admin.v1.RestartRisks.unknown_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
+	5,  // 6: kcoord.admin.v1.NodeCondition.path_faults:type_name -> kcoord.admin.v1.PathFault
+	8,  // 7: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
+	8,  // 8: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
+	9,  // 9: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	12, // 10: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
+	15, // 11: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
+	29, // 12: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	29, // 13: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
+	14, // 14: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	13, // 15: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
+	9,  // 16: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	18, // 17: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	18, // 18: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	16, // 19: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
+	18, // 20: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	17, // 21: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
+	18, // 22: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	21, // 23: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
+	22, // 24: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
+	24, // 25: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
+	18, // 26: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	29, // 27: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	18, // 28: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	31, // 29: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
+	32, // 30: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	37, // 31: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	34, // 32: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
+	24, // 33: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
+	18, // 34: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	33, // 35: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	42, // 36: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	15, // 37: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	41, // 38: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 39: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	6,  // 40: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	10, // 41: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	23, // 42: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	26, // 43: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	19, // 44: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	27, // 45: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	30, // 46: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	33, // 47: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	35, // 48: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
+	1,  // 49: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	7,  // 50: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	11, // 51: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	25, // 52: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	12, // 53: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	20, // 54: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	28, // 55: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	33, // 56: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	38, // 57: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	36, // 58: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
+	49, // [49:59] is the sub-list for method output_type
+	39, // [39:49] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -4082,17 +4178,18 @@ func file_admin_proto_init() {
 		return
 	}
 	file_admin_proto_msgTypes[1].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[3].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[6].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[2].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[4].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[7].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[8].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[11].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[9].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[12].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[13].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[16].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[22].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[28].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[29].OneofWrappers = []any{
+	file_admin_proto_msgTypes[14].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[17].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[23].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[29].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[30].OneofWrappers = []any{
 		(*PlanOffsetsRequest_Earliest)(nil),
 		(*PlanOffsetsRequest_Latest)(nil),
 		(*PlanOffsetsRequest_Offset)(nil),
@@ -4101,17 +4198,17 @@ func file_admin_proto_init() {
 		(*PlanOffsetsRequest_Delete)(nil),
 		(*PlanOffsetsRequest_Set)(nil),
 	}
-	file_admin_proto_msgTypes[31].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[32].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[36].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[40].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[33].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[37].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_proto_rawDesc), len(file_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -12,13 +12,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
 // Kafka's settings that a plan changes.
 const (
 	CordonKey = "cordoned.log.dirs"
-	MinISRKey = "min.insync.replicas"
+	MinISRKey = cluster.MinISRKey
 )
 
 // Goal tells where the two topics belong.

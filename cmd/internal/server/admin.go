@@ -80,7 +80,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 		o.Router, o.Quorum = q.roles.route, q.replica
 	}
 	o.Access, o.Backups, o.CurrentNode, o.Lag = s.adminAccess, s, s.nodes.latest.Load, &s.lags
-	o.Metrics, o.Condition, o.Replicas = s.metrics, s.conditionReader(), s.readReplicas
+	o.Metrics, o.Condition, o.Replicas = s.metrics, s.conditionReader(), s.replicasReader()
 	o.Reload = s.requestReload
 	if !s.isEmbedded {
 		o.ClusterVersion, o.FeatureNeeds = s.clusterVersion, s.features.Needs

@@ -3,17 +3,12 @@ package server
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// readReplicas asks the brokers for kcoord wait.
-func (s *server) readReplicas(ctx context.Context) (*adminpb.Replicas, error) {
+// replicasReader returns a function that asks the brokers for kcoord wait. Its calls share their connections.
+func (s *server) replicasReader() func(context.Context) (cluster.Replicas, error) {
 	sender, disconnect := s.upstream.Sender()
-	defer disconnect()
-	r, err := cluster.ReadReplicas(ctx, sender)
-	if err != nil {
-		return nil, err
-	}
-	return &adminpb.Replicas{Partitions: int32(r.Partitions), BrokersOutOfSync: r.OutOfSync, SilentBrokers: r.Silent, SilentReason: r.SilentReason}, nil
+	s.onClose(func(context.Context) error { disconnect(); return nil })
+	return func(ctx context.Context) (cluster.Replicas, error) { return cluster.ReadReplicas(ctx, sender) }
 }

@@ -33,12 +33,15 @@ const (
 type WaitCommand struct {
 	cli.AdminFlags `set:"only_output=table"`
 	Timeout        time.Duration `placeholder:"DURATION" default:"10m" help:"Give up after this time, and exit with 1. Default: ${default}."`
+	AllowOutage    []string      `sep:"none" placeholder:"REGEXP" help:"Exit with 0 even if the next restart may stop the topics that match this regular expression (RE2) completely. May be repeated."`
 }
 
 // Help returns the details for --help.
 func (*WaitCommand) Help() string {
 	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk, " +
 		"all voters are up to date, the brokers answer, and all their replicas are in sync. " +
+		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
+		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
 		"Unlike kcoord status, it ignores the problems of groups."
 }
@@ -48,11 +51,16 @@ func (c *WaitCommand) Run(ctx context.Context) error {
 	if c.Timeout < minTimeout {
 		return usererror.Errorf("--timeout %s is too short to see that all stays well: use at least %s", c.Timeout, minTimeout)
 	}
+	allowed, err := cli.NewSelector(c.AllowOutage)
+	if err != nil {
+		return err
+	}
 	w := &waiter{flags: &c.AdminFlags, connect: c.CallAPI, progress: os.Stderr}
 	if err := w.run(ctx, c.Timeout); err != nil {
 		return err
 	}
-	return c.PrintNote(w.summary())
+	text, refusal := w.verdict(allowed)
+	return cmp.Or(c.PrintNote(text), refusal)
 }
 
 // waiter is one run of kcoord wait.
@@ -65,21 +73,7 @@ type waiter struct {
 	// The latest round has seen these values.
 	partitions, voters int
 	committed          int64 // the quorum's high watermark
-}
-
-// summary says on which evidence the result rests.
-func (w *waiter) summary() string {
-	text := "Ready: all replicas of " + count(w.partitions, "partition") + " are in sync"
-	if w.partitions == 0 {
-		text = "Ready: kcoord sees no partition whose replicas it could check"
-	}
-	switch {
-	case w.voters == 1:
-		text += ", and the only voter leads"
-	case w.voters > 1:
-		text += fmt.Sprintf(", and %d voters are up to date", w.voters)
-	}
-	return text + "."
+	risks              *adminpb.RestartRisks
 }
 
 func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
@@ -160,15 +154,15 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return "", err
 	}
 	r := node.GetReplicas()
-	w.partitions = int(r.GetPartitions())
+	w.partitions, w.risks = int(r.GetPartitions()), r.GetRestartRisks()
 	switch {
-	case r == nil:
-		return "", errors.New("this server cannot tell whether the replicas are in sync: that needs kcoord 0.7.0 or later")
 	case len(r.GetBrokersOutOfSync()) > 0:
 		return "these brokers have replicas that are not in sync: " + cli.FormatRanges(r.GetBrokersOutOfSync()), nil
 	case len(r.GetSilentBrokers()) > 0:
 		return fmt.Sprintf("these brokers do not answer at their advertised addresses: %s (broker %d: %s)",
 			cli.FormatRanges(r.GetSilentBrokers()), r.GetSilentBrokers()[0], r.GetSilentReason()), nil
+	case w.risks == nil:
+		return "", errors.New("this server cannot tell whether the next restart stops a partition: upgrade it, and restart it")
 	}
 	return "", nil
 }

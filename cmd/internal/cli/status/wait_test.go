@@ -8,11 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
 const (
-	recoveredNode   = `condition {node_id: 2} replicas {}`
+	recoveredNode   = `condition {node_id: 2} replicas {restart_risks {}}`
 	recoveredQuorum = `leader_id: 1 high_watermark: 7 voters {node_id: 1 silent_ms: -1} voters {node_id: 2 log_end: 7}`
 )
 
@@ -74,14 +77,44 @@ func TestWaitEnds(t *testing.T) {
 		server server
 		want   string
 	}{
-		"all is well":           {recoveredServer(), "<nil> after 5s"},
-		"alone":                 {recoveredServer().with("DescribeNode", `condition {} replicas {}`).with("DescribeQuorum", "old"), "<nil> after 5s"},
-		"a busy leader":         {recoveredServer().with("DescribeQuorum", busy...), "<nil> after 5s"},
-		"a fault that is late":  {recoveredServer().with("DescribeQuorum", recoveredQuorum, `leader_id: -1`, recoveredQuorum), "Waiting: the quorum has no leader.\n<nil> after 7s"},
-		"the server is too old": {recoveredServer().with("DescribeNode", `condition {}`), "this server cannot tell whether the replicas are in sync: that needs kcoord 0.7.0 or later after 0s"},
+		"all is well":          {recoveredServer(), "<nil> after 5s"},
+		"alone":                {recoveredServer().with("DescribeNode", `condition {} replicas {restart_risks {}}`).with("DescribeQuorum", "old"), "<nil> after 5s"},
+		"a busy leader":        {recoveredServer().with("DescribeQuorum", busy...), "<nil> after 5s"},
+		"a fault that is late": {recoveredServer().with("DescribeQuorum", recoveredQuorum, `leader_id: -1`, recoveredQuorum), "Waiting: the quorum has no leader.\n<nil> after 7s"},
+		"unknown risks":        {recoveredServer().with("DescribeNode", `condition {} replicas {}`), "this server cannot tell whether the next restart stops a partition: upgrade it, and restart it after 0s"},
 	} {
 		if got := c.server.wait(t); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
+		}
+	}
+}
+
+func TestReadyNeedsAReplicaToSpare(t *testing.T) {
+	const (
+		recovered = "Recovered: all replicas of 9 partitions are in sync.\n"
+		atMinISR  = "The next restart may stop writes to these partitions, whose min.insync.replicas needs all replicas:\n"
+		advice    = ": give these topics a replica to spare, or go on with --allow-outage REGEXP"
+	)
+	allowed, err := cli.NewSelector([]string{"test-.*"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for risks, want := range map[string]string{
+		``: "Ready: all replicas of 9 partitions are in sync. <nil>",
+		`unreplicated {topic: "a" partitions: [0, 1, 2]}`: recovered + "The next restart may stop these partitions, which have one replica:\n  a:0-2 <nil>",
+		`at_min_isr {topic: "test-a" partitions: 1}`:      recovered + atMinISR + "  test-a:1 <nil>",
+		`at_min_isr {topic: "a" partitions: 0} at_min_isr {topic: "test-a" partitions: 1}`: recovered + atMinISR +
+			"  a:0\n  test-a:1 the next restart may stop writes to a" + advice,
+		`unknown_min_isr {topic: "a" partitions: 0}`: recovered + "kcoord's account needs DescribeConfigs to tell whether these partitions have a replica to spare:\n" +
+			"  a:0 the next restart may stop writes to a" + advice,
+	} {
+		w := &waiter{partitions: 9, risks: &adminpb.RestartRisks{}}
+		if err := prototext.Unmarshal([]byte(risks), w.risks); err != nil {
+			t.Fatal(err)
+		}
+		text, refusal := w.verdict(allowed)
+		if got := fmt.Sprintf("%s %v", text, refusal); got != want {
+			t.Errorf("with %s:\n got %s\nwant %s", risks, got, want)
 		}
 	}
 }
