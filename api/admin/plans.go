@@ -66,6 +66,9 @@ func restoreOf(req *adminpb.PlanRestoreRequest) *plans.Restore {
 	r := &plans.Restore{
 		Group: req.GetGroup(), Partitions: selectionOf(req.GetPartitions()), MayAskBroker: req.GetBroker(), AllowMembers: req.GetAllowMembers(), Force: req.GetForce(),
 	}
+	if req.GetNowMs() != 0 {
+		r.Behind = max(time.Until(time.UnixMilli(req.GetNowMs())), 0).Round(time.Millisecond)
+	}
 	switch target := req.GetTarget().(type) {
 	case *adminpb.PlanRestoreRequest_Undo:
 		r.Moment = plans.BeforeLatestChange

@@ -1032,7 +1032,10 @@ type PlanRestoreRequest struct {
 	Broker bool `protobuf:"varint,8,opt,name=broker,proto3" json:"broker,omitempty"`
 	// Make the plan even if a topic may have been created again, the history does not cover the time, or a Streams application
 	// has lost internal topics. Each of these refusals becomes a warning.
-	Force         bool `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`
+	// The caller's clock when it sends the request. If kcoord's clock is behind, "at_ms" and the "since_ms" of PlanRestores move back
+	// by the difference, so that no record is skipped. 0: these times are by kcoord's clock.
+	NowMs         int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1143,6 +1146,13 @@ func (x *PlanRestoreRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
+}
+
+func (x *PlanRestoreRequest) GetNowMs() int64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
 }
 
 type isPlanRestoreRequest_Target interface {
@@ -1704,7 +1714,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x18\n" +
 	"\aexpired\x18\x03 \x01(\bR\aexpired\x12&\n" +
-	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\xb8\x02\n" +
+	"\x02by\x18\x04 \x01(\v2\x16.kcoord.admin.v1.ActorR\x02by\"\xcf\x02\n" +
 	"\x12PlanRestoreRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12@\n" +
 	"\n" +
@@ -1716,7 +1726,9 @@ const file_admin_history_proto_rawDesc = "" +
 	"\rundo_event_ms\x18\x06 \x01(\x03H\x00R\vundoEventMs\x12#\n" +
 	"\rallow_members\x18\a \x01(\bR\fallowMembers\x12\x16\n" +
 	"\x06broker\x18\b \x01(\bR\x06broker\x12\x14\n" +
-	"\x05force\x18\t \x01(\bR\x05forceB\b\n" +
+	"\x05force\x18\t \x01(\bR\x05force\x12\x15\n" +
+	"\x06now_ms\x18\n" +
+	" \x01(\x03R\x05nowMsB\b\n" +
 	"\x06target\"e\n" +
 	"\x0eUndoCandidates\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.GroupEventR\x06events\x12\x1e\n" +

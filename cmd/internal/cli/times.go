@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/timearg"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
@@ -30,6 +32,31 @@ func ParseTime(flag, value string, now time.Time) (time.Time, error) {
 func ParsePast(flag, value string, now time.Time) (millis int64, _ error) {
 	at, err := ParseTime(flag, value, now)
 	return max(at.UnixMilli(), 1), err
+}
+
+// EarlierNow returns the time of this machine, or that of kcoord if it is earlier. A duration that counts back from it skips no
+// record as long as one of the two clocks is right.
+func (a API) EarlierNow(ctx context.Context) (time.Time, error) {
+	now := time.Now()
+	node, err := Call(ctx, a.DescribeNode, &adminpb.DescribeNodeRequest{})
+	if ms := node.GetNowMs(); ms != 0 && ms < now.UnixMilli() {
+		now = time.UnixMilli(ms)
+	}
+	return now, err
+}
+
+// ParseRecordTime is like ParseTime for a time that selects records. A relative time counts from EarlierNow. A full date
+// stays as it is, because records have the times of their producers.
+func (a API) ParseRecordTime(ctx context.Context, flag, value string) (time.Time, error) {
+	at, err := ParseTime(flag, value, time.Now())
+	if err != nil {
+		return at, err
+	}
+	now, err := a.EarlierNow(ctx)
+	if other, parseErr := timearg.Parse(value, now); parseErr == nil && other.Before(at) {
+		at = other
+	}
+	return at, err
 }
 
 // DescribeTime shows how a typed time was understood, such as "2026-09-01T12:00:00.000Z (14:00 CEST, 2h05m ago)".

@@ -105,7 +105,7 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 	if req.Partitions, err = r.partitions(); err != nil {
 		return nil, err
 	}
-	if err := r.setTarget(req, now); err != nil {
+	if err := r.setTarget(ctx, api, req); err != nil {
 		return nil, err
 	}
 	groups := r.Groups
@@ -246,7 +246,7 @@ func (r *resetCommand) export(ctx context.Context, a *cli.AdminFlags, plans []*a
 	})
 }
 
-func (r *resetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now time.Time) error {
+func (r *resetCommand) setTarget(ctx context.Context, api cli.API, req *adminpb.PlanOffsetsRequest) error {
 	switch {
 	case r.ToEarliest:
 		req.Target = &adminpb.PlanOffsetsRequest_Earliest{Earliest: true}
@@ -257,11 +257,15 @@ func (r *resetCommand) setTarget(req *adminpb.PlanOffsetsRequest, now time.Time)
 	case r.ToOffset != nil:
 		req.Target = &adminpb.PlanOffsetsRequest_Offset{Offset: *r.ToOffset}
 	case r.ByDuration != nil:
+		now, err := api.EarlierNow(ctx)
+		if err != nil {
+			return err
+		}
 		req.Target = &adminpb.PlanOffsetsRequest_Timestamp{Timestamp: max(now.Add(-*r.ByDuration).UnixMilli(), 0)}
 	case r.ShiftBy != nil:
 		req.Target = &adminpb.PlanOffsetsRequest_ShiftBy{ShiftBy: *r.ShiftBy}
 	case r.ToDatetime != "":
-		at, err := cli.ParseTime("--to-datetime", r.ToDatetime, now)
+		at, err := api.ParseRecordTime(ctx, "--to-datetime", r.ToDatetime)
 		if err != nil {
 			return err
 		}

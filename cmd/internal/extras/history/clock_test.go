@@ -1,6 +1,7 @@
 package history
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -113,4 +114,43 @@ func TestRestoreAfterTheClockWasBehind(t *testing.T) {
 		w.consume(70, "a")
 		w.expect(restoreTo(corrected), "a=60")
 	})
+}
+
+func TestPlansTakeTheEarlierTime(t *testing.T) {
+	for name, isWatching := range map[string]bool{"coordinated": false, "watched": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(isWatching)
+			callersTime := func() time.Time { return time.Now().Add(10 * time.Minute) }
+			fromCaller := func(req *adminpb.PlanRestoreRequest) *adminpb.PlanRestoreRequest {
+				req.NowMs = callersTime().UnixMilli()
+				return req
+			}
+			w.run(t, 0, func() {
+				w.consume(10, "a", "b")
+				advance(3 * time.Minute)
+				at := callersTime()
+				advance(time.Second)
+				w.consume(20, "a", "b")
+				advance(15 * time.Minute)
+				w.consume(30, "a", "b")
+				w.expect(restoreTo(at), "a=20")
+				w.expect(fromCaller(restoreTo(at)), "a=10")
+				w.expectMany(&adminpb.PlanRestoresRequest{Each: fromCaller(restoreTo(at))}, "a=10 b=10")
+				early := restoreTo(at.Add(-10 * time.Minute))
+				early.NowMs = time.Now().Add(-10 * time.Minute).UnixMilli()
+				w.expect(early, "a=10")
+
+				since := callersTime()
+				w.reset(30, 0, "a")
+				until := callersTime()
+				w.reset(30, 0, "b")
+				w.expectMany(&adminpb.PlanRestoresRequest{Each: fromCaller(undo()), SinceMs: since.UnixMilli()}, "a=30 b=30")
+				var m manyPlans
+				err := m.receive(w.t.Context(), w.api, &adminpb.PlanRestoresRequest{Each: fromCaller(undo()), SinceMs: since.UnixMilli(), UntilMs: until.Add(-time.Second).UnixMilli()})
+				if err == nil || !strings.Contains(err.Error(), "cannot tell which changes came before --until") {
+					w.t.Errorf("an undo with an unclear end got %v", err)
+				}
+			})
+		})
+	}
 }

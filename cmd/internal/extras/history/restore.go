@@ -95,7 +95,7 @@ func (r *RestoreGroup) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 // complete adds the flags to a request.
 func (f *restoreFlags) complete(req *adminpb.PlanRestoreRequest) (err error) {
-	req.AllowMembers, req.Broker, req.Force = f.DryRun, true, f.Force
+	req.AllowMembers, req.Broker, req.Force, req.NowMs = f.DryRun, true, f.Force, time.Now().UnixMilli()
 	req.Partitions, err = cli.ParseTopics(f.Topic)
 	return err
 }

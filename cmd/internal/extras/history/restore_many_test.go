@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -22,6 +23,62 @@ func TestUndoRefusesAnUnnoticedGroup(t *testing.T) {
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60 -c")
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: forced(undo())}, "a=60 b=60")
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo(), Patterns: []string{"a|b|idle"}}, "a=60 b=60")
+	})
+}
+
+// Jobs and a script share their library's default client id, so the reset of the group c looks like one more run.
+func TestUndoNamesAnUnnoticedGroupOfKcoord(t *testing.T) {
+	w := newWorld(false)
+	w.clientID = "rdkafka"
+	var reset time.Time
+	expect := func() {
+		byEvent := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: reset.UnixMilli()}}
+		for _, req := range []*adminpb.PlanRestoresRequest{
+			{Each: undo()}, {Each: undo(), Patterns: []string{"[a-c]"}}, {Each: undo(), SinceMs: reset.UnixMilli()}, {Each: byEvent},
+		} {
+			w.expectMany(req, "a=60 b=60 -c")
+		}
+		var m manyPlans
+		w.check(&m, m.receive(w.t.Context(), w.api, &adminpb.PlanRestoresRequest{Each: forced(undo())}), "a=60 b=60")
+		if !slices.Contains(m.warnings, `the plan leaves out these groups, although they may need a change: "c"`) {
+			w.t.Errorf("a forced undo warns %q", m.warnings)
+		}
+	}
+	w.run(t, 0, func() {
+		w.consume(50, "a", "b", "idle")
+		w.consume(60, "a", "b")
+		w.consume(25, "c")
+		w.consume(34, "c")
+		advance(time.Minute)
+		reset = time.Now()
+		for _, id := range []string{"a", "b", "c"} {
+			w.commit(id, 35)
+		}
+		advance(2 * time.Second)
+		expect()
+	})
+	w.run(t, time.Hour, func() {
+		expect()
+		w.consume(44, "c", "new")
+		expect()
+	})
+}
+
+// With a tool's own client id, each reset of kcoord's groups has an event.
+func TestUndoAcceptsAGroupOfKcoordThatTheToolHasSpared(t *testing.T) {
+	w := newWorld(false)
+	w.run(t, 0, func() {
+		w.clientID = "rdkafka"
+		w.consume(60, "a", "b")
+		w.consume(34, "c", "d")
+		w.clientID = "adminclient-1"
+		for _, id := range []string{"a", "b", "c"} {
+			w.commit(id, 35)
+		}
+		w.clientID = "rdkafka"
+		advance(2 * time.Second)
+		w.consume(44, "d")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=60 b=60 c=34")
 	})
 }
 

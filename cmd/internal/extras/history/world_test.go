@@ -29,6 +29,7 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
+	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 	"github.com/kcoord/kcoord/storage/recordbatch"
@@ -41,6 +42,8 @@ type world struct {
 	topic        string   // of the next commits to kcoord
 	leaderEpoch  int32    // of the next commits
 	topicID      [16]byte // of the next commits to kcoord
+	clientID     string   // if it is set, each commit to kcoord has it, and a new connection
+	connections  uint64
 
 	mu     sync.Mutex
 	broker *clustertest.Broker // nil if kcoord owns the groups
@@ -133,7 +136,12 @@ func (w *world) commit(id string, offset int64) {
 				Topic: w.topic, TopicID: w.topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: w.leaderEpoch}},
 			}},
 		}}
-		must(wait.Reply(w.t.Context(), func(reply func(group.Response, error)) { w.node.Group(req, reply) }))
+		var sent group.Request = req
+		if w.clientID != "" {
+			w.connections++
+			sent = &group.CommitBy{Commit: req, Sender: group.NewSender(history.Actor{ClientID: w.clientID}, w.connections)}
+		}
+		must(wait.Reply(w.t.Context(), func(reply func(group.Response, error)) { w.node.Group(sent, reply) }))
 		return
 	}
 	w.mu.Lock()

@@ -164,6 +164,23 @@ func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	return knowsConsumer && !b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll })
 }
 
+// HasSparedOwn is like HasSpared for a group that kcoord owns. A start or an eviction forgets who commits. So a commit is sure to
+// get an event only if it has a tool's client id, and the previous one had none.
+func (b *Batch) HasSparedOwn(events []history.Event) bool {
+	followsTool := false
+	for _, e := range events {
+		switch isAround := b.IsAround(e.At); {
+		case e.Kind == history.Taken && (isAround || e.At.After(b.First())):
+			return false
+		case e.IsCommit && isAround && e.Sender().HasToolID():
+			return false
+		case e.IsCommit && e.At.Before(b.First()):
+			followsTool = e.Sender().HasToolID()
+		}
+	}
+	return b.Changes[0].Sender().HasToolID() && !followsTool
+}
+
 // Groups returns the sorted ids of the selected groups.
 func (b *Batch) Groups() (ids []string) {
 	for _, c := range b.Changes {

@@ -12,9 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/history/restore"
-	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
 )
@@ -24,14 +22,17 @@ import (
 
 var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to accept that, add --force")
 
-// reportOmissions refuses each group once.
+// reportOmissions refuses each group once. For a forced request, it names them all in a warning.
 func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) error {
-	if req.Each.Force || len(ids) == 0 {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	switch {
+	case len(ids) == 0:
 		return nil
+	case req.Each.Force:
+		return report(Report{Warnings: []string{"the plan leaves out these groups, although they may need a change: " + table.List(ids, len(ids), len(ids), strconv.Quote)}})
 	}
 	var r Report
-	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
+	for _, id := range ids {
 		r.Groups = append(r.Groups, GroupPlan{Group: id, Refusal: errOmitted})
 	}
 	return report(r)
@@ -52,7 +53,7 @@ func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []
 
 // omittedByUndo returns the omissions of an undo, and the warnings that choiceWarnings and knownGroups do not give.
 func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyHistories, c restore.Choice, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
-	since := req.Since
+	since := req.since()
 	if since.IsZero() {
 		since = c.Batches[0].First()
 	}
@@ -109,11 +110,11 @@ func compareAdvice(at time.Time) string {
 
 // unwatchedGroups returns the selected groups of the broker, if kcoord keeps no history of them.
 func (pl *Planner) unwatchedGroups(ctx context.Context, req *RestoreMany) (ids []string, _ error) {
-	if req.Each.Force || inspect.IsWatching(pl.Inspector.Node()) {
+	if inspect.IsWatching(pl.Inspector.Node()) {
 		return nil, nil
 	}
 	list, _ := pl.Inspector.ListAtBroker(ctx, inspect.GroupFilter{}, false)
-	if list.Err != nil {
+	if list.Err != nil && !req.Each.Force {
 		return nil, status.Errorf(codes.FailedPrecondition, "the plan may lack groups of the broker, which kcoord cannot list: %v; to go on anyway, add --force", list.Err)
 	}
 	for _, g := range list.Groups {
@@ -122,51 +123,4 @@ func (pl *Planner) unwatchedGroups(ctx context.Context, req *RestoreMany) (ids [
 		}
 	}
 	return ids, nil
-}
-
-// unnoticedGroups returns the groups of the broker that another tool may have reset. Kafka's log names no senders, so a short step
-// forward in a group without members may have no event. A group whose latest commit is older was not reset.
-func (pl *Planner) unnoticedGroups(ctx context.Context, req *RestoreMany, batches []*restore.Batch, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
-	resets := slices.DeleteFunc(slices.Clone(batches), func(b *restore.Batch) bool { return b.IsExact() || !b.Changes[0].IsCommit })
-	n := pl.Inspector.Node()
-	if len(resets) == 0 || !inspect.IsWatching(n) {
-		return nil, nil, nil
-	}
-	before := resets[0].First()
-	var wentOn []string
-	isSelected := func(o lag.Offset) bool { return req.Each.Partitions.Has(o.Topic, o.Partition) }
-	visit := func(g lag.Scanned) {
-		switch {
-		case !isLeftOut(g.ID), g.Members > 0, !slices.ContainsFunc(g.Offsets, isSelected):
-		case slices.ContainsFunc(resets, func(b *restore.Batch) bool { return b.IsAround(g.Committed) }):
-			ids = append(ids, g.ID)
-			if g.Committed.Before(before) {
-				before = g.Committed
-			}
-		case g.Committed.After(resets[0].First()) && g.Committed.After(g.Rebalanced):
-			wentOn = append(wentOn, g.ID)
-		}
-	}
-	for shard := range int(n.Partitions()) {
-		if err := n.Watcher().Scan(shard, visit); err != nil {
-			return nil, nil, status.Errorf(codes.Unavailable, "the history may lack the latest changes, so try again later: %v", err)
-		}
-	}
-	var examples string
-	if len(ids) > 0 {
-		slices.Sort(ids)
-		examples = fmt.Sprintf(" (these committed at the same time: %s)", groupNames(ids))
-	}
-	isPolling := n.Watcher().Status().Sampled != nil
-	for _, id := range wentOn {
-		events, err := inspect.ReadHistory(ctx, n, id, history.Query{Kinds: restore.Evidence})
-		if err != nil {
-			return nil, nil, err
-		}
-		mayInclude := func(b *restore.Batch) bool { return isPolling || !b.HasSpared(events) }
-		if slices.ContainsFunc(resets, mayInclude) && !restore.IsNewer(events, resets[len(resets)-1].Last()) {
-			ids = append(ids, id)
-		}
-	}
-	return ids, []string{fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress%s: %s", examples, compareAdvice(before))}, nil
 }

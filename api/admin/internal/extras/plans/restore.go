@@ -81,7 +81,7 @@ func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	case beforeChosen:
 		r, err = p.undoChosen(req.chosen, offsets)
 	case AtTime:
-		r, err = p.at(req.Time, offsets)
+		r, err = p.at(req.earlier(req.Time), offsets)
 	case BeforeDeletion:
 		r, err = p.deleted(offsets)
 	default:

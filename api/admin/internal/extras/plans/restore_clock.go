@@ -19,6 +19,31 @@ const maxClockSkew = time.Second
 // latestValidTime returns the time after which a date is in the future. Call it after reading the events.
 func latestValidTime() time.Time { return time.Now().Add(maxClockSkew) }
 
+// earlier returns the earlier meaning of a time. The caller may have read it from its own clock, or from kcoord's history.
+func (req *Restore) earlier(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return t.Add(-req.Behind)
+}
+
+// warnOfClock returns a warning if the clocks differ so much that the operator would notice it in the plan for a time.
+func (req *Restore) warnOfClock(t time.Time) []string {
+	if t.IsZero() || req.Behind < maxClockSkew {
+		return nil
+	}
+	return []string{fmt.Sprintf("kcoord's clock is %s behind that of this command, so the plan uses the time %s",
+		req.Behind.Round(time.Second), inspect.FormatEventTime(req.earlier(t)))}
+}
+
+// hasUnclearEnd reports whether the clocks disagree about a change at the end of a range. Neither meaning is the safe one: an undo
+// of too many changes can skip records, like an undo of too few.
+func (h *manyHistories) hasUnclearEnd(req *RestoreMany) bool {
+	return req.Each.Behind >= maxClockSkew && slices.ContainsFunc(h.changes, func(c restore.GroupChange) bool {
+		return c.IsSelected && c.At.After(req.Each.earlier(req.Until)) && !c.At.After(req.Until)
+	})
+}
+
 const clockWentBack = "a clock has gone back, so kcoord cannot tell "
 
 // checkIsLatest adds a risk if only a doubtful time makes a change the latest one.
@@ -119,5 +144,5 @@ func (h *manyHistories) restsOnWrongTimes(req *RestoreMany, c restore.Choice) bo
 		return hasRival && h.clock.MayBeTooLate(last.First())
 	}
 	hasEnd := !req.Until.IsZero() && req.Until.Before(h.clock.Now)
-	return !h.clock.CanSplitAt(req.Since) || (hasEnd && !h.clock.CanSplitAt(req.Until)) || last.Last().After(h.clock.Now)
+	return !h.clock.CanSplitAt(req.since()) || (hasEnd && !h.clock.CanSplitAt(req.Until)) || last.Last().After(h.clock.Now)
 }

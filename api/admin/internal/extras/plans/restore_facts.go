@@ -37,6 +37,8 @@ type Restore struct {
 	Partitions inspect.Selection
 	Moment     Moment
 	Time       time.Time
+	// Behind is how far kcoord's clock is behind the caller's. It is not negative.
+	Behind time.Duration
 
 	MayAskBroker, AllowMembers bool
 	// Force turns the refusal of a risk into a warning.
@@ -66,7 +68,11 @@ func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan,
 	if err := checkUnused(g); err != nil && !req.AllowMembers {
 		return nil, err
 	}
-	return pl.planFor(ctx, req, g)
+	plan, err := pl.planFor(ctx, req, g)
+	if err == nil && req.Moment == AtTime {
+		plan.Warnings = append(plan.Warnings, req.warnOfClock(req.Time)...)
+	}
+	return plan, err
 }
 
 func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) (*RestorePlan, error) {
@@ -144,7 +150,7 @@ func (pl *Planner) addEvents(ctx context.Context, req *Restore, f *restoreFacts)
 	var until time.Time
 	switch req.Moment {
 	case AtTime:
-		f.Events, err = inspect.ReadHistory(ctx, pl.Inspector.Node(), req.Group, inspect.Around(req.Time, history.Query{})...)
+		f.Events, err = inspect.ReadHistory(ctx, pl.Inspector.Node(), req.Group, inspect.Around(req.earlier(req.Time), history.Query{})...)
 		return err
 	case BeforeDeletion:
 		f.Events, err = inspect.ReadHistory(ctx, pl.Inspector.Node(), req.Group, history.Query{Kinds: restore.Evidence})

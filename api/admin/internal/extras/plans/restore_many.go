@@ -34,6 +34,9 @@ type RestoreMany struct {
 	Since, Until time.Time
 }
 
+// since returns Since by kcoord's clock.
+func (req *RestoreMany) since() time.Time { return req.Each.earlier(req.Since) }
+
 func (req *RestoreMany) selects(id string) bool {
 	return len(req.Patterns) == 0 || slices.ContainsFunc(req.Patterns, func(p *regexp.Regexp) bool { return p.MatchString(id) })
 }
@@ -65,6 +68,13 @@ func (pl *Planner) PlanMany(ctx context.Context, req *RestoreMany, report func(R
 	}
 	ids, err := pl.knownGroups(ctx, req, report)
 	if err != nil {
+		return err
+	}
+	named := req.Since
+	if req.Each.Moment == AtTime {
+		named = req.Each.Time
+	}
+	if err := report(Report{Warnings: req.Each.warnOfClock(named)}); err != nil {
 		return err
 	}
 	var chosen map[string]chosenChanges

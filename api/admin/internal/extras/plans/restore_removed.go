@@ -111,7 +111,7 @@ type deniedRemoval struct {
 
 // deniedOf returns those that a request selects.
 func (r removals) deniedOf(group string, req *RestoreMany) (found []deniedRemoval) {
-	times := history.Query{Since: req.Since, Until: req.Until}
+	times := history.Query{Since: req.since(), Until: req.Until}
 	for _, e := range r.events {
 		if !isRemoval(&e) || !times.Overlaps(e.At, e.At) {
 			continue

@@ -3,7 +3,6 @@ package plans
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,15 +48,4 @@ func (pl *Planner) startAdvice(ctx context.Context, req *Restore, g *inspect.Gro
 		format, values = format+" --topic %s", append(values, strings.TrimSuffix(t.Topic+":"+strings.Join(numbers, ","), ":"))
 	}
 	return fmt.Sprintf("%s: to go back before such a reset, which repeats records, run `%s`", describeStart(start), shell.Command(format, values...))
-}
-
-// warnOfStart warns if a client without a tool's id has changed groups next to the latest start.
-func warnOfStart(batches []*restore.Batch, start time.Time) []string {
-	mayHideOthers := func(c restore.GroupChange) bool {
-		return c.IsCommit && c.Source == history.Coordinated && !c.By.HasToolID() && c.At.Sub(start).Abs() <= history.MaxStartPause
-	}
-	if !slices.ContainsFunc(batches, func(b *restore.Batch) bool { return slices.ContainsFunc(b.Changes, mayHideOthers) }) {
-		return nil
-	}
-	return []string{describeStart(start) + ": check that the plan has all groups, or go back to a time with kcoord offsets restore"}
 }

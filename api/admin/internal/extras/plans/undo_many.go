@@ -36,16 +36,21 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	var when string
 	switch {
 	case !req.Since.IsZero():
-		choice, when = restore.ChooseBetween(slices.Clone(h.changes), req.Since, req.Until), " in that time"
+		choice, when = restore.ChooseBetween(slices.Clone(h.changes), req.since(), req.Until), " in that time"
 	case req.Each.Moment == BeforeChange:
 		choice, when = restore.ChooseAt(restore.Batches(h.changes), req.Each.Time), " at exactly "+inspect.FormatEventTime(req.Each.Time)
 	default:
 		choice = restore.ChooseLatest(restore.Batches(h.changes))
 	}
 	denied, warnings := h.omittedAsDenied(choice.Batches)
-	warnings = slices.Concat(warnings, choiceWarnings(req, choice), warnOfStart(choice.Batches, pl.Inspector.Node().OpenedAt()))
+	warnings = slices.Concat(warnings, choiceWarnings(req, choice))
+	var cause string
 	if h.restsOnWrongTimes(req, choice) {
-		const cause = clockWentBack + "the order of the changes"
+		cause = clockWentBack + "the order of the changes"
+	} else if h.hasUnclearEnd(req) {
+		cause = "kcoord's clock is behind that of this command, so it cannot tell which changes came before --until"
+	}
+	if cause != "" {
 		if !req.Each.Force {
 			refusal := status.Error(codes.FailedPrecondition, cause+": choose one row with --event TIME; to go by the times anyway, add --force")
 			return nil, cmp.Or(report(Report{Candidates: restore.Candidates(restore.Batches(h.changes))}), refusal)
@@ -76,10 +81,11 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 		return nil, err
 	}
 	omitted = append(omitted, denied...)
-	if !req.Each.Force {
-		for _, id := range omitted {
-			delete(chosen, id)
-		}
+	if req.Each.Force {
+		omitted = slices.DeleteFunc(omitted, func(id string) bool { return chosen[id].times != nil })
+	}
+	for _, id := range omitted {
+		delete(chosen, id)
 	}
 	return chosen, cmp.Or(report(Report{Warnings: warnings}), reportOmissions(req, omitted, report))
 }
