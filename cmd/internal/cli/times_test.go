@@ -1,10 +1,38 @@
 package cli
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
+
+// skewedNode is a kcoord whose clock is ahead by some time.
+type skewedNode time.Duration
+
+func (ahead skewedNode) DescribeNode(context.Context, *adminpb.DescribeNodeRequest, ...grpc.CallOption) (*adminpb.DescribeNodeResponse, error) {
+	return &adminpb.DescribeNodeResponse{NowMs: time.Now().Add(time.Duration(ahead)).UnixMilli()}, nil
+}
+
+func TestRelativeRecordTimeCountsFromTheEarlierClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		date := time.Now().Add(-time.Hour).Format(time.RFC3339)
+		for _, c := range []struct {
+			value       string
+			ahead, want time.Duration
+		}{{"1h", -time.Minute, 61 * time.Minute}, {"1h", time.Minute, time.Hour}, {date, -time.Minute, time.Hour}} {
+			at, err := API{NodeClient: skewedNode(c.ahead)}.ParseRecordTime(t.Context(), "--to-datetime", c.value)
+			if got := time.Since(at); got != c.want || err != nil {
+				t.Errorf("%+v: got %v ago, %v", c, got, err)
+			}
+		}
+	})
+}
 
 func TestOnlyUntilMayBeInTheFuture(t *testing.T) {
 	now := time.Date(2026, 9, 1, 5, 0, 0, 0, time.UTC)

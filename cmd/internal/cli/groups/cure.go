@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -26,13 +25,12 @@ type cureCommand struct {
 
 // Run prints the plan, applies it, and prints the remaining steps.
 func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req, err := c.request()
-	if err != nil {
-		return err
-	}
 	var plan *adminpb.CurePlan
-	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
-		plan, err = api.PlanCure(ctx, req)
+	err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
+		req, err := c.request(ctx, api)
+		if err == nil {
+			plan, err = api.PlanCure(ctx, req)
+		}
 		return err
 	})
 	if err != nil {
@@ -59,7 +57,7 @@ func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.PrintNote(fmt.Sprintf("Cured group %s. This is left to do:\n%s", table.Plain(c.Group), strings.TrimSuffix(steps, "\n")))
 }
 
-func (c *cureCommand) request() (req *adminpb.PlanCureRequest, err error) {
+func (c *cureCommand) request(ctx context.Context, api cli.API) (req *adminpb.PlanCureRequest, err error) {
 	req = &adminpb.PlanCureRequest{Group: c.Group}
 	if req.Partitions, err = cli.ParseTopics(c.Topic); err != nil {
 		return nil, err
@@ -72,7 +70,7 @@ func (c *cureCommand) request() (req *adminpb.PlanCureRequest, err error) {
 	if c.ToLatest {
 		req.Start = &adminpb.PlanCureRequest_Latest{Latest: true}
 	} else if c.ToDatetime != "" {
-		at, err := cli.ParseTime("--to-datetime", c.ToDatetime, time.Now())
+		at, err := api.ParseRecordTime(ctx, "--to-datetime", c.ToDatetime)
 		if err != nil {
 			return nil, err
 		}
