@@ -51,6 +51,7 @@ var closeReasons = []closeReason{
 	{err: errMisdirected, label: "misdirected", level: zerolog.DebugLevel, isRetriable: true},
 	{err: errLeaderless, label: "leaderless", level: zerolog.DebugLevel, isRetriable: true},
 	{err: errMoved, label: "moved", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errFetchAgain, label: "offset_fetch", level: zerolog.DebugLevel, isRetriable: true},
 	{err: errWake, label: "wake", level: zerolog.DebugLevel, isRetriable: true},
 
 	{err: access.ErrAuthentication, label: "authentication", level: zerolog.WarnLevel},

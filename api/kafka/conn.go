@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
@@ -239,6 +241,9 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 		return err
 	}
 	c.noteBody(k, b[h.Size:])
+	if a.Key == kmsg.OffsetFetch && !c.isRelayed { // only the follower sees the requests behind a relayed one
+		return c.handle(k, waitingFetch{k, h.Size, n}.handle, b[h.Size:], n, elements)
+	}
 	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
 }
 

@@ -12,7 +12,7 @@
 // may be completed in any order, but the writer always waits for the response of the first one.
 //
 // Requests also reach the coordinator in their order. The connection does not wait for the response to frequent
-// requests (OffsetCommit, OffsetFetch, Heartbeat): their shard handles them in this order, and they wait for the disk
+// requests (OffsetCommit, Heartbeat): their shard handles them in this order, and they wait for the disk
 // at the same time. After any other request, the connection waits for the response. This matters most for JoinGroup and
 // SyncGroup, which may be parked. Kafka does the same, because it handles one request of a connection at a time. A
 // request for the coordinator also waits until the broker has answered earlier requests.
@@ -22,7 +22,7 @@
 // A handler first asks who owns the name (internal/call/pass.go). If the broker does, the handler sends the request over
 // the client's own connection, in the nearest version that the broker serves. The reader waits for the response, so such
 // requests keep their order. If the broker cannot be reached or the owner is unknown, the client gets NOT_COORDINATOR,
-// because all clients retry after it.
+// and looks for its coordinator again. Some consumers do not repeat an OffsetFetch after that: see offset_fetch_wait.go.
 //
 // # Rights
 //

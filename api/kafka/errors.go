@@ -24,6 +24,7 @@ var (
 	errMisdirected = errors.New("the client keeps sending requests for the leader to this follower")
 	errLeaderless  = errors.New("this node reaches no leader, so the client must try another one")
 	errWake        = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
+	errFetchAgain  = errors.New("the offsets are not available here or not yet, and the consumer would misread an error code")
 	errMoved       = errors.New("another gateway has taken over the broker")
 	errDrained     = errors.New("kcoord is shutting down")
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 )
@@ -43,23 +44,23 @@ func TestFetchByVersion(t *testing.T) {
 }
 
 func TestFetchErrorsByVersion(t *testing.T) {
-	s := newTestServer(t, always(nil, coordinator.ErrLoading))
+	s := newTestServer(t, always(nil, access.GroupDescribe.Denial()))
 	id := s.topic("t")
 	for v := int16(1); v <= 10; v++ {
 		got := do[*kmsg.OffsetFetchResponse](s.client(), v, fetchOf(v, id, "g"))
 		switch {
 		case v == 1:
 			for i, p := range got.Topics[0].Partitions {
-				if p.ErrorCode != 14 || p.Offset != -1 || p.Partition != int32(i) {
+				if p.ErrorCode != 30 || p.Offset != -1 || p.Partition != int32(i) {
 					t.Errorf("v1: %+v", p)
 				}
 			}
 		case v < 8:
-			if got.ErrorCode != 14 || len(got.Topics) != 0 {
+			if got.ErrorCode != 30 || len(got.Topics) != 0 {
 				t.Errorf("v%d: %+v", v, got)
 			}
 		default:
-			if got.ErrorCode != 0 || got.Groups[0].ErrorCode != 14 || got.Groups[0].Group != "g" {
+			if got.ErrorCode != 0 || got.Groups[0].ErrorCode != 30 || got.Groups[0].Group != "g" {
 				t.Errorf("v%d: %+v", v, got)
 			}
 		}

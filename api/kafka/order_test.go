@@ -40,15 +40,15 @@ func TestRepliesInAnyOrder(t *testing.T) {
 	reqs := make([]kmsg.Request, n)
 	corrs := make([]int32, n)
 	for i := range reqs {
-		switch i % 3 {
-		case 0:
+		switch {
+		case i == n-1: // later requests would wait for it
+			reqs[i] = fetchOf(9, [16]byte{}, "g")
+			corrs[i] = c.send(9, reqs[i])
+		case i%2 == 0:
 			reqs[i] = heartbeatOf("g")
 			corrs[i] = c.send(4, reqs[i])
-		case 1:
-			reqs[i] = commitOf(topicOf("t", [16]byte{}, 0))
-			corrs[i] = c.send(9, reqs[i])
 		default:
-			reqs[i] = fetchOf(9, [16]byte{}, "g")
+			reqs[i] = commitOf(topicOf("t", [16]byte{}, 0))
 			corrs[i] = c.send(9, reqs[i])
 		}
 	}

@@ -104,7 +104,11 @@ func TestUnknownOwnerIsRetriable(t *testing.T) {
 		if req.Key() == kmsg.FindCoordinator.Int16() {
 			want = kerr.CoordinatorNotAvailable
 		}
-		if resp := do[kmsg.Response](c, v, req); !hasCode(resp, want) {
+		if req.Key() == kmsg.OffsetFetch.Int16() && v == 1 { // see TestRefusedFetchIsNotMisread
+			old := s.client()
+			old.send(v, req)
+			old.closed()
+		} else if resp := do[kmsg.Response](c, v, req); !hasCode(resp, want) {
 			t.Errorf("%s: %+v", name, resp)
 		}
 	})

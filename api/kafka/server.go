@@ -60,6 +60,8 @@ type Options struct {
 
 	Log     zerolog.Logger
 	Metrics prometheus.Registerer // nil: no metrics
+
+	fetchWait time.Duration // replaces maxFetchWait in tests
 }
 
 // Server accepts connections and speaks Kafka's protocol.

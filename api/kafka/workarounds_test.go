@@ -32,6 +32,7 @@ func TestWorkarounds(t *testing.T) {
 		workarounds.CloseMisdirected: misdirectedClient,
 		workarounds.CloseLeaderless:  clientWithoutLeader,
 		workarounds.NameLogDir:       logDirsForJava,
+		workarounds.HideFetchError:   fetchAtFollower,
 	}
 	defer func() { workarounds.Off = "" }()
 	for _, row := range workarounds.Table {
@@ -394,4 +395,10 @@ func clientWithoutLeader(t *testing.T) (*Server, bool) {
 	})
 	do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g"))
 	return s.srv, c.isCutOff()
+}
+
+func fetchAtFollower(t *testing.T) (*Server, bool) {
+	s, q := newQuorumServer(t)
+	q.follow()
+	return s.srv, fetchOutcome(greetedAs(s.client(), "librdkafka"), 9) == closedFetch
 }

@@ -116,6 +116,14 @@ func (r *Reader) HasArrived() bool {
 	return r.HasBuffered()
 }
 
+// HasArrivedAfter is like HasArrived for the bytes behind the next n, which Peek has returned.
+func (r *Reader) HasArrivedAfter(n int) bool {
+	if r.end-r.start == n && (r.end < len(r.buf) || r.makeRoom() == nil) {
+		r.end += r.readArrived(r.buf[r.end:])
+	}
+	return r.end-r.start > n
+}
+
 // readArrived reads bytes that have already arrived, without waiting for more. So slow senders do not occupy a large
 // buffer. It leaves errors and the end of the stream to the next ordinary read.
 func (r *Reader) readArrived(b []byte) (n int) {

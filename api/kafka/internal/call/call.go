@@ -32,6 +32,8 @@ type Call struct {
 	Respond ResponseFunc
 	// ThrottleMillis is the longest throttle time of the broker's responses to this call.
 	ThrottleMillis int32
+	// IsRepeated means that an earlier attempt to handle the request has failed, and has counted its error.
+	IsRepeated bool
 
 	parts   []Part
 	missing atomic.Int64 // number of parts that the coordinator has not sent
@@ -55,7 +57,7 @@ func (k *Call) CompleteWith(resp kmsg.Response) { k.Complete(resp, nil) }
 
 // Reset prepares a call for another request.
 func (k *Call) Reset() {
-	k.Conn, k.Server, k.Respond, k.parts, k.ThrottleMillis = nil, nil, nil, nil, 0
+	k.Conn, k.Server, k.Respond, k.parts, k.ThrottleMillis, k.IsRepeated = nil, nil, nil, nil, 0, false
 	if k.API.Key == kmsg.ConsumerGroupHeartbeat {
 		k.Consumer = ConsumerHeartbeat{}
 	}

@@ -31,9 +31,14 @@ func Code(err error) int16 {
 	return kerr.UnknownServerError.Code
 }
 
+// IsCoordinatorError reports whether a code says that no coordinator has handled the request.
+func IsCoordinatorError(code int16) bool {
+	return code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code || code == kerr.CoordinatorLoadInProgress.Code
+}
+
 // CountError counts an error code of the response.
 func (k *Call) CountError(code int16) {
-	if code != 0 {
+	if code != 0 && !k.IsRepeated {
 		k.Conn.CountError(k.API.Key, code)
 	}
 }

@@ -113,7 +113,7 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 		switch _, isRepeated := passed[q.ID]; {
 		case isRepeated:
 		case v.Owner == ownership.Nobody:
-			passed[q.ID] = coordinator.ErrNotCoordinator // the only error after which all clients retry
+			passed[q.ID] = coordinator.ErrNotCoordinator // clients look for the coordinator again
 		case v.Owner == ownership.Broker:
 			passed[q.ID], q.Claim, q.Passage = nil, false, nil // a second claim would hide a move
 			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.ID)

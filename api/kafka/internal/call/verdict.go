@@ -77,10 +77,10 @@ func VerdictOf(resp any) Verdict {
 func verdictOfCodes(codes ...int16) Verdict {
 	v := Refused
 	for _, code := range codes {
-		switch code {
-		case 0, kerr.RebalanceInProgress.Code: // the coordinator checks the member first
+		switch {
+		case code == 0, code == kerr.RebalanceInProgress.Code: // the coordinator checks the member first
 			return Accepted
-		case kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code:
+		case IsCoordinatorError(code):
 			v = Undecided
 		}
 	}

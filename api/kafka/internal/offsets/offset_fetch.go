@@ -124,7 +124,7 @@ func (k *offsetCall) removeRefusedFetchTopics(i int) {
 func (k *offsetCall) relayFetch() bool {
 	k.Respond = func(_ *call.Call, resp group.Response, _ error) kmsg.Response {
 		out := resp.(*kmsg.OffsetFetchResponse)
-		k.addTopicsToTop(out, k.fetch.refused[0])
+		addTopicsToTop(k.Version, out, k.fetch.refused[0])
 		return out
 	}
 	return k.Conn.RelayToLeader(k.Call, singleGroupRequest(&k.fetch.groups[0], false))
@@ -189,16 +189,16 @@ func (k *offsetCall) moveGroupToTop(out *kmsg.OffsetFetchResponse) {
 	if k.Version < 2 && g.ErrorCode != 0 {
 		g.Topics = k.errorPartitions(g.ErrorCode)
 	}
-	k.addTopicsToTop(out, g.Topics)
+	addTopicsToTop(k.Version, out, g.Topics)
 }
 
-func (k *offsetCall) addTopicsToTop(out *kmsg.OffsetFetchResponse, topics []kmsg.OffsetFetchResponseGroupTopic) {
+func addTopicsToTop(version int16, out *kmsg.OffsetFetchResponse, topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for i := range topics {
 		t := kmsg.NewOffsetFetchResponseTopic()
 		t.Topic = topics[i].Topic
 		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, 0, len(topics[i].Partitions))
 		for _, p := range topics[i].Partitions {
-			if k.Version == 0 && p.Offset == -1 && p.ErrorCode == 0 {
+			if version == 0 && p.Offset == -1 && p.ErrorCode == 0 {
 				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			}
 			t.Partitions = append(t.Partitions, kmsg.OffsetFetchResponseTopicPartition{
@@ -222,5 +222,21 @@ func errorTopic(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetc
 	for _, n := range t.Partitions {
 		out.Partitions = append(out.Partitions, emptyPartition(n, code))
 	}
+	return out
+}
+
+// FailedFetch returns a response with an error for a request's only group. It lists the partitions unless their code is 0.
+func FailedFetch(version int16, asked *kmsg.OffsetFetchRequestGroup, code, partitionCode int16) *kmsg.OffsetFetchResponse {
+	g := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: code}
+	if partitionCode != 0 {
+		for _, t := range asked.Topics {
+			g.Topics = append(g.Topics, errorTopic(t, partitionCode))
+		}
+	}
+	if version >= firstWithGroups {
+		return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{g}}
+	}
+	out := &kmsg.OffsetFetchResponse{ErrorCode: code}
+	addTopicsToTop(version, out, g.Topics)
 	return out
 }

@@ -25,6 +25,7 @@ const (
 	CloseMisdirected Name = "close_misdirected"
 	CloseLeaderless  Name = "close_leaderless"
 	NameLogDir       Name = "name_log_dir"
+	HideFetchError   Name = "hide_fetch_error"
 )
 
 // Row describes a workaround.
@@ -92,6 +93,13 @@ var Table = []Row{
 		Library: "Java 4.4",
 		Fault:   "It takes a DescribeLogDirs response without a folder for CLUSTER_AUTHORIZATION_FAILED.",
 		Action:  "Let a voter report one empty folder.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    HideFetchError,
+		Library: "librdkafka 1.9 and 2.16",
+		Fault:   "A consumer reads nothing after NOT_COORDINATOR on an OffsetFetch (librdkafka's issue 5586). Before 2.0, COORDINATOR_LOAD_IN_PROGRESS stops it too.",
+		Action:  "Close the connection instead of sending the first error. Send REQUEST_TIMED_OUT instead of the second.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 }
