@@ -356,6 +356,46 @@ func TestVersions(t *testing.T) {
 	rig.Expect(t, b.eval(`$("#verdict code").textContent`), `^kcoord downgrade --to 2\.0 --admin `+d.Settings["admin"]+"$")
 }
 
+func TestPlanFollowsTheRecords(t *testing.T) {
+	d := startDev(t)
+	b := newTab(t, d.Node)
+	b.open("/versions?to=2.0")
+	b.see("#verdict", "loses nothing")
+	d.commit("billing", 0)
+	b.open("/versions?to=2.0")
+	b.expect(`$("main").textContent.includes("loses nothing")`, "false")
+	b.see("#losses", "billing")
+	d.commit("shipping", 0)
+	b.see("#losses", "shipping")
+
+	d.admin("downgrade", "--to", "2.0", "--force")
+	b.see("#rewrite", `^The last downgrade, from \S+ to 2\.0\S*, has lost data\..* checkpoint.*kcoord downgrade restore /`)
+	b.see("#verdict", `^kcoord is already at 2\.0`)
+	b.expect(`$("main").textContent.includes("loses nothing")`, "false")
+	b.inspect("versions-forced")
+}
+
+// TestFocusStaysWithItsCommand adds findings above the focused one, until that one is folded.
+func TestFocusStaysWithItsCommand(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 100)
+	reset := func(group string) {
+		d.commit(group, 50)
+		d.resetAsTool(group, "tool-of-"+group)
+	}
+	reset("z")
+	b := newTab(t, d.Node)
+	b.open("/")
+	b.see("#attention", "undo z ")
+	b.eval(`$("#attention .copy").focus()`)
+	for _, group := range []string{"d", "c", "b", "a"} {
+		reset(group)
+		b.see("#attention", "undo "+group+" ")
+		rig.Expect(t, b.eval(`document.activeElement.previousElementSibling?.textContent`), "^kcoord offsets undo z ")
+	}
+	b.expect(`$("#folded").contains(document.activeElement)`, "true")
+}
+
 // TestAddressOfDev opens the address that kcoord dev prints if it has no HTTP port.
 func TestAddressOfDev(t *testing.T) {
 	t.Parallel()

@@ -55,7 +55,7 @@ func fold(all []finding) []finding {
 }
 
 func (n *nowView) problem(p *adminpb.Problem) finding {
-	f := finding{Tone: "warn", Text: text(p.GetText()), Command: p.GetCommand()}
+	f := finding{Key: short(p.GetKind()) + " " + text(p.GetCommand()), Tone: "warn", Text: text(p.GetText()), Command: p.GetCommand()}
 	if p.GetSevere() {
 		f.Tone = "bad"
 	}
@@ -77,7 +77,7 @@ func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 // sharedAccident shows a command that has changed several groups.
 func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	f := finding{
-		Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
+		Key: text(a.GetCommand()), Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
 		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
 	}
 	if a.DismissCommand != nil {
@@ -109,12 +109,12 @@ func (n *nowView) leftOut(format, noun string, total int, shown []finding) []fin
 	if total <= len(isShown) {
 		return nil
 	}
-	return []finding{{Tone: "warn", Text: sentence(fmt.Sprintf(format, count(total-len(isShown), noun))), Command: n.Command("kcoord groups list --only-with-findings")}}
+	return []finding{{Key: "left out", Tone: "warn", Text: sentence(fmt.Sprintf(format, count(total-len(isShown), noun))), Command: n.Command("kcoord groups list --only-with-findings")}}
 }
 
 func (n *nowView) unknownParts() (all []finding) {
 	for _, u := range n.Status.GetUnknown() {
-		all = append(all, finding{Tone: "warn", Text: sentence(fmt.Sprintf("Unknown (%s): %s", strings.Join(u.GetParts(), ", "), u.GetReason()))})
+		all = append(all, finding{Key: "unknown", Tone: "warn", Text: sentence(fmt.Sprintf("Unknown (%s): %s", strings.Join(u.GetParts(), ", "), u.GetReason()))})
 	}
 	return all
 }

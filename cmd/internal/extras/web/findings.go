@@ -11,6 +11,7 @@ import (
 
 // finding is a sentence about a problem. If it has a noun, it reads: Noun Name Text.
 type finding struct {
+	Key              string // identifies it among the others while its text changes
 	Tone             string // the class that gives it its color: "bad" or "warn"
 	Noun, Name, Link string
 	Text             string
@@ -28,6 +29,7 @@ type finding struct {
 // groupFinding converts a finding of the admin API. The page does not judge groups itself.
 func (v *view) groupFinding(id string, f *adminpb.Finding) finding {
 	shown := finding{Tone: findingTone(f), Noun: "Group", Name: id, Link: groupLink(id), Text: text(f.GetText()), Command: table.Plain(f.GetCommand())}
+	shown.Key = short(f.GetKind()) + " " + shown.Link
 	if f.SinceMs != nil {
 		shown.Since, shown.Age = new(v.Time(f.GetSinceMs())), v.Ago(f.GetSinceMs())
 	}

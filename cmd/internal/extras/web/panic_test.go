@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,7 +36,7 @@ func TestPanicFailsOnePlan(t *testing.T) {
 		p := newPlans()
 		defer p.cancel()
 		for _, to := range []string{"3.9", "4.0"} { // the missing client causes panics
-			if state := p.get(t.Context(), nil, planKey{to: to}, time.Time{}); state.Error != panics.ErrRecovered.Error() {
+			if state := p.get(t.Context(), nil, planKey{to: to}, true); state.Error != panics.ErrRecovered.Error() {
 				t.Errorf("the plan for %s: %+v", to, state)
 			}
 		}

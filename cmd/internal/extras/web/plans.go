@@ -19,10 +19,14 @@ const (
 	planWait = 200 * time.Millisecond
 	// planBackoff is the time after which a failed plan is tried again.
 	planBackoff = 10 * time.Second
+	// An open view plans again after a pause of pauseFactor times the duration of its plan.
+	pauseFactor = 10
+	// planGrace is how long after that pause it may still show the earlier plan while the next one runs.
+	planGrace = 10 * time.Second
 )
 
-// plans computes downgrade plans in the background, and keeps the latest ones. A plan reads all records, so only one
-// runs at a time.
+// plans computes downgrade plans in the background, and keeps the latest ones for the views that are open. A plan reads all
+// records, so only one runs at a time.
 type plans struct {
 	closed context.Context // ends when the page closes
 	cancel context.CancelFunc
@@ -43,6 +47,24 @@ type planState struct {
 	Progress *adminpb.PlanProgress
 	Result   *adminpb.DowngradePlan
 	Error    string
+
+	took    time.Duration // set when the plan ends
+	earlier *planState    // the plan that this one replaces while it runs; may be nil
+}
+
+func (s *planState) isRunning() bool { return s.Result == nil && s.Error == "" }
+
+// nextDue returns when the plan after a finished one may begin.
+func (s *planState) nextDue() time.Time {
+	if s.Error != "" {
+		return s.Began.Add(s.took + planBackoff)
+	}
+	return s.Began.Add((1 + pauseFactor) * s.took)
+}
+
+// isRecent reports whether a view may show a finished plan instead of the progress of the next one.
+func (s *planState) isRecent() bool {
+	return s != nil && s.Result != nil && time.Since(s.nextDue()) < 2*s.took+planGrace
 }
 
 func newPlans() *plans {
@@ -51,19 +73,30 @@ func newPlans() *plans {
 	return p
 }
 
-// get returns the state of a plan that began after a time. It starts one if necessary, with the credentials of ctx.
-func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key planKey, after time.Time) planState {
+// get returns the state of a plan. It starts one if necessary, with the credentials of ctx. A new visit gets no plan that has
+// ended before, because the records may have changed since.
+func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key planKey, isNewVisit bool) planState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	state := p.byKey[key]
-	isRetryDue := state != nil && state.Error != "" && time.Since(state.Began) > planBackoff
-	if state == nil || state.Began.Before(after) || isRetryDue {
-		if p.running != nil {
-			return planState{}
-		}
-		state = p.start(ctx, client, key)
+	switch {
+	case state == nil, !isNewVisit:
+	case state.isRunning():
+		state.earlier = nil
+	default:
+		delete(p.byKey, key)
+		state = nil
 	}
-	if state.Result == nil && state.Error == "" {
+	isDue := state == nil || !state.isRunning() && !time.Now().Before(state.nextDue())
+	switch {
+	case isDue && p.running == nil:
+		earlier := state
+		state = p.start(ctx, client, key)
+		state.earlier = earlier
+	case isDue && !state.isRecent():
+		return planState{}
+	}
+	if state.isRunning() {
 		running := p.running
 		p.mu.Unlock()
 		select {
@@ -71,6 +104,9 @@ func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key plan
 		case <-time.After(planWait):
 		}
 		p.mu.Lock()
+	}
+	if state.earlier.isRecent() {
+		return *state.earlier
 	}
 	return *state
 }
@@ -94,6 +130,7 @@ func (p *plans) start(ctx context.Context, client adminpb.VersionsClient, key pl
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		state.Result, state.Error = plan, status.Convert(err).Message()
+		state.took, state.earlier = time.Since(state.Began), nil
 		close(p.running)
 		p.running = nil
 	}()

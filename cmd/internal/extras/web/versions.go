@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -61,11 +60,25 @@ func (p *Page) loadVersions(ctx context.Context, v *view) any {
 		s.Invalid, v.status = err.Error(), http.StatusBadRequest
 		return s
 	}
-	// The link for a new plan has the time of the click, so that updates of the view do not start further plans.
-	after, _ := strconv.ParseInt(v.Param("after"), 10, 64)
-	if after > v.Now.UnixMilli() {
-		after = 0
-	}
-	s.Plan = new(p.plans.get(ctx, v.api, planKey{s.To, s.Versions.GetEpoch()}, time.UnixMilli(after)))
+	// Without the script, a link with the parameter reload follows a plan's progress.
+	s.Plan = new(p.plans.get(ctx, v.api, planKey{s.To, s.Versions.GetEpoch()}, !v.isUpdate && v.Param("reload") == ""))
 	return s
+}
+
+// IsPlanOld reports whether the records may have changed much since the plan began. That happens only with many records.
+func (s *versionsView) IsPlanOld() bool { return s.Now.Sub(s.Plan.Began) >= time.Minute }
+
+// IsAtTarget reports whether the plan has nothing left to do.
+func (s *versionsView) IsAtTarget() bool {
+	plan := s.Plan.Result
+	return plan.GetFrom() == plan.GetTo() && len(plan.GetLosses())+len(plan.GetFeatures()) == 0 && plan.GetRewritten()+plan.GetDeleted() == 0
+}
+
+// RestoreCommand returns the command that brings back what the last downgrade has lost, or "" if it does not apply.
+func (s *versionsView) RestoreCommand() string {
+	r := s.Versions.GetRewrite()
+	if r.GetUnderWay() || len(r.GetLost()) == 0 || r.GetCheckpoint() == "" || r.GetFrom() == r.GetTo() || r.GetTo() != s.Versions.GetMetadataVersion() {
+		return ""
+	}
+	return text(shell.Command("kcoord downgrade restore %s", r.GetCheckpoint()))
 }

@@ -32,12 +32,13 @@ type view struct {
 	Health      string // the result of Options.Health
 	NeedsToken  bool   // commands need KCOORD_TOKEN
 
-	api     api
-	query   url.Values
-	canWait bool   // the script has sent the request, or the visitor has chosen to wait
-	admin   string // the address of the admin API, for commands
-	hasTLS  bool
-	status  int // of the HTTP response
+	api      api
+	query    url.Values
+	isUpdate bool   // the script has sent the request
+	canWait  bool   // it is an update, or the visitor has chosen to wait
+	admin    string // the address of the admin API, for commands
+	hasTLS   bool
+	status   int // of the HTTP response
 
 	calls    sync.WaitGroup // see fetch
 	mu       sync.Mutex
@@ -46,9 +47,10 @@ type view struct {
 }
 
 func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeResponse) *view {
+	isUpdate := r.Header.Get("Kcoord-Update") != ""
 	return &view{
 		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil,
-		api: p.api, query: r.URL.Query(), canWait: r.Header.Get("Kcoord-Update") != "" || r.URL.Query().Has("wait"),
+		api: p.api, query: r.URL.Query(), isUpdate: isUpdate, canWait: isUpdate || r.URL.Query().Has("wait"),
 		admin: p.Access.addressFor(r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
 	}
 }

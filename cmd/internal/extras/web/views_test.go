@@ -295,22 +295,54 @@ func TestPlansRunInTheBackground(t *testing.T) {
 		send(&pb.PlanDowngradeResponse{Step: &pb.PlanDowngradeResponse_Progress{Progress: &pb.PlanProgress{ShardsDone: 7, Shards: 100, Records: 5000}}})
 		h.get("/versions?to=3.0").expect(200, "5,000 records in 7 of 100 shards")
 		h.get("/versions?to=3.1").expect(200, "The plan waits")
+		update := func() response {
+			r := request("/versions?to=3.0")
+			r.Header.Set("Kcoord-Update", "true")
+			return h.serve(r)
+		}
+		<-time.After(10 * time.Second)
 		send(finished)
-		<-time.After(time.Hour)
-		h.get("/versions?to=3.0").expect(200, "from 4.0 to 3.0 loses nothing", "is 1 h old", "kcoord downgrade --to 3.0")
-		h.get(fmt.Sprint("/versions?to=3.0&after=", ago(-time.Hour))).expect(200, "is 1 h old")
+		update().expect(200, "A downgrade from 4.0 to 3.0 loses nothing", "is 10 s old", "kcoord downgrade --to 3.0")
+		h.get("/versions?to=3.0&reload=true").expect(200, "loses nothing")
 
-		again := fmt.Sprint("/versions?to=3.0&after=", ago(0))
-		h.get(again).expect(200, "reading")
-		send(nil)
-		h.get(again).expect(200, "The leader changed.")
-		<-time.After(planBackoff)
-		h.get(again).expect(200, "reading")
+		<-time.After(time.Minute) // an open view pauses between two plans
+		update().expect(200, "As of 1 min 10 s ago, a downgrade")
+		<-time.After(50 * time.Second)
+		update().expect(200, "As of 2 min ago, a downgrade")
 		send(finished)
-		h.get(again).expect(200, "is 0 s old")
+		update().expect(200, "A downgrade", "is 0 s old")
+
+		h.get("/versions?to=3.0").expect(200, "reading", "!loses nothing") // a new visit
+		update().expect(200, "reading", "!loses nothing")
+		send(finished)
+		<-time.After(time.Hour) // the view was hidden
+		update().expect(200, "reading", "!loses nothing")
+		send(nil)
+		update().expect(200, "The leader changed.")
+		<-time.After(planBackoff)
+		update().expect(200, "reading")
+		send(finished)
+		update().expect(200, "is 0 s old")
 
 		h.answers["DescribeVersions"] = with(&pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", Epoch: 1})
 		h.get("/versions?to=3.0").expect(200, "reading") // Close ends this plan
+	})
+}
+
+func TestVersionsShowWhatADowngradeHasLost(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		rewrite := &pb.Rewrite{From: "4.0-IV0", To: "3.9-IV0", Checkpoint: "/data/one", Report: "/data/lost.jsonl", Lost: map[string]int64{"members": 2}}
+		versions := &pb.DescribeVersionsResponse{MetadataVersion: "3.9-IV0", Rewrite: rewrite}
+		h.answers["DescribeVersions"] = with(versions)
+		h.answers["PlanDowngrade"] = with(&pb.PlanDowngradeResponse{Step: &pb.PlanDowngradeResponse_Plan{Plan: &pb.DowngradePlan{From: "3.9-IV0", To: "3.9-IV0"}}})
+		h.get("/versions?to=3.9").expect(200, "has lost data", "members: 2 records", "/data/lost.jsonl", "kcoord downgrade restore /data/one",
+			"already at 3.9-IV0", "!loses nothing")
+		versions.MetadataVersion = "4.0-IV0" // after an upgrade
+		h.get("/versions").expect(200, "has lost data", "the checkpoint /data/one", "!downgrade restore")
+		versions.MetadataVersion, rewrite.UnderWay = "3.9-IV0", true
+		h.get("/versions").expect(200, "is running", "members: 2 records", "the checkpoint /data/one", "!downgrade restore")
+		rewrite.UnderWay, rewrite.Lost = false, nil
+		h.get("/versions").expect(200, "The last downgrade", "!lost", "!downgrade restore")
 	})
 }
 

@@ -15,12 +15,15 @@ let isLoading = false;
 let timer = 0;
 
 /**
- * Returns what identifies a node among its siblings. Nodes with equal keys are matched in their order.
+ * Returns what identifies a node among its siblings. Nodes with equal keys are matched in their order. A command and a
+ * link are their own keys, so that neither changes under the focus.
  * @param {Node} node
  * @returns {string}
  */
 function keyOf(node) {
-  return node instanceof Element ? `${node.nodeName} ${node.getAttribute("data-key") ?? node.id}` : node.nodeName;
+  if (!(node instanceof Element)) return node.nodeName;
+  if (node.matches(".command")) return `command ${node.firstElementChild?.textContent}`;
+  return `${node.nodeName} ${node.getAttribute("data-key") ?? node.getAttribute("href") ?? node.id}`;
 }
 
 /**
@@ -110,10 +113,24 @@ function isHeld() {
   return isPaused || isSelecting || document.hidden;
 }
 
+/**
+ * Finds a command that has moved to another list, and opens the details around it.
+ * @param {Element} command the element that was removed
+ * @returns {Element | null} its new button
+ */
+function revealMoved(command) {
+  const moved = [...main.querySelectorAll(".command")].find((other) => keyOf(other) === keyOf(command));
+  if (!moved) return null;
+  for (const details of main.querySelectorAll("details")) details.open ||= details.contains(moved);
+  return moved.querySelector(".copy");
+}
+
 /** @param {HTMLElement} fresh */
 function show(fresh) {
-  const focused = document.activeElement;
+  let focused = document.activeElement;
+  const command = focused?.closest(".command");
   morph(main, fresh);
+  if (command && !command.isConnected) focused = revealMoved(command);
   if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true });
   byId("stale").hidden = true;
   showStatus("Live", "good");
