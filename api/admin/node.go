@@ -52,6 +52,7 @@ func replicasMessage(r cluster.Replicas) *adminpb.Replicas {
 
 func withValidTexts(c *adminpb.NodeCondition) *adminpb.NodeCondition {
 	c.Problem, c.BrokersUnknown = validText(c.Problem), validText(c.BrokersUnknown)
+	c.PathUnknown = validText(c.PathUnknown)
 	c.NotVerified, c.CheckCommand = validTexts(c.NotVerified), validText(c.CheckCommand)
 	for _, f := range c.PathFaults {
 		f.Text = validText(f.Text)

@@ -4,6 +4,7 @@ package health
 
 import (
 	"net"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,6 +60,8 @@ func TestCopiedAddress(t *testing.T) {
 	rig.Retry(t, "a commit", s.commit)
 }
 
+var needsAttention = regexp.MustCompile(`(?m)^kcoord_needs_attention\S+ [1-9]`)
+
 // TestClosedPort sends the clients of a gateway through a proxy, which is not there at first.
 func TestClosedPort(t *testing.T) {
 	t.Parallel()
@@ -85,6 +88,25 @@ func TestClosedPort(t *testing.T) {
 	if out, err := n.Admin("status", "--fail-if-unhealthy"); err == nil {
 		t.Errorf("the command has not failed: %s", out)
 	}
+
+	n.Stop()
+	n.Start()
+	n.AwaitReady()
+	if out, err := n.Admin("status", "--fail-if-unhealthy"); err == nil {
+		t.Errorf("a restart has hidden the fault: %s", out)
+	}
+	if page, err := pageOf(n); err != nil || strings.Contains(page, "Nothing needs attention") {
+		t.Errorf("a restart has hidden the fault on the page: %v", err)
+	}
+	if metrics, err := n.Metrics(); err != nil || !needsAttention.MatchString(metrics) {
+		t.Errorf("a restart has hidden the fault in the metric: %v", err)
+	}
+	if out, err := n.Admin("wait", "--timeout", "10s"); err == nil || !strings.Contains(out, outside) {
+		t.Errorf("a restart has hidden the fault from kcoord wait: %s", out)
+	}
+	s.expect(fault{kind: "client-path", text: "Clients cannot reach .*" + unreachable, stopsClient: true})
+	lateproxy.StartAt(t, outside, inside)
+	s.awaitHealth()
 }
 
 func TestAllConnectionsAreTaken(t *testing.T) {

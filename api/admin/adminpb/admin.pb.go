@@ -374,7 +374,9 @@ type NodeCondition struct {
 	// One entry for each step that the node cannot try from where it runs.
 	NotVerified []string `protobuf:"bytes,11,rep,name=not_verified,json=notVerified,proto3" json:"not_verified,omitempty"`
 	// The command that checks this node's settings and its brokers. Run it on the node's machine.
-	CheckCommand  string `protobuf:"bytes,12,opt,name=check_command,json=checkCommand,proto3" json:"check_command,omitempty"`
+	CheckCommand string `protobuf:"bytes,12,opt,name=check_command,json=checkCommand,proto3" json:"check_command,omitempty"`
+	// Why the node cannot tell yet whether that way works, for example just after its start. Empty: it can tell.
+	PathUnknown   string `protobuf:"bytes,13,opt,name=path_unknown,json=pathUnknown,proto3" json:"path_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -489,6 +491,13 @@ func (x *NodeCondition) GetNotVerified() []string {
 func (x *NodeCondition) GetCheckCommand() string {
 	if x != nil {
 		return x.CheckCommand
+	}
+	return ""
+}
+
+func (x *NodeCondition) GetPathUnknown() string {
+	if x != nil {
+		return x.PathUnknown
 	}
 	return ""
 }
@@ -3676,7 +3685,7 @@ const file_admin_proto_rawDesc = "" +
 	"\funreplicated\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\funreplicated\x12>\n" +
 	"\n" +
 	"at_min_isr\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\batMinIsr\x12H\n" +
-	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\xeb\x03\n" +
+	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\x8e\x04\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +
@@ -3692,7 +3701,8 @@ const file_admin_proto_rawDesc = "" +
 	" \x03(\v2\x1a.kcoord.admin.v1.PathFaultR\n" +
 	"pathFaults\x12!\n" +
 	"\fnot_verified\x18\v \x03(\tR\vnotVerified\x12#\n" +
-	"\rcheck_command\x18\f \x01(\tR\fcheckCommandB\n" +
+	"\rcheck_command\x18\f \x01(\tR\fcheckCommand\x12!\n" +
+	"\fpath_unknown\x18\r \x01(\tR\vpathUnknownB\n" +
 	"\n" +
 	"\b_node_id\"7\n" +
 	"\tPathFault\x12\x12\n" +

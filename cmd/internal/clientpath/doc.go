@@ -13,4 +13,7 @@
 //
 // An address that never works from here may work for clients, for example outside a container. And a step that has worked may
 // fail briefly during a restart or an election.
+//
+// A node stores the steps that have worked, so that its restart hides no outage. It cannot tell since when a step fails if it
+// has not tried that step lately, as after a start or an election. Until [Patience] has passed, the result is then unknown.
 package clientpath

@@ -34,9 +34,10 @@ func (p *pacer) of(address string) *pace {
 
 func (p *pacer) hasWorked(address string) bool { return p.of(address).hasWorked }
 
-// attempt calls try. During a pause, it returns the previous error instead.
-func (p *pacer) attempt(ctx context.Context, address string, try func(context.Context) error) error {
+// attempt calls try. During a pause, it returns the previous error instead. An address that is known to work gets no pause.
+func (p *pacer) attempt(ctx context.Context, address string, isKnown bool, try func(context.Context) error) error {
 	state := p.of(address)
+	state.hasWorked = state.hasWorked || isKnown
 	if time.Now().Before(state.retryAt) {
 		return state.err
 	}

@@ -63,11 +63,14 @@ type step struct {
 	stepID
 	isOwn    bool // clients need it to find this node
 	isNeeded bool // clients need it now
+	// isLearning means that only a success counts. After an election, the node then knows that the address can work.
+	isLearning bool
 
-	failure      string // empty if it has worked
-	isWrong      bool   // there was an answer, and it was wrong
-	isBypass     bool
-	isUnanswered bool
+	failure        string // empty if it has worked
+	isWrong        bool   // there was an answer, and it was wrong
+	isBypass       bool
+	isUnanswered   bool
+	awaitsElection bool // the node that has answered knows no leader
 }
 
 // target is an address that clients get, with the node that must respond there.
@@ -82,14 +85,15 @@ type target struct {
 // entrance is a listener, with the state of its attempts.
 type entrance struct {
 	Listener
-	pacer pacer
+	pacer  pacer
+	memory *memory // does not change during a round
 }
 
 // try returns the steps of one round.
-func (e *entrance) try(ctx context.Context, v View) []step {
+func (e *entrance) try(ctx context.Context, v View, learns bool) []step {
 	var metadata *kmsg.MetadataResponse
 	var found *kmsg.FindCoordinatorResponse
-	err := e.pacer.attempt(ctx, "", func(ctx context.Context) (err error) {
+	err := e.pacer.attempt(ctx, "", e.memory.knows(e.stepTo(nodeName(v.Node), "")), func(ctx context.Context) (err error) {
 		metadata, found, err = e.Enter(ctx)
 		return err
 	})
@@ -106,7 +110,7 @@ func (e *entrance) try(ctx context.Context, v View) []step {
 		for _, b := range metadata.Brokers {
 			brokers[b.NodeID] = hostPort(b.Host, b.Port)
 		}
-		targets = slices.Concat(targets, e.toOwnBroker(v, brokers), e.toCoordinator(v, brokers, found), e.toBrokers(v, brokers))
+		targets = slices.Concat(targets, e.toOwnBroker(v, brokers), e.toCoordinator(v, brokers, found), e.toBrokers(v, brokers, learns))
 	}
 	return append(steps, e.visit(ctx, v, targets)...)
 }
@@ -177,20 +181,19 @@ func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.F
 }
 
 // toBrokers returns the addresses of all brokers that clients reach through kcoord. If each broker has a sidecar, there can be
-// many, so those that do not lead try only their own broker.
-func (e *entrance) toBrokers(v View, brokers map[int32]string) (targets []target) {
-	if !v.IsGateway && !v.HasDataBrokers && !v.leads() {
-		return nil
-	}
+// many, so those that do not lead try another broker only until its address has worked.
+func (e *entrance) toBrokers(v View, brokers map[int32]string, learns bool) (targets []target) {
+	isLearning := !v.IsGateway && !v.HasDataBrokers && !v.leads()
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
-		if !slices.Contains(v.Brokers, id) {
+		if !slices.Contains(v.Brokers, id) || isLearning && (!learns || e.memory.knows(stepID{address: brokers[id]})) {
 			continue
 		}
 		source := advertises(id)
 		if v.IsGateway {
 			source = "the gateway advertises"
 		}
-		targets = append(targets, target{step: step{stepID: e.stepTo(fmt.Sprint("broker ", id), brokers[id]), isNeeded: true}, source: source, node: None})
+		s := step{stepID: e.stepTo(fmt.Sprint("broker ", id), brokers[id]), isNeeded: true, isLearning: isLearning}
+		targets = append(targets, target{step: s, source: source, node: None})
 	}
 	return targets
 }
@@ -213,7 +216,7 @@ func (e *entrance) visit(ctx context.Context, v View, targets []target) (steps [
 		a := &answer{}
 		answers[t.address] = a
 		running.Go(func() {
-			a.err = e.pacer.attempt(ctx, t.address, func(ctx context.Context) (err error) {
+			a.err = e.pacer.attempt(ctx, t.address, e.memory.knows(stepID{address: t.address}), func(ctx context.Context) (err error) {
 				a.Responder, a.certificate, err = e.Identify(ctx, t.address)
 				return err
 			})
@@ -258,7 +261,7 @@ func (t *target) check(v View, a *answer) {
 	case a.certificate != nil && a.certificate.VerifyHostname(host) != nil: // some clients do not check the name
 		t.failure = at + "whose certificate does not name that host"
 	case a.LacksLeader && v.Leader != None:
-		t.failure = at + "whose node reaches no leader"
+		t.failure, t.awaitsElection = at+"whose node reaches no leader", true
 	}
 }
 

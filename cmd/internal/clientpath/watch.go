@@ -18,6 +18,8 @@ const (
 	viewInterval = 100 * time.Millisecond
 	// followUp replaces interval after such a round, because other nodes may notice the change later.
 	followUp = time.Second
+	// learnInterval is how often a node tries the addresses that it would only try as the leader, until they have worked.
+	learnInterval = time.Minute
 	// Patience is how long a step that has worked may fail. Kafka needs nine seconds to replace a dead broker.
 	Patience = 15 * time.Second
 )
@@ -45,15 +47,25 @@ type Result struct {
 	Faults      []Fault
 	NotVerified []string // without their last periods
 	Own         Verdict
+	// Unknown describes a step that has worked earlier, and now fails for an unknown time. It is empty if there is none.
+	Unknown string
 }
 
 // Watch keeps the latest Result. The zero value has none.
 type Watch struct {
-	latest atomic.Pointer[Result]
+	latest    atomic.Pointer[Result]
+	hasMemory atomic.Bool // a step has worked at some time
 
 	// Only the goroutine of Run uses these fields.
-	hasWorked    map[stepID]bool
+	memory       memory
+	store        func(lines []string) error
 	failingSince map[stepID]time.Time
+}
+
+// Remember gives the Watch the lines that an earlier run has stored, and the function that replaces them. Call it before Run.
+func (w *Watch) Remember(stored []string, store func(lines []string) error) {
+	w.memory, w.store = memoryOf(stored), store
+	w.hasMemory.Store(len(w.memory.workedAt) > 0)
 }
 
 // Latest returns the latest result. It is empty before the first round, and while the node has no broker.
@@ -64,27 +76,33 @@ func (w *Watch) Latest() Result {
 	return Result{}
 }
 
-// Await is like Latest, but waits for a round if there is no result. It returns false if ctx ends first.
-func (w *Watch) Await(ctx context.Context) (Result, bool) {
+// Await is like Latest, but waits for a round if there is no result. If ctx ends first, the result says so.
+func (w *Watch) Await(ctx context.Context) Result {
 	for {
 		if r := w.latest.Load(); r != nil {
-			return *r, true
+			return *r
 		}
 		if wait.Sleep(ctx, 10*time.Millisecond) != nil {
-			return Result{}, false
+			break
 		}
 	}
+	if w.hasMemory.Load() {
+		return Result{Unknown: "kcoord is still trying the addresses that clients get"}
+	}
+	return Result{NotVerified: []string{"The path of clients is not verified: kcoord has not tried it yet"}}
 }
 
 // Run tries the listeners until ctx ends. The function view returns false while the node has no broker. That is reported elsewhere.
 func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View, bool)) {
-	w.hasWorked = map[stepID]bool{}
+	if w.store == nil {
+		w.Remember(nil, func([]string) error { return nil })
+	}
 	var entrances []*entrance
 	for _, l := range listeners {
-		entrances = append(entrances, &entrance{Listener: l})
+		entrances = append(entrances, &entrance{Listener: l, memory: &w.memory})
 	}
 	var tried View
-	var nextAt time.Time
+	var nextAt, learnAt time.Time
 	for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = viewInterval {
 		v, hasBroker := view()
 		if !hasBroker {
@@ -96,23 +114,39 @@ func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View
 		if !hasChanged && time.Now().Before(nextAt) {
 			continue
 		}
-		steps := tryAll(ctx, entrances, v)
+		learns := !hasChanged && w.latest.Load() != nil && !time.Now().Before(learnAt) // it must not delay an urgent result
+		steps := tryAll(ctx, entrances, v, learns)
 		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // the answers may be from both sides of the change
 			continue
 		}
-		w.latest.Store(w.judge(steps, time.Now()))
+		r := w.judge(steps, time.Now())
+		w.latest.Store(r)
+		w.save()
 		tried, nextAt = v, time.Now().Add(interval)
-		if hasChanged {
+		if hasChanged || r.Unknown != "" {
 			nextAt = time.Now().Add(followUp)
+		}
+		if hasChanged {
+			learnAt = time.Time{}
+		} else if learns {
+			learnAt = time.Now().Add(learnInterval)
 		}
 	}
 }
 
-func tryAll(ctx context.Context, entrances []*entrance, v View) []step {
+// save stores the steps if a new one has worked. After an error, the next round tries again.
+func (w *Watch) save() {
+	if w.memory.hasNews {
+		w.hasMemory.Store(true)
+		w.memory.hasNews = w.store(w.memory.lines()) != nil
+	}
+}
+
+func tryAll(ctx context.Context, entrances []*entrance, v View, learns bool) []step {
 	steps := make([][]step, len(entrances))
 	var running sync.WaitGroup
 	for i, e := range entrances {
-		running.Go(func() { steps[i] = e.try(ctx, v) })
+		running.Go(func() { steps[i] = e.try(ctx, v, learns) })
 	}
 	running.Wait()
 	return slices.Concat(steps...)
@@ -127,21 +161,26 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 			r.Own = Found
 		}
 		if s.failure == "" {
-			w.hasWorked[s.stepID] = true
+			w.memory.note(s.stepID, now)
 			continue
 		}
-		since, wasFailing := w.failingSince[s.stepID]
-		if !wasFailing {
-			since = now
+		if s.isLearning {
+			continue
 		}
-		failingSince[s.stepID] = since
-		switch hasWorked := w.hasWorked[s.stepID]; {
-		case hasWorked && now.Sub(since) < Patience:
-		case hasWorked || s.isWrong:
-			r.addFault(s)
-		default:
-			r.addNotVerified(s)
+		ids, since := []stepID{s.stepID}, now
+		if s.isUnanswered { // an election changes the goals, but not the addresses
+			ids = s.ids()
 		}
+		for _, id := range ids {
+			if at, wasFailing := w.failingSince[id]; wasFailing && at.Before(since) {
+				since = at
+			}
+		}
+		for _, id := range ids {
+			failingSince[id] = since
+		}
+		last, hasWorked := w.memory.lastWorked(ids...)
+		r.addFailure(s, hasWorked, last, since, now)
 	}
 	w.failingSince = failingSince
 	r.Own = cmp.Or(r.Own, w.Latest().Own) // a full listener keeps the node from trying, and is no reason to hand over
@@ -160,6 +199,25 @@ func merge(steps []step) (merged []step) {
 	return merged
 }
 
+// addFailure adds a step that has failed in all rounds since a time. It has worked at the time last, or else before the start.
+func (r *Result) addFailure(s step, hasWorked bool, last, since, now time.Time) {
+	switch {
+	case s.isWrong && last.IsZero(), hasWorked && now.Sub(since) >= Patience:
+		r.addFault(s)
+	case !hasWorked, s.awaitsElection && last.IsZero():
+		r.addNotVerified(s)
+	case last.IsZero(), s.isUnanswered && since.Sub(last) > Patience:
+		r.doubtOwn(s)
+		r.Unknown = cmp.Or(r.Unknown, "clients may not reach "+s.goal+": "+s.failure)
+	}
+}
+
+func (r *Result) doubtOwn(s step) {
+	if s.isOwn && r.Own == Found {
+		r.Own = Unverified
+	}
+}
+
 func (r *Result) addFault(s step) {
 	if s.isOwn {
 		r.Own = Lost
@@ -172,8 +230,6 @@ func (r *Result) addFault(s step) {
 }
 
 func (r *Result) addNotVerified(s step) {
-	if s.isOwn && r.Own == Found {
-		r.Own = Unverified
-	}
+	r.doubtOwn(s)
 	r.NotVerified = append(r.NotVerified, "The path of clients to "+s.goal+" is not verified: "+s.failure+". If clients fail, check this first")
 }

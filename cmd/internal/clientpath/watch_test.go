@@ -30,6 +30,7 @@ type world struct {
 	certificate *x509.Certificate
 	refusal     error
 	entries     int
+	stored      []string
 }
 
 func node(id int32) upstream.Responder {
@@ -44,6 +45,10 @@ func inWorld(t *testing.T, before func(*world), test func(*testing.T, *world)) {
 			responders: map[string]upstream.Responder{"a": node(1), "b": node(2), "kafka": {}, "alone": {Instance: "x"}, "old": {Instance: "q"}},
 		}
 		before(w)
+		w.Remember(w.stored, func(lines []string) error {
+			w.change(func(w *world) { w.stored = lines })
+			return nil
+		})
 		go w.Run(t.Context(), []Listener{{Advertised: "a:1", Enter: w.enter, Identify: w.identify}}, func() (View, bool) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -81,9 +86,14 @@ func (w *world) identify(_ context.Context, address string) (upstream.Responder,
 	return r, w.certificate, nil
 }
 
+func (w *world) result() string {
+	r := w.Latest()
+	return fmt.Sprintf("{%v %v %s}%s", r.Faults, r.NotVerified, r.Own, r.Unknown)
+}
+
 func (w *world) expect(t *testing.T, want string) {
 	t.Helper()
-	if got := fmt.Sprint(w.Latest()); got != want {
+	if got := w.result(); got != want {
 		t.Errorf("\n got %s\nwant %s", got, want)
 	}
 }
@@ -192,6 +202,85 @@ func TestRefusedLoginsBecomeRare(t *testing.T) {
 			w.refusal = nil
 		})
 		time.Sleep(maxPause + interval)
+		w.expect(t, healthy)
+	})
+}
+
+// storedByHealthyNode returns what node 1 has stored before its restart.
+func storedByHealthyNode(t *testing.T) (stored []string) {
+	inWorld(t, func(*world) {}, func(_ *testing.T, w *world) { w.change(func(w *world) { stored = w.stored }) })
+	return stored
+}
+
+func TestRestartHidesNoOutage(t *testing.T) {
+	stored := storedByHealthyNode(t)
+	for _, c := range []struct {
+		failure string
+		breakIt func(*world)
+	}{
+		{"node 2: broker 12 advertises b:1, where kcoord gets no answer (refused)", func(w *world) { delete(w.responders, "b") }},
+		{"node 1: a connection with kcoord's account gets no answer there (no)", func(w *world) { w.refusal = errors.New("no") }},
+	} {
+		inWorld(t, func(w *world) { w.stored = stored; c.breakIt(w) }, func(t *testing.T, w *world) {
+			for range 12 {
+				if got := w.Latest(); got.Unknown != "clients may not reach "+c.failure || got.Faults != nil {
+					t.Fatalf("after the restart: %s", w.result())
+				}
+				time.Sleep(time.Second)
+			}
+			time.Sleep(time.Hour)
+			if got := w.Latest().Faults; len(got) != 1 || got[0].Text != "Clients cannot reach "+c.failure {
+				t.Errorf("an hour later: %s", w.result())
+			}
+			w.change(func(w *world) { w.responders["b"], w.refusal = node(2), nil })
+			time.Sleep(interval + viewInterval)
+			w.expect(t, healthy)
+		})
+	}
+}
+
+func TestOrdinaryRestartRaisesNoAlarm(t *testing.T) {
+	stored := storedByHealthyNode(t)
+	inWorld(t, func(w *world) { w.stored = stored }, func(t *testing.T, w *world) { w.expect(t, healthy) })
+	inWorld(t, func(w *world) { w.stored, w.found.Host = stored, "c" }, func(t *testing.T, w *world) {
+		time.Sleep(time.Minute)
+		if got := w.Latest(); len(got.NotVerified) != 1 || got.Faults != nil || got.Unknown != "" {
+			t.Errorf("a new address: %s", w.result())
+		}
+	})
+}
+
+func TestResultIsUnknownBeforeTheFirstRound(t *testing.T) {
+	stored := storedByHealthyNode(t)
+	inWorld(t, func(w *world) { w.stored, w.hasBroker = stored, false }, func(t *testing.T, w *world) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if got := w.Await(ctx); got.Unknown == "" {
+			t.Errorf("got %v", got)
+		}
+	})
+}
+
+func TestElectionHidesNoOutage(t *testing.T) {
+	third := func(w *world) { w.brokers[13], w.responders["c"], w.view.Brokers = "c", node(3), []int32{12, 13} }
+	elect := func(w *world) {
+		w.view.Leader, w.found = 1, kmsg.FindCoordinatorResponse{NodeID: 11, Host: "a", Port: 1}
+	}
+	inWorld(t, third, func(t *testing.T, w *world) {
+		w.change(func(w *world) { delete(w.responders, "c") })
+		time.Sleep(time.Hour)
+		w.expect(t, healthy) // the leader reports that
+		w.change(elect)
+		time.Sleep(time.Second)
+		const failure = "reach broker 13: broker 13 advertises c:1, where kcoord gets no answer (refused)"
+		w.expect(t, healthy+"clients may not "+failure)
+		time.Sleep(Patience + interval)
+		w.expect(t, "{[{Clients cannot "+failure+" true true}] [] found}")
+	})
+	inWorld(t, third, func(t *testing.T, w *world) { // the leader restarts
+		time.Sleep(time.Hour)
+		w.change(func(w *world) { delete(w.responders, "b"); elect(w) })
+		time.Sleep(10 * time.Second)
 		w.expect(t, healthy)
 	})
 }

@@ -46,6 +46,7 @@ func TestOtherNodes(t *testing.T) {
 		`problem: "full" problem_ms: 14000`: "true []",
 		`problem: "full" problem_ms: 15000`: "false [The readiness check of node 1 says: full.]",
 		`path_faults {text: "Lost"}`:        "false [Lost.]",
+		`path_unknown: "Just started"`:      "false [the path of clients]",
 		`not_verified: "Far"`:               "true [Far.]",
 		`refuses`:                           "true [The path of clients to node 1 is not verified: that node has not answered.]",
 		`hangs`:                             "false [node 1]",

@@ -23,6 +23,9 @@ type summary struct {
 func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
 	s := summary{&adminpb.DescribeStatusResponse{Attention: problemsOf(a, now), NotVerified: notVerified(a), Node: a.node}}
 	s.noteUnknown("brokers", a.brokersUnknown())
+	for _, c := range a.conditions() {
+		s.noteUnknown("the path of clients", c.GetPathUnknown())
+	}
 	s.addQuorum(a)
 	s.addVersions(a)
 	s.addGroups(a)
@@ -41,7 +44,7 @@ func (s summary) noteUnknown(part, reason string) {
 	}
 	reason = table.Plain(reason)
 	if i := slices.IndexFunc(s.Unknown, func(u *adminpb.UnknownParts) bool { return u.GetReason() == reason }); i >= 0 {
-		s.Unknown[i].Parts = append(s.Unknown[i].Parts, part)
+		s.Unknown[i].Parts = slices.Compact(append(s.Unknown[i].Parts, part)) // several nodes can give the same reason
 		return
 	}
 	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})

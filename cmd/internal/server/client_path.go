@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -15,13 +16,21 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 )
 
 // watchClientPath tries the way of a client until the shutdown.
 func (s *server) watchClientPath() {
 	var listeners []clientpath.Listener
+	security := "#" // with other settings, a listener may refuse kcoord's account although it serves clients
 	for _, l := range s.clientListeners {
 		listeners = append(listeners, s.pathListener(l))
+		security += fmt.Sprintf(" %s:%s:%t", l.Name, l.config.Protocol, l.config.SSL.ChecksClients())
+	}
+	if folder := s.config.Data; folder != "" {
+		s.clientPath.Remember(datafolder.WorkedPaths(folder, security), func(steps []string) error {
+			return datafolder.RememberPaths(folder, security, steps)
+		})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -66,11 +66,8 @@ func (s *server) timeProblems(ctx context.Context) {
 func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 	ctx, cancel := context.WithTimeout(ctx, conditionTimeout/2)
 	defer cancel()
-	result, hasTried := s.clientPath.Await(ctx)
-	c.NotVerified = slices.Clone(result.NotVerified)
-	if !hasTried {
-		c.NotVerified = []string{"The path of clients is not verified: kcoord has not tried it yet"}
-	}
+	result := s.clientPath.Await(ctx)
+	c.NotVerified, c.PathUnknown = slices.Clone(result.NotVerified), result.Unknown
 	for _, f := range result.Faults {
 		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})
 	}

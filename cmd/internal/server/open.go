@@ -205,8 +205,8 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	if s.quorum != nil {
 		s.quorum.serve(a)
 	}
-	s.listening.Store(true)
 	s.watchClientPath()
+	s.listening.Store(true)
 	return nil
 }
 

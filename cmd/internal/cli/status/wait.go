@@ -39,7 +39,7 @@ type WaitCommand struct {
 // Help returns the details for --help.
 func (*WaitCommand) Help() string {
 	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk, " +
-		"all voters are up to date, the brokers answer, and all their replicas are in sync. " +
+		"the addresses for clients work, all voters are up to date, the brokers answer, and all their replicas are in sync. " +
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
@@ -138,8 +138,11 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return "", err
 	}
 	c := node.GetCondition()
-	if reason := cmp.Or(c.GetBrokersUnknown(), c.GetProblem()); reason != "" {
+	if reason := cmp.Or(c.GetBrokersUnknown(), c.GetProblem(), c.GetPathUnknown()); reason != "" {
 		return reason, nil
+	}
+	if faults := c.GetPathFaults(); len(faults) > 0 {
+		return strings.Replace(faults[0].GetText(), "Clients", "clients", 1), nil
 	}
 	if c != nil && c.NodeId != nil {
 		quorum, err := api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{})

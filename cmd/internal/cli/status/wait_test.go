@@ -45,6 +45,8 @@ func TestWaitDoesNotEndDuringAFault(t *testing.T) {
 		{"DescribeNode", `condition {problem: "the disk is full"} replicas {}`, "the disk is full"},
 		{"DescribeNode", `condition {} replicas {brokers_out_of_sync: [2, 3]}`, "these brokers have replicas that are not in sync: 2-3"},
 		{"DescribeNode", `condition {} replicas {silent_brokers: 2 silent_reason: "refused"}`, "these brokers do not answer at their advertised addresses: 2 (broker 2: refused)"},
+		{"DescribeNode", `condition {path_unknown: "clients may not reach node 2"} replicas {}`, "clients may not reach node 2"},
+		{"DescribeNode", `condition {path_faults {text: "Clients cannot reach node 2"}} replicas {}`, "clients cannot reach node 2"},
 		{"DescribeNode", "unavailable", "the broker is gone"},
 		{"DescribeNode", "hang", "no kcoord responds on a:1"},
 		{"DescribeQuorum", `leader_id: -1`, "the quorum has no leader"},

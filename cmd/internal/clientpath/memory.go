@@ -1,0 +1,67 @@
+package clientpath
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// maxRemembered limits the steps that outlast a restart, because addresses can change with each start.
+const maxRemembered = 4096
+
+// memory knows when each step has last worked. The time is zero if that was before the start.
+type memory struct {
+	workedAt map[stepID]time.Time
+	hasNews  bool // a step has worked for the first time, and is not stored yet
+}
+
+// ids returns the step's own id. If the step connects to an address, it also returns an id that all goals there share.
+func (s stepID) ids() []stepID {
+	if s.address == "" || s.address == inMetadata {
+		return []stepID{s}
+	}
+	return []stepID{s, {address: s.address}}
+}
+
+func (m *memory) note(s stepID, now time.Time) {
+	for _, id := range s.ids() {
+		_, isKnown := m.workedAt[id]
+		m.workedAt[id], m.hasNews = now, m.hasNews || !isKnown
+	}
+}
+
+// lastWorked returns the latest time at which one of the ids has worked.
+func (m *memory) lastWorked(ids ...stepID) (last time.Time, hasWorked bool) {
+	for _, id := range ids {
+		at, isKnown := m.workedAt[id]
+		if hasWorked = hasWorked || isKnown; at.After(last) {
+			last = at
+		}
+	}
+	return last, hasWorked
+}
+
+func (m *memory) knows(id stepID) bool {
+	_, isKnown := m.workedAt[id]
+	return isKnown
+}
+
+// lines returns one line for each step, the most recent first.
+func (m *memory) lines() (lines []string) {
+	ids := slices.SortedFunc(maps.Keys(m.workedAt), func(a, b stepID) int { return m.workedAt[b].Compare(m.workedAt[a]) })
+	for _, id := range ids[:min(len(ids), maxRemembered)] {
+		lines = append(lines, id.goal+"@"+id.address)
+	}
+	return lines
+}
+
+func memoryOf(lines []string) memory {
+	m := memory{workedAt: map[stepID]time.Time{}}
+	for _, line := range lines {
+		if goal, address, isStep := strings.Cut(line, "@"); isStep {
+			m.workedAt[stepID{goal, address}] = time.Time{}
+		}
+	}
+	return m
+}
