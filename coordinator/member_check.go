@@ -2,20 +2,22 @@ package coordinator
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
-	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/extras/history/restore"
 	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // memberChecks is the node's part of package membercheck.
@@ -101,19 +103,34 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 	}
 }
 
-// noteRefusedTxn tells a group when the transaction began whose offsets it has refused. It then calls done, also after a failure.
-func (n *Node) noteRefusedTxn(r TxnCommit, done func()) {
-	key := workerKey{n.groups.Partition(r.Group), r.Group}
-	n.Txn(txn.Describe{TransactionalID: r.TransactionalID}, func(resp txn.Response, _ error) {
-		d, _ := resp.(*kmsg.DescribeTransactionsResponseTransactionState)
-		if d == nil || d.ErrorCode != 0 || d.StartTimestamp <= 0 {
-			done()
-			return
+// beginRefusal tells a group since when the producer that it has refused may have had unprocessed records. If that fails, the client
+// must not see the refusal, so that it sends its offsets again.
+func (n *Node) beginRefusal(r TxnCommit, since time.Time) error {
+	if since.IsZero() && r.ProducerID >= 0 {
+		// Without an event, the time stays unknown. That can only repeat more records.
+		starts, _ := n.TxnHistory(n.ctx, r.TransactionalID, history.Query{Kinds: []history.Kind{history.ProducerStarted}, Last: 1})
+		if len(starts) > 0 && starts[0].Txn != nil {
+			since = starts[0].At.Add(-starts[0].Txn.SinceFirst)
 		}
-		n.workers.run(key, func() {
-			n.Group(membercheck.Begin{Group: r.Group, At: time.UnixMilli(d.StartTimestamp)}, func(group.Response, error) { done() })
-		})
+	}
+	_, err := wait.Reply(n.ctx, func(reply func(group.Response, error)) {
+		n.Group(membercheck.Begin{Group: r.Group, TransactionalID: r.TransactionalID, At: since}, reply)
 	})
+	return err
+}
+
+// OffsetsBeforeRefusals returns the argument earlier of membercheck.Record.WayBack. It reads the history only if the stored way back
+// may be too late.
+func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
+	if !refused.IsPreceded {
+		return nil, nil
+	}
+	events, err := n.GroupHistory(ctx, id, history.Query{})
+	if err != nil {
+		return nil, err
+	}
+	began, offsets := refused.FirstRefusals()
+	return restore.BeforeRefusals(events, began, offsets), nil
 }
 
 // listedTopic is a membercheck.TopicIDs.

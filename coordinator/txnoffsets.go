@@ -106,14 +106,15 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 			reply(done, err)
 			return
 		}
-		key := workerKey{n.groups.Partition(r.Group), r.Group}
-		n.workers.run(key, func() {
-			addEvent := func() { n.Txn(refused, func(txn.Response, error) { reply(done, err) }) }
-			if done.Legacy == group.LegacyDenied && r.ProducerID >= 0 {
-				n.noteRefusedTxn(r, func() { n.workers.run(key, addEvent) })
-			} else {
-				addEvent()
-			}
+		n.workers.run(workerKey{n.groups.Partition(r.Group), r.Group}, func() {
+			n.Txn(refused, func(resp txn.Response, _ error) {
+				if done.Legacy != group.LegacyDenied {
+					reply(done, err)
+					return
+				}
+				noted, _ := resp.(txn.RefusalNoted)
+				go func() { reply(done, n.beginRefusal(r, noted.Since)) }()
+			})
 		})
 	})
 }

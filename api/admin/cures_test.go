@@ -28,9 +28,34 @@ type cureTest struct {
 }
 
 func newCureTest(t *testing.T) *cureTest {
-	w := newHarness(t)
+	h := newHarness(t)
+	w := &cureTest{harness: h, cures: adminpb.NewCuresClient(dial(t, h.server))}
+	w.start()
+	return w
+}
+
+// start starts a new producer.
+func (w *cureTest) start() {
+	nextMillisecond()
+	defer nextMillisecond()
 	init := txn.Init{InitProducerIDRequest: &kmsg.InitProducerIDRequest{TransactionalID: new("pay-1"), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}}
-	return &cureTest{w, adminpb.NewCuresClient(dial(t, w.server)), w.txn(init).(*kmsg.InitProducerIDResponse)}
+	w.producer = w.txn(init).(*kmsg.InitProducerIDResponse)
+}
+
+// startAt starts the application with an offset in orders-0.
+func (w *cureTest) startAt(offset int64) {
+	w.commit("g", 0, offset)
+	w.start()
+}
+
+// fetch returns the offset that a consumer gets for orders-0, or its error.
+func (w *cureTest) fetch() string {
+	req := &kmsg.OffsetFetchRequestGroup{Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	resp := ask[*kmsg.OffsetFetchResponseGroup](w.t, w.node, group.Fetch{OffsetFetchRequestGroup: req, Memory: &group.FetchMemory{}})
+	if resp.ErrorCode != 0 {
+		return kerr.TypedErrorForCode(resp.ErrorCode).Message
+	}
+	return fmt.Sprint(resp.Topics[0].Partitions[0].Offset)
 }
 
 // nextMillisecond returns once the clock has moved, because records have only milliseconds.
@@ -92,25 +117,31 @@ func TestCureSetsOffsets(t *testing.T) {
 			"orders-0=10 orders-1=10 ", "past the refused records of orders-0,",
 		},
 		"further input": {
-			func(w *cureTest) { w.commit("g", 0, 4); w.refuse(8) },
+			func(w *cureTest) { w.startAt(4); w.refuse(8) },
 			&adminpb.PlanCureRequest{Partitions: []*adminpb.TopicPartitions{{Topic: "empty"}, {Topic: "orders", Partitions: []int32{0}}}}, "empty-0=0 orders-0=4 ", "",
 		},
-		"the way back is before the log": {func(w *cureTest) { w.commit("g", 0, 1); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
+		"the way back is before the log": {func(w *cureTest) { w.startAt(1); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
 		"an auto-commit afterwards": {
 			func(w *cureTest) {
-				w.commit("g", 0, 4)
 				w.commit("g", 1, 5)
+				w.startAt(4)
 				w.refuse(8)
 				w.commit("g", 0, 8)
 				w.commit("g", 1, 9)
 			}, goBack, "orders-0=4 orders-1=5 ", "as an auto-commit does",
 		},
-		"the operator keeps it": {func(w *cureTest) { w.commit("g", 0, 4); w.refuse(8); w.commit("g", 0, 8) }, keep, "orders-0=8 orders-1=0 ", "past the refused"},
+		"the operator keeps it": {func(w *cureTest) { w.startAt(4); w.refuse(8); w.commit("g", 0, 8) }, keep, "orders-0=8 orders-1=0 ", "past the refused"},
 		"an auto-commit before the transaction": {
-			func(w *cureTest) { w.commit("g", 0, 4); w.commit("g", 0, 8); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+			func(w *cureTest) { w.startAt(4); w.commit("g", 0, 8); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+		},
+		"auto-commits between the polls for one transaction": {
+			func(w *cureTest) { w.startAt(4); w.commit("g", 0, 5); w.commit("g", 0, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+		},
+		"an auto-commit of a partition that was only polled": {
+			func(w *cureTest) { w.commit("g", 1, 3); w.startAt(4); w.commit("g", 1, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=3 ", "records can repeat",
 		},
 		"an auto-commit during the transaction": {
-			func(w *cureTest) { w.commit("g", 0, 4); w.begin(); w.commit("g", 0, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+			func(w *cureTest) { w.startAt(4); w.begin(); w.commit("g", 0, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,9 +159,32 @@ func TestCureSetsOffsets(t *testing.T) {
 	}
 }
 
+func TestCureEndsTheHold(t *testing.T) {
+	for choice, want := range map[string]string{"go-back": "4", "keep": "6"} {
+		w := newCureTest(t)
+		w.startAt(4)
+		w.commit("g", 0, 6)
+		reader := w.join("g")
+		w.refuse(8)
+		if _, err := w.cures.PlanCure(t.Context(), &adminpb.PlanCureRequest{Group: "g", Choice: choice}); status.Code(err) != codes.FailedPrecondition {
+			t.Errorf("a cure under a member that has got its offsets: %v", err)
+		}
+		w.leave("g", reader)
+		w.join("g")
+		if got := w.fetch(); got != "COORDINATOR_LOAD_IN_PROGRESS" || w.offsets("g") != "orders-0=6 " {
+			t.Errorf("a consumer gets %s, and the list has %q", got, w.offsets("g"))
+		}
+		plan := w.plan(&adminpb.PlanCureRequest{Choice: choice})
+		w.expectApply(plan, codes.OK)
+		if got := w.fetch(); got != want || !strings.Contains(fmt.Sprint(plan.Warnings), "members wait for their offsets") {
+			t.Errorf("the member that has waited gets %s, after the plan %v", got, plan)
+		}
+	}
+}
+
 func TestCureFencesAndAdvises(t *testing.T) {
 	w := newCureTest(t)
-	w.commit("g", 0, 4)
+	w.startAt(4)
 	w.refuse(8)
 	plan := w.plan(&adminpb.PlanCureRequest{})
 	if got := fmt.Sprint(plan.TransactionalIds, plan.NextSteps); !strings.Contains(got, "[pay-1]") || !strings.Contains(got, `aiokafka, which cannot name a member. So exempt the group: add "g=allow"`) {
@@ -144,7 +198,7 @@ func TestCureFencesAndAdvises(t *testing.T) {
 
 func TestCureWarnsOfAbsentTopic(t *testing.T) {
 	w := newCureTest(t)
-	w.commit("g", 0, 4)
+	w.startAt(4)
 	w.refuse(8)
 	if _, err := w.kadm.DeleteTopic(t.Context(), "orders"); err != nil {
 		t.Fatal(err)
@@ -156,7 +210,7 @@ func TestCureWarnsOfAbsentTopic(t *testing.T) {
 
 func TestCureWarnsOfForgottenProducers(t *testing.T) {
 	w := newCureTest(t)
-	w.commit("g", 0, 4)
+	w.startAt(4)
 	for i := range membercheck.MaxProducers + 1 {
 		ask[group.TxnCommitted](t, w.node, group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
 			TransactionalID: fmt.Sprint("pay-", i), ProducerID: int64(i), Group: "g", Generation: -1,
@@ -180,7 +234,7 @@ func TestCureIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newCureTest(t)
-			w.commit("g", 0, 4)
+			w.startAt(4)
 			w.refuse(8)
 			if c.before != nil {
 				c.before(w)

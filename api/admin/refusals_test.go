@@ -116,8 +116,9 @@ func TestFindingsAboutRefusals(t *testing.T) {
 		"offsets" + refused + "exempt producer rewind nameless":        {passed, cure},
 		refused + "exempt producer nameless":                           {passed, cure},
 		"offsets join" + refused + "named":                             {passed, cure},
-		"offsets" + refused + "plain":                                  {"commits-refused" + passed, cure},
-		"offsets early nameless":                                       {passed, cure},
+		"offsets" + refused + "plain":                                  {"commits-refused" + passed, "is held", cure},
+		"offsets nameless plain":                                       {"commits-refused" + passed, "is held", cure},
+		"offsets early nameless":                                       {"commits-refused" + passed, "is held", cure},
 		"offsets" + refused + "exempt producer nameless 20s step-back": {passed + "reset"},
 	} {
 		withFakeTime(t, func(w *harness, s *lagService) {

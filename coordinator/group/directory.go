@@ -33,6 +33,8 @@ type entry struct {
 
 	habit history.Habit // of all its partitions, while the group is evicted
 
+	plainEnd storage.Offset // follows the latest offset that was written outside a transaction since the shard opened
+
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
 

@@ -273,6 +273,9 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	g, oldKind := m.hard.Apply(offset, rec), e.kind
 	m.dir.Applied(e, offset)
 	m.measure(e, g, rec.Kind)
+	if rec.Kind == state.KindOffset && rec.Txn.Kind == storage.Plain && !rec.Tombstone && e.InMemory {
+		e.plainEnd = offset + 1
+	}
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)

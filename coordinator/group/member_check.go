@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
@@ -37,13 +39,57 @@ func (e *entry) readRefused() *membercheck.Record {
 	return membercheck.Decode(e.own.Record(membercheck.Label))
 }
 
-func (e *entry) writeRefused(r *membercheck.Record, out *output) {
+func (m *Machine) writeRefused(e *entry, r *membercheck.Record, out *output) {
+	r.UpdateHold(func() []string { return m.memberIDs(e) })
 	if value := r.Encode(); !bytes.Equal(value, e.own.Record(membercheck.Label)) {
 		out.Record(private(ownership.Key(e.id, membercheck.Label), value))
 	}
 }
 
-func (e *entry) dropRefused(out *output) { e.writeRefused(&membercheck.Record{}, out) }
+func (e *entry) dropRefused(out *output) {
+	if e.hasRefused() {
+		out.Record(private(ownership.Key(e.id, membercheck.Label), nil))
+	}
+}
+
+// heldBy returns the record that holds a group's offsets, or nil.
+func (m *Machine) heldBy(e *entry) *membercheck.Record {
+	if !e.hasRefused() {
+		return nil
+	}
+	if refused := e.readRefused().WithoutEnded(m.listedTopic); refused.IsHeld() {
+		return refused
+	}
+	return nil
+}
+
+// fetchUnlessHeld lets the consumers of a held group try again. They name their partitions, so a list of all offsets is answered.
+func (m *Machine) fetchUnlessHeld(e *entry, r Fetch, out *output) *kmsg.OffsetFetchResponseGroup {
+	if isConsumer := len(r.Topics) > 0 && r.Memory != nil; isConsumer && m.heldBy(e) != nil {
+		return refuseFetch(r, coordinatorLoadInProgress)
+	}
+	return m.fetch(e, r, out)
+}
+
+// allMembersWait reports whether a group is held, and none of its members has got an offset.
+func (m *Machine) allMembersWait(e *entry) bool {
+	held := m.heldBy(e)
+	return held != nil && !slices.ContainsFunc(m.memberIDs(e), func(id string) bool { return !held.IsWaiting(id) })
+}
+
+func (m *Machine) memberIDs(e *entry) (ids []string) {
+	if e.members != nil && !e.members.Empty() {
+		for _, member := range m.describe(e).Members {
+			ids = append(ids, member.MemberID)
+		}
+	}
+	return ids
+}
+
+// mayBePlain is false for an offset that is known to come from a transaction. Stored offsets do not show that.
+func (m *Machine) mayBePlain(e *entry, o state.Offset) bool {
+	return o.Offset >= 0 && o.At < max(e.plainEnd, m.openedAt)
+}
 
 // subscriptions returns the topics that the members are known to read.
 func (m *Machine) subscriptions(e *entry) (topics []string) {
@@ -65,9 +111,10 @@ func (r TxnCommit) client() membercheck.Client {
 }
 
 func (m *Machine) checkedOffset(e *entry, rec *state.Record) membercheck.Offset {
+	before := committedOffset(m.hard.Group(e.id), rec)
 	return membercheck.Offset{
 		TopicPartition: entity.PartitionOf(rec.Topic, rec.Partition), TopicID: rec.Offset.TopicID, Offset: rec.Offset.Offset,
-		Committed: committedOffset(m.hard.Group(e.id), rec).Offset,
+		Committed: before.Offset, MayBePlain: m.mayBePlain(e, before),
 	}
 }
 
@@ -132,7 +179,7 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		refused.Inputs = m.subscriptions(e)
 	}
 	refused.Refuse(m.now, r.client(), r.checkedProducer(), m.checkedOffsets(e, r))
-	e.writeRefused(refused, out)
+	m.writeRefused(e, refused, out)
 	if code != none {
 		m.warnOfLegacy(r, m.causeOf(e.id, legacy), out)
 	}
@@ -193,7 +240,7 @@ func (m *Machine) noteReset(e *entry, recs []state.Record, out *output) {
 			refused.Reset(m.now, entity.PartitionOf(rec.Topic, rec.Partition), rec.Offset.Offset)
 		}
 	}
-	e.writeRefused(refused, out)
+	m.writeRefused(e, refused, out)
 }
 
 // notePlainCommit gets the records of a commit outside a transaction. A consumer may commit its position when it stops.
@@ -211,7 +258,7 @@ func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *
 		return
 	}
 	passed := refused.CommitPlain(m.now, m.checkedRecords(e, recs))
-	e.writeRefused(refused, out)
+	m.writeRefused(e, refused, out)
 	m.rememberPassed(e, passed, recs, withMember(m.sender.Actor, r.MemberID, r.Generation), out)
 }
 
@@ -225,7 +272,7 @@ func (m *Machine) noteMarker(r Marker, out *output) {
 		e := m.dir.Find(recs[0].Group)
 		refused := e.readRefused()
 		passed := refused.CommitInTxn(m.now, m.checkedRecords(e, recs))
-		e.writeRefused(refused, out)
+		m.writeRefused(e, refused, out)
 		m.rememberPassed(e, passed, recs, m.senderOf(r, e.id), out)
 	}
 }
@@ -254,11 +301,17 @@ func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs 
 }
 
 func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done {
+	var lastPlain time.Time
+	if g := m.hard.Group(e.id); g != nil {
+		g.EachOffset(func(_ string, _ int32, o state.Offset) { // an auto-commit also covers the partitions that were only polled
+			if m.mayBePlain(e, o) && o.Committed.After(lastPlain) {
+				lastPlain = o.Committed
+			}
+		})
+	}
 	refused := e.readRefused()
-	refused.Begin(r.At, func(tp entity.TopicPartition) time.Time {
-		return committedOffset(m.hard.Group(e.id), &state.Record{Topic: tp.Topic, Partition: tp.Number}).Committed
-	})
-	e.writeRefused(refused, out)
+	refused.Begin(r.TransactionalID, r.At, lastPlain)
+	m.writeRefused(e, refused, out)
 	return Done{}
 }
 
@@ -273,6 +326,9 @@ func (m *Machine) endRefused(e *entry, r membercheck.End, out *output) (isEnded 
 func refuseEndRefused(membercheck.End, int16) bool { return false }
 
 func (m *Machine) expireRefused(e *entry, _ membercheck.Expire, out *output) Done {
+	if e.exists() && m.heldBy(e) != nil { // a hold lasts as long as its offsets
+		return Done{}
+	}
 	end := time.UnixMilli(e.readRefused().At).Add(m.cfg.Retention)
 	if e.own.Move() == nil && !end.After(m.now) && m.until(end, m.cfg.Retention) <= 0 {
 		e.dropRefused(out)

@@ -34,7 +34,7 @@ func (o *operation) run(req Request) {
 	case TxnCommit:
 		answer(o, r, (*Machine).txnCommit, refuseTxnCommit)
 	case Fetch:
-		answer(o, r, (*Machine).fetch, refuseFetch)
+		answer(o, r, (*Machine).fetchUnlessHeld, refuseFetch)
 	case Heartbeat:
 		answer(o, r, (*Machine).heartbeat, refuseHeartbeat)
 	case ConsumerHeartbeat:

@@ -85,6 +85,7 @@ func init() {
 	}
 	maps.Copy(commands, consumerCommands)
 	maps.Copy(commands, moveCommands)
+	maps.Copy(commands, refusalCommands)
 }
 
 func named(h *harness, s string) string {

@@ -14,8 +14,8 @@ import (
 
 // SetOffsets changes a group's offsets on an operator's request. It applies all changes or none, and only if each
 // offset still has its expected value. So the result is always what the plan showed to the operator. If the group has
-// members, only deletions are allowed, and only in topics that no member reads (KIP-496). The response is an
-// OffsetsSet.
+// members, only deletions are allowed, and only in topics that no member reads (KIP-496). Members that wait for held
+// offsets do not count. The response is an OffsetsSet.
 type SetOffsets struct {
 	// IsImport makes the group kcoord's even if the broker has it.
 	IsImport bool
@@ -97,7 +97,7 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 		return offsetMetadataTooLarge
 	case r.size() > maxDeletion:
 		return kerr.InvalidCommitOffsetSize.Code
-	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes): // last, because a dry run may ignore it
+	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // last, because a dry run may ignore it
 		return nonEmptyGroup
 	}
 	return none

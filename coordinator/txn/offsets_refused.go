@@ -2,12 +2,13 @@ package txn
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // OffsetsRefused reports that a group has refused the offsets of a transaction. It only adds an event for Explain. The
-// response is a Result.
+// response is a RefusalNoted.
 type OffsetsRefused struct {
 	Client
 	TransactionalID string
@@ -16,6 +17,13 @@ type OffsetsRefused struct {
 
 // Entity is part of Request.
 func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// RefusalNoted is the response to OffsetsRefused.
+type RefusalNoted struct {
+	// Since is the producer's start, or a time during its latest commit of offsets. No output of later input is committed. It is zero if
+	// it is unknown, for example because the shard has opened during the transaction.
+	Since time.Time
+}
 
 // RefusedMember is the group member that a transaction's offsets have named, with the group's answer.
 type RefusedMember struct {
@@ -52,10 +60,10 @@ func (m RefusedMember) words() string {
 	return fmt.Sprintf("%q is not a member", m.ID)
 }
 
-func (m *Machine) noteOffsetsRefused(e *entry, r OffsetsRefused) Result {
+func (m *Machine) noteOffsetsRefused(e *entry, r OffsetsRefused) RefusalNoted {
 	if t := m.hard.Txn(e.id); t != nil {
 		r.Member.Group, r.Member.ID = shortened(r.Member.Group), shortened(r.Member.ID)
 		m.note(e, Event{Rule: RuleOffsetsRefused, By: r.Client, Request: "TxnOffsetCommit", Before: t.Producer, After: t.Producer, Member: r.Member})
 	}
-	return Result{}
+	return RefusalNoted{e.workingSince}
 }

@@ -16,6 +16,9 @@ func Decode(value []byte) *Record {
 	if json.Unmarshal(value, r) != nil || r.Topics == nil {
 		return &Record{Topics: map[string]Topic{}}
 	}
+	if r.Passed == 0 && r.Resumed == 0 && r.hasPassed() { // 0.6.0 has not stored the kind of the commit
+		r.HasPlainCommit = true
+	}
 	return r
 }
 

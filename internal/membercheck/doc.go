@@ -16,14 +16,22 @@
 //
 // # Auto-commit
 //
-// An auto-commit can store the end of a batch before its transaction is refused. The stored way back is then too late, so
-// the cure takes an earlier one from the history (Record.IsPreceded). kcoord does not notice an auto-commit before the
-// transaction's first request, if the application then polls more records for the same transaction. An idle instance that sends
-// its unchanged offsets looks like an auto-commit, and also causes the finding.
+// An auto-commit can store the position of a consumer before its transaction is refused. The stored way back is then too late, so
+// the cure takes an earlier one from the history (Record.IsPreceded). A producer may collect several polls before its first request.
+// So each plain commit since the producer's start or latest commit counts, and if that time is unknown, each plain commit at all.
+// Stored offsets do not show whether a transaction has written them. So those from before the shard opened count as plain, and so do
+// resets and moves.
+//
+// # The hold
+//
+// If an auto-commit may have passed refused records, consumers get no offsets until the cure or a committed transaction
+// (Record.IsHeld). A group of plain consumers with one stray producer looks the same, and is held too. That loses nothing.
+// The broker cannot hold offsets, so the mirror copies the way back, and a give-back is refused.
 //
 // # Stored form
 //
 // A Record is a private record of its group, in JSON (see codec.go). It keeps the name with kcoord, even if the group does not exist yet.
 // Releases before 0.6.0 ignore it. It ends with a cure, with the deletion or the give-back of its group, or offsets.retention.minutes
-// after the latest refusal. A topic counts only while the brokers list it with the same id, so a topic that returns keeps its way back.
+// after the latest refusal. A hold extends that time while the group exists. A topic counts only while the brokers list it with the
+// same id, so a topic that returns keeps its way back.
 package membercheck

@@ -34,7 +34,7 @@ type Record struct {
 
 	// Inputs has the topics to which the group's members subscribed at the first refusal.
 	Inputs []string `json:"inputs,omitempty"`
-	// Began is the earliest start of a refused transaction. 0 means unknown.
+	// Began is the earliest time since which a refused producer may have had unprocessed records. 0 means that Begin has not run.
 	Began int64 `json:"began,omitempty"`
 	// IsPreceded means that another commit may have stored the offsets of a transaction before it was refused.
 	IsPreceded bool `json:"preceded,omitempty"`
@@ -42,6 +42,9 @@ type Record struct {
 	HasPlainCommit bool `json:"plainCommit,omitempty"`
 	// Passed is the time at which a commit has first passed the way back.
 	Passed int64 `json:"passed,omitempty"`
+
+	// Hold is nil unless the group is held. Releases up to 0.7.0 lack it, so only IsHeld tells whether it is.
+	Hold *Hold `json:"hold,omitempty"`
 }
 
 // Topic has the partitions of a topic that have a way back.
@@ -68,6 +71,8 @@ type Producer struct {
 	ID   int64       `json:"id"`   // -1 if the broker owns the transactional id
 	// NextEpoch is the epoch of its next transaction, unless it starts again. Transaction version 2 raises it each time.
 	NextEpoch int16 `json:"epoch"`
+	// HasBegun means that Begin has run for the transactional id.
+	HasBegun bool `json:"begun,omitempty"`
 }
 
 // Fingerprint stands for an id, which may be long.
@@ -86,6 +91,8 @@ type Offset struct {
 	TopicID   [16]byte
 	Offset    int64
 	Committed int64 // the offset before the commit, or -1
+	// MayBePlain is false if Committed is known to come from a transaction. Only Refuse needs it.
+	MayBePlain bool
 }
 
 // All visits the partitions in order.
@@ -128,7 +135,10 @@ func isOtherTopic(a, b [16]byte) bool {
 func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []Offset) {
 	r.Count++
 	r.At, r.By, r.IsTxnAtBroker, r.Resumed = now.UnixMilli(), by.clone(), producer.ID < 0, 0
-	r.Producers = slices.DeleteFunc(r.Producers, func(other Producer) bool { return other.Name == producer.Name })
+	if i := r.indexOf(producer.Name); i >= 0 {
+		producer.HasBegun = r.Producers[i].HasBegun
+		r.Producers = slices.Delete(r.Producers, i, i+1)
+	}
 	r.Producers = append(r.Producers[max(len(r.Producers)+1-MaxProducers, 0):], producer)
 
 	// If none of the offsets is new, an auto-commit may have stored them already. It is not enough that some are old,
@@ -142,11 +152,15 @@ func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []O
 		return
 	}
 	for _, o := range offsets {
-		if p := r.Find(o.TopicPartition); p.First == r.Count {
+		if p := r.Find(o.TopicPartition); p.First == r.Count && o.MayBePlain {
 			r.IsPreceded = true
 			r.pass(now, p)
 		}
 	}
+}
+
+func (r *Record) indexOf(name Fingerprint) int {
+	return slices.IndexFunc(r.Producers, func(p Producer) bool { return p.Name == name })
 }
 
 // enter returns a partition, which it adds if necessary.
@@ -167,16 +181,29 @@ func (r *Record) pass(now time.Time, p *Partition) {
 	}
 }
 
-// Begin notes the start of a refused transaction. A way back that was stored since may contain records of that transaction.
-// The function committedAt returns the time of a partition's offset.
-func (r *Record) Begin(began time.Time, committedAt func(entity.TopicPartition) time.Time) {
-	at := began.UnixMilli()
-	if r.Began == 0 || at < r.Began {
-		r.Began = at
+// Begin notes the time of a refused producer's start or latest commit, which is zero if it is unknown. A plain commit since then may
+// contain records that the producer has not processed. The argument lastPlain is the time of the group's latest offset that may come
+// from such a commit.
+//
+// Only the first refusal of a transactional id counts, because CommitPlain has followed the later commits.
+func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
+	i := r.indexOf(FingerprintOf(transactionalID))
+	if i < 0 || r.Producers[i].HasBegun {
+		return
 	}
-	for tp, p := range r.All {
-		r.IsPreceded = r.IsPreceded || at <= p.Since && committedAt(tp).After(began)
+	at := max(began.UnixMilli(), 1)
+	r.Producers[i].HasBegun = true
+	r.IsPreceded = r.IsPreceded || at <= r.firstRefusal() && at < lastPlain.UnixMilli()
+	r.Began = min(cmp.Or(r.Began, at), at)
+}
+
+// firstRefusal returns the time at which the first partition has entered the record.
+func (r *Record) firstRefusal() int64 {
+	first := r.At
+	for _, p := range r.All {
+		first = min(first, p.Since)
 	}
+	return first
 }
 
 // IsRefused reports whether a producer was refused, and has not started again since.
@@ -227,7 +254,7 @@ func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 	}
 }
 
-// FirstRefusals returns the earliest start of a refused transaction, or else the time of the first refusal. It also returns
+// FirstRefusals returns the earlier of r.Began and the time of the first refusal. It also returns
 // the offsets of each refusal that has added partitions, by its number.
 func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.TopicPartition]int64) {
 	at, offsets := cmp.Or(r.Began, r.At), map[int64]map[entity.TopicPartition]int64{}

@@ -1,6 +1,7 @@
 package membercheck
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -20,15 +21,18 @@ type application struct {
 
 	position  [2]int64
 	processed [2]map[int64]bool
-	epochs    [2]int16 // by instance
+	epochs    [2]int16     // by instance
+	began     [2]time.Time // by instance: its producer's start or latest commit
 
 	// These fields stand for its group.
 	now       time.Time
 	committed [2]int64
-	changedAt [2]time.Time
+	plainAt   [2]time.Time // zero if the offset is from a transaction
 	events    []history.Event
 	stored    []byte
 	isExempt  bool
+
+	hasResumed bool // a transaction has committed since the first refusal
 }
 
 func partitionOf(p int) entity.TopicPartition { return entity.PartitionOf("t", int32(p)) }
@@ -53,9 +57,15 @@ func (a *application) instanceOf(p int) (instance int, partitions []int) {
 
 func (a *application) anyPartition() int { return rapid.IntRange(0, 1).Draw(a.t, "partition") }
 
+func (a *application) startProducer(instance int) {
+	a.now = a.now.Add(time.Second)
+	a.epochs[instance]++
+	a.began[instance] = a.now
+}
+
 func (a *application) restart(p int) {
 	instance, partitions := a.instanceOf(p)
-	a.epochs[instance]++
+	a.startProducer(instance)
 	for _, p := range partitions {
 		a.position[p] = a.committed[p]
 	}
@@ -63,7 +73,7 @@ func (a *application) restart(p int) {
 
 func (a *application) offsets(partitions ...int) (all []Offset) {
 	for _, p := range partitions {
-		all = append(all, Offset{TopicPartition: partitionOf(p), Offset: a.position[p], Committed: a.committed[p]})
+		all = append(all, Offset{TopicPartition: partitionOf(p), Offset: a.position[p], Committed: a.committed[p], MayBePlain: !a.plainAt[p].IsZero()})
 	}
 	return all
 }
@@ -72,7 +82,7 @@ func (a *application) offsets(partitions ...int) (all []Offset) {
 func (a *application) store(offsets []Offset) {
 	e, isKept := history.Event{At: a.now}, a.is("in the history")
 	for _, o := range offsets {
-		a.committed[o.Number], a.changedAt[o.Number], isKept = o.Offset, a.now, isKept || o.Offset < o.Committed
+		a.committed[o.Number], a.plainAt[o.Number], isKept = o.Offset, a.now, isKept || o.Offset < o.Committed
 		e.Changes = append(e.Changes, history.Change{Topic: o.Topic, Partition: o.Number, After: history.Position{Offset: o.Offset}})
 	}
 	if isKept {
@@ -80,9 +90,9 @@ func (a *application) store(offsets []Offset) {
 	}
 }
 
-func (a *application) mayAutoCommit(partitions ...int) (has bool) {
+func (a *application) mayAutoCommit(partitions ...int) {
 	if !a.autoCommits || !a.is("auto-commit") {
-		return false
+		return
 	}
 	a.change(func(r *Record) {
 		if a.stored != nil {
@@ -90,24 +100,18 @@ func (a *application) mayAutoCommit(partitions ...int) (has bool) {
 		}
 		a.store(a.offsets(partitions...))
 	})
-	return true
 }
 
-// process polls once before a transaction, and maybe again during it. Meanwhile the other instance may run a transaction.
+// process polls before a transaction, and maybe again during it. Meanwhile the other instance may run a transaction.
 func (a *application) process(p int, mayOverlap bool) (isAccepted bool) {
 	instance, partitions := a.instanceOf(p)
 	from := a.position[p]
 	a.position[p] += rapid.Int64Range(1, 4).Draw(a.t, "records")
-	isCommitted := a.mayAutoCommit(partitions...)
-	a.now = a.now.Add(time.Second)
-	began := a.now
 	a.mayAutoCommit(partitions...)
 	if mayOverlap && a.hasTwoInstances && a.is("overlap") {
 		a.process(1-p, false)
 	}
-	if !isCommitted { // see "Auto-commit" in the package's comment
-		a.position[p] += rapid.Int64Range(0, 2).Draw(a.t, "further records")
-	}
+	a.position[p] += rapid.Int64Range(0, 2).Draw(a.t, "further records")
 	a.mayAutoCommit(partitions...)
 
 	offsets := a.offsets(p)
@@ -121,11 +125,16 @@ func (a *application) process(p int, mayOverlap bool) (isAccepted bool) {
 	a.change(func(r *Record) {
 		if isAccepted = a.isExempt && !r.IsRefused(id, 7, epoch); !isAccepted {
 			r.Refuse(a.now, Client{}, Producer{Name: FingerprintOf(id), ID: 7, NextEpoch: a.epochs[instance]}, offsets)
-			r.Begin(began, func(tp entity.TopicPartition) time.Time { return a.changedAt[tp.Number] })
+			r.Begin(id, a.began[instance], slices.MaxFunc(a.plainAt[:], time.Time.Compare))
 			return
 		}
 		r.CommitInTxn(a.now, offsets)
+		a.hasResumed = a.stored != nil
 		a.store(offsets)
+		a.began[instance] = a.now
+		for _, o := range offsets {
+			a.plainAt[o.Number] = time.Time{}
+		}
 		for record := from; record < a.position[p]; record++ {
 			a.processed[p][record] = true
 		}
@@ -162,6 +171,7 @@ func (a *application) cure() {
 		}
 		a.store(back)
 		clear(r.Topics)
+		a.hasResumed = false
 	})
 	if a.hasSkipped() {
 		a.t.Fatalf("after the cure, the offsets %v skip records", a.committed)
@@ -178,10 +188,12 @@ func TestCureSkipsNoRecord(t *testing.T) {
 		a.sendsAllPositions, a.autoCommits, a.isVersion2 = a.is("all positions"), a.is("auto-commits"), a.is("version 2")
 		a.hasTwoInstances = a.is("two instances")
 		a.store(a.offsets(0, 1))
+		a.restart(0)
+		a.restart(1)
 		t.Repeat(map[string]func(*rapid.T){
 			"process":      func(*rapid.T) { a.process(a.anyPartition(), true) },
 			"policy":       func(*rapid.T) { a.isExempt = !a.isExempt },
-			"new producer": func(*rapid.T) { a.epochs[a.anyPartition()]++ },
+			"new producer": func(*rapid.T) { a.startProducer(a.anyPartition()) },
 			"restart":      func(*rapid.T) { a.restart(a.anyPartition()) },
 			"cure": func(t *rapid.T) {
 				if a.stored == nil {
@@ -193,6 +205,12 @@ func TestCureSkipsNoRecord(t *testing.T) {
 				r := Decode(a.stored)
 				if a.hasSkipped() && r.Refusals().Passed.IsZero() && !r.IsPreceded {
 					t.Fatalf("the offsets %v skip records, and %s does not show it", a.committed, a.stored)
+				}
+				if a.hasSkipped() && !a.hasResumed && !r.IsHeld() {
+					t.Fatalf("the offsets %v skip records, and %s does not hold them", a.committed, a.stored)
+				}
+				if r.IsHeld() && !a.autoCommits {
+					t.Fatalf("%s holds the offsets without an auto-commit", a.stored)
 				}
 			},
 		})
@@ -213,6 +231,21 @@ func TestRecordOf060Opens(t *testing.T) {
 	for _, r := range []*Record{Decode([]byte(stored)), Decode(Decode([]byte(stored)).Encode())} {
 		if got := *r.Find(entity.PartitionOf("t", 3)); got != want || !r.IsRefused("a", 7, 1) || r.IsRefused("a", 7, 2) {
 			t.Errorf("got %+v from %s", got, r.Encode())
+		}
+	}
+}
+
+func TestStoredRecordsAreHeld(t *testing.T) {
+	const start = `{"topics":{"t":{"id":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1],"partitions":"BgYUAiYjAgo="}},"count":2,"at":6` // the partition is passed
+	for rest, want := range map[string]bool{
+		`}`:                               true, // 0.6.0
+		`,"resumed":9}`:                   false,
+		`,"passed":7,"plainCommit":true}`: true,
+		`,"passed":7,"preceded":true}`:    true,
+		`,"passed":7}`:                    false, // by a reset, or by a transaction before the latest refusal
+	} {
+		if r := Decode([]byte(start + rest)); r.IsHeld() != want || r.IsWaiting("m") {
+			t.Errorf("%s: is held: %t; a member waits: %t", rest, r.IsHeld(), r.IsWaiting("m"))
 		}
 	}
 }

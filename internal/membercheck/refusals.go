@@ -43,6 +43,7 @@ type Refusals struct {
 	Code          int16  // only for StaleMember
 	IsTxnAtBroker bool
 	HasNoOffset   bool // a refused partition has no way back, and no offset
+	IsHeld        bool // see Record.IsHeld
 
 	// Passed is the time at which a commit has passed the way back, or zero. Partition is then one of the passed partitions.
 	Passed    time.Time
@@ -56,16 +57,14 @@ func (r *Record) Refusals() (all Refusals) {
 	if len(r.Topics) == 0 {
 		return all
 	}
-	all = Refusals{Cause: NoMember, Count: r.Count, By: r.By, IsTxnAtBroker: r.IsTxnAtBroker, Last: time.UnixMilli(r.At)}
-	since := r.At
+	all = Refusals{Cause: NoMember, Count: r.Count, By: r.By, IsTxnAtBroker: r.IsTxnAtBroker, IsHeld: r.IsHeld()}
+	all.Since, all.Last = time.UnixMilli(r.firstRefusal()), time.UnixMilli(r.At)
 	for tp, p := range r.All {
-		since = min(since, p.Since)
 		all.HasNoOffset = all.HasNoOffset || p.WayBack < 0 && !p.IsPassed
 		if p.IsPassed && all.Passed.IsZero() {
 			all.Passed, all.Partition, all.HasResumed = time.UnixMilli(cmp.Or(r.Passed, r.At)), tp, r.Resumed != 0
 		}
 	}
-	all.Since = time.UnixMilli(since)
 	return all
 }
 
@@ -88,7 +87,7 @@ func (r *Record) shrink() {
 	for name, t := range r.Topics { // a map keeps the memory of its deleted entries
 		r.Topics[name] = Topic{ID: t.ID, Partitions: maps.Collect(maps.All(t.Partitions))}
 	}
-	r.Producers, r.Inputs = nil, nil
+	r.Producers, r.Inputs, r.Hold = nil, nil, nil
 }
 
 // Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".

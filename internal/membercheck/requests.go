@@ -2,10 +2,10 @@ package membercheck
 
 import "time"
 
-// Begin tells a group when the transaction began that it has just refused. The response is a group.Done.
+// Begin tells a group when the producer that it has just refused has started or last committed. The response is a group.Done.
 type Begin struct {
-	Group string
-	At    time.Time
+	Group, TransactionalID string
+	At                     time.Time // zero: unknown
 }
 
 // End deletes the Record of a group for a cure, if it still has this number of refusals. The response says whether it has.

@@ -107,23 +107,39 @@ func (t *Table) NoteMember(id, transactionalID string) {
 	}
 }
 
-// NoteRecord notes the stored form of a group's Record, which may be nil.
-func (t *Table) NoteRecord(id string, value []byte) {
+// NoteRecord notes the stored form of a group's Record, which may be nil. It reports whether a hold has begun or ended, or
+// now has an earlier way back.
+func (t *Table) NoteRecord(id string, value []byte) (hasHoldChanged bool) {
 	isNew := !t.Has(id)
 	if value == nil && isNew {
-		return
+		return false
 	}
 	r := t.row(id)
+	before := r.hold()
 	if value == nil {
 		r.refused = nil
 		t.dropIfEmpty(r)
-		return
+		return r.hold() != before
 	}
 	r.refused = Decode(value)
 	r.refused.shrink()
 	if isNew {
 		r.By, r.Seen = r.refused.By, time.UnixMilli(r.refused.At)
 	}
+	return r.hold() != before
+}
+
+// holdState has the facts that decide the way back of a held group. It is zero for other groups.
+type holdState struct {
+	isHeld, isPreceded bool
+	began              int64
+}
+
+func (r *row) hold() holdState {
+	if r.refused == nil || !r.refused.IsHeld() {
+		return holdState{}
+	}
+	return holdState{true, r.refused.IsPreceded, r.refused.Began}
 }
 
 // NoteStale notes that a stale member has tried to move a partition's offset forward.

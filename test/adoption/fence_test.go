@@ -70,8 +70,10 @@ func TestOutsiderCommit(t *testing.T) {
 				offsets, _ := kadm.NewClient(client).FetchOffsets(t.Context(), exempt)
 				return offsets[name][0].At == 5
 			})
-			if got := c.Offset(name, name); got != 900 {
-				t.Errorf("the offset is %d, want 900", got)
+			// Only a list shows the offset. The group is held, because its plain commit is past the refused offset.
+			listed, err := kadm.NewClient(client).FetchOffsets(t.Context(), name)
+			if got := listed[name][0].At; err != nil || got != 900 {
+				t.Errorf("the offset is %d, want 900: %v", got, err)
 			}
 		})
 	}

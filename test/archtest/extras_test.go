@@ -23,6 +23,7 @@ var extrasUsers = []struct {
 		[]string{"coordinator"}, []string{"coordinator/internal/extras/historystore", "coordinator/internal/extras/watcher", events, lag},
 		"the node starts the history's store and the watcher, and passes on their answers",
 	},
+	{[]string{"coordinator"}, []string{"internal/extras/history/restore"}, "the mirror copies the way back of a held group"},
 	{
 		[]string{"api/admin"}, []string{"api/admin/internal/extras/...", "internal/extras/..."},
 		"the admin API serves the extras",

@@ -37,7 +37,16 @@ func (p *fencePart) rebalance(ctx context.Context) (err error) {
 		return err
 	}
 	first, second := newClient("worker-1", p.server.Kafka), newClient("worker-2", p.server.Kafka)
-	if p.gone, err = first.commitAndLeave(ctx, offsetBefore); err != nil {
+	if p.gone, err = first.join(ctx, ""); err != nil {
+		return err
+	}
+	if p.producer, err = first.initProducer(ctx); err != nil {
+		return err
+	}
+	if err := p.producer.commitOffset(ctx, p.gone, offsetBefore); err != nil {
+		return err
+	}
+	if err := first.leave(ctx, p.gone); err != nil {
 		return err
 	}
 	if p.stale, err = second.join(ctx, ""); err != nil {

@@ -56,7 +56,11 @@ func (c *client) commitAndLeave(ctx context.Context, offset int64) (member, erro
 	if err := c.commit(ctx, m, offset); err != nil {
 		return m, err
 	}
+	return m, c.leave(ctx, m)
+}
+
+func (c *client) leave(ctx context.Context, m member) error {
 	req := &kmsg.LeaveGroupRequest{Version: 2, Group: group, MemberID: m.id}
-	_, err = ask(ctx, c, req, func(r *kmsg.LeaveGroupResponse) int16 { return r.ErrorCode })
-	return m, err
+	_, err := ask(ctx, c, req, func(r *kmsg.LeaveGroupResponse) int16 { return r.ErrorCode })
+	return err
 }

@@ -10,11 +10,13 @@ import (
 // The broker accepts commits without a member. So a give-back lifts kcoord's refusals, and kcoord cannot guard the next commit.
 const refusedRisk = "kcoord has refused its transactional commits, and the move drops the way back to their input"
 
-// checkRefused fails if a group needs a cure. For a forced give-back, the result is a note for the plan instead.
+// checkRefused fails if a group needs a cure. For a forced give-back, the result is a note for the plan instead, unless the group is held.
 func (m *Groups) checkRefused(id string, status ownership.Status, force bool) (note string, _ error) {
-	switch {
-	case !m.needsCure(status):
+	switch refused := membercheck.Decode(status.Records[membercheck.Label]).WithoutEnded(m.TopicIDs); {
+	case len(refused.Topics) == 0:
 		return "", nil
+	case refused.IsHeld():
+		return "", errHeld(id)
 	case force:
 		return "; " + refusedRisk, nil
 	}
@@ -26,14 +28,13 @@ const allRefusals = "all refusals"
 
 // checkRefusedSince fails for a refusal that the plan of a give-back has not accepted.
 func (m *Groups) checkRefusedSince(id string, status ownership.Status, move ownership.Move) error {
-	if move.Accepted == allRefusals || !m.needsCure(status) {
-		return nil
-	}
-	return cureFirst(id)
+	_, err := m.checkRefused(id, status, move.Accepted == allRefusals)
+	return err
 }
 
-func (m *Groups) needsCure(status ownership.Status) bool {
-	return len(membercheck.Decode(status.Records[membercheck.Label]).WithoutEnded(m.TopicIDs).Topics) > 0
+func errHeld(id string) error {
+	return fmt.Errorf("it is held, because an auto-commit may have passed the records of refused commits: stop the application first, and then run `%s`",
+		membercheck.CureCommand(id))
 }
 
 func cureFirst(id string) error {

@@ -135,7 +135,7 @@ groups:
           severity: critical
         annotations:
           summary: "kcoord refuses the transactional commits of group {{ $labels.consumergroup }}."
-          description: "Stop its application first. `kcoord groups describe {{ $labels.consumergroup }}` names the client, the cause and the remedies."
+          description: "`kcoord groups describe {{ $labels.consumergroup }}` names the client and the cause. If it says that the group is held, consumers wait for their offsets: stop the application, and run `kcoord groups cure {{ $labels.consumergroup }}`."
 
       - alert: KcoordGroupAccident
         expr: increase(kcoord_group_accidents_total[15m]) > 0

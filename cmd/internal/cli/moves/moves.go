@@ -50,7 +50,7 @@ func (t *Take) Run(ctx context.Context, a *cli.AdminFlags) error {
 // GiveBack moves groups from kcoord to the broker.
 type GiveBack struct {
 	Flags
-	Force bool `help:"Also give back groups whose transactional commits kcoord has refused. Stop their applications first, or they may skip records."`
+	Force bool `help:"Also give back groups whose transactional commits kcoord has refused. Stop their applications first, or they may skip records. A held group needs a cure in any case."`
 }
 
 // Run prints the plan and applies it.

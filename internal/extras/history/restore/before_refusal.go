@@ -8,20 +8,29 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
-// BeforeRefusals returns the last known offsets from before a refused transaction began. If the group had already committed
-// all offsets of one refusal by then, the result is from before that commit.
+// BeforeRefusals returns the last known offsets from before a refused producer began its work. If the group had already committed
+// all offsets of one refusal by then, the result is from before that commit. A lower offset since then wins, because a transaction can
+// take back an auto-commit.
 func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64) map[Partition]int64 {
+	before := events
 	if i := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(began) }); i >= 0 {
-		events = events[:i]
+		before = events[:i]
 	}
-	end := len(events)
+	end := len(before)
 	for _, refused := range refusals {
-		end = min(end, countBefore(events, refused))
+		end = min(end, countBefore(before, refused))
 	}
 	known, _ := lastKnown(events[:end])
 	offsets := map[Partition]int64{}
 	for p, t := range known {
 		offsets[p] = t.Offset
+	}
+	for _, e := range events[end:] {
+		for _, c := range e.Changes {
+			if offset, isKnown := offsets[partitionOf(c)]; isKnown {
+				offsets[partitionOf(c)] = min(offset, c.After.Offset)
+			}
+		}
 	}
 	return offsets
 }

@@ -17,12 +17,14 @@ const (
 	refusalGrace, staleGrace = 5 * time.Second, longRebalance
 )
 
-// isRefused reports whether kcoord keeps refusing the group's transactional commits. The few refusals of a zombie do not count.
+// isRefused reports whether kcoord keeps refusing the group's transactional commits, or holds its offsets. The few refusals of a zombie do not count.
 func (f *Facts) isRefused(now time.Time) bool {
 	r := &f.Refusals
 	switch {
 	case r.Cause == 0, r.HasResumed:
 		return false
+	case r.IsHeld:
+		return true
 	case r.Cause == membercheck.StaleMember:
 		return r.Count >= minRefusals && r.Last.Sub(r.Since) >= staleGrace && now.Sub(r.Last) < membercheck.MaxStalePause
 	case now.Sub(r.Last) >= maxAbsence:
@@ -44,8 +46,12 @@ func (f *Facts) explainRefusals() (text, command string) {
 			"Stop that instance, or let it get the consumer's group metadata again for each transaction.", commits, kerr.TypedErrorForCode(r.Code).Message, latest)
 		return text, shell.Command("kcoord groups history %s", f.Group)
 	}
-	text = fmt.Sprintf("needs a cure: kcoord has refused %s without a member (transaction.offset.commit.legacy), %s. Stop the application first.", commits, latest)
-	return text, membercheck.CureCommand(f.Group)
+	refused := fmt.Sprintf("kcoord has refused %s without a member (transaction.offset.commit.legacy), %s.", commits, latest)
+	text = "needs a cure: " + refused
+	if r.IsHeld {
+		text = "is held, and needs a cure: " + refused + " An auto-commit may have passed their records, so consumers wait for their offsets."
+	}
+	return text + " Stop the application first.", membercheck.CureCommand(f.Group)
 }
 
 // explainPastRefused explains the finding WentPastRefused. The argument where names a partition, or is empty.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
 	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/table"
@@ -49,7 +49,7 @@ type CurePlan struct {
 	TransactionalIDs, Warnings, NextSteps []string
 }
 
-// PlanCure fails if the group has members.
+// PlanCure fails if the group has members, unless they all wait for their offsets.
 func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
 		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
@@ -79,6 +79,9 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
 	}
 	plan.Warnings = slices.Concat(warnOfAbsentTopics(stored, inputs), cureWarnings(req, refused, plan.Changes, inputs))
+	if len(g.Members) > 0 {
+		plan.Warnings = append(plan.Warnings, "the group's members wait for their offsets, and go on directly after the cure. If they may still be refused, stop them first")
+	}
 	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
 	if mayAutoCommit(refused) {
 		plan.NextSteps = slices.Insert(plan.NextSteps, 0, "Set enable.auto.commit=false in the application.")
@@ -104,7 +107,7 @@ func mayAutoCommit(refused *membercheck.Record) bool {
 	return refused.IsPreceded || refused.HasPlainCommit
 }
 
-// readRefused returns the record of a group that has refusals and no members.
+// readRefused returns the record of a group that has refusals, and no member that may have got an offset.
 func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Record, *inspect.Group, error) {
 	node := pl.Inspector.Node()
 	if node == nil {
@@ -121,7 +124,13 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 	if err != nil {
 		return nil, nil, err
 	}
-	return membercheck.Decode(s.Records[membercheck.Label]), g, checkUnused(g)
+	refused := membercheck.Decode(s.Records[membercheck.Label])
+	readers := *g
+	readers.Members = slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.Member) bool { return refused.IsWaiting(m.ID) })
+	if len(g.Members) > 0 && len(readers.Members) == 0 {
+		return refused, g, nil
+	}
+	return refused, g, checkUnused(&readers)
 }
 
 // findInputs returns the topics that the application is known to read. It leaves deleted topics out of them, and out of the record.
@@ -151,7 +160,7 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *memberch
 	if len(inputs) == 0 {
 		return nil, nil
 	}
-	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true}
+	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true, AllowMembers: true}
 	for _, topic := range inputs {
 		reset.Partitions = append(reset.Partitions, entity.TopicPartitions{Topic: topic})
 	}
@@ -166,9 +175,11 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *memberch
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := pl.offsetsBeforeRefusal(ctx, req, refused)
-	if err != nil {
-		return nil, err
+	var earlier map[entity.TopicPartition]int64
+	if req.Choice != Keep {
+		if earlier, err = pl.Inspector.Node().OffsetsBeforeRefusals(ctx, req.Group, refused); err != nil {
+			return nil, inspect.Status(err)
+		}
 	}
 	for _, c := range earliest.Changes {
 		tp, committed, logStart := entity.PartitionOf(c.Topic, c.Partition), orMinusOne(c.Current), *c.New
@@ -219,19 +230,6 @@ func (pl *Planner) chosenStarts(ctx context.Context, req *Cure, reset Reset, ear
 		starts[entity.PartitionOf(c.Topic, c.Partition)] = *c.New
 	}
 	return starts, nil
-}
-
-// offsetsBeforeRefusal reads the history only if the stored way back may be too late.
-func (pl *Planner) offsetsBeforeRefusal(ctx context.Context, req *Cure, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
-	if !refused.IsPreceded || req.Choice == Keep {
-		return nil, nil
-	}
-	began, offsets := refused.FirstRefusals()
-	events, err := pl.Inspector.Node().GroupHistory(ctx, req.Group, history.Query{})
-	if err != nil {
-		return nil, inspect.Status(err)
-	}
-	return restore.BeforeRefusals(events, began, offsets), nil
 }
 
 // warnOfAbsentTopics lets the operator confirm a deletion, because the brokers can leave out a topic that exists.

@@ -1,0 +1,51 @@
+package membercheck
+
+import "slices"
+
+// Hold describes a group at the start of its hold.
+type Hold struct {
+	// Readers has the members at that time. They may be past the refused records, whereas later members have no position yet.
+	Readers []Fingerprint `json:"readers,omitempty"`
+}
+
+// IsHeld reports whether an auto-commit may have moved the group's offsets past refused records, and no transaction has committed since
+// the latest refusal.
+func (r *Record) IsHeld() bool {
+	if len(r.Topics) == 0 || r.Resumed != 0 {
+		return false
+	}
+	return r.IsPreceded || r.HasPlainCommit && r.hasPassed()
+}
+
+func (r *Record) hasPassed() bool {
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			if p.IsPassed {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// UpdateHold makes r.Hold agree with IsHeld. It calls the function for the ids of the members only when a hold begins.
+func (r *Record) UpdateHold(members func() []string) {
+	if !r.IsHeld() {
+		r.Hold = nil
+	} else if r.Hold == nil {
+		r.Hold = &Hold{}
+		for _, id := range members() {
+			r.Hold.Readers = append(r.Hold.Readers, FingerprintOf(id))
+		}
+		slices.Sort(r.Hold.Readers)
+	}
+}
+
+// IsWaiting reports whether a member has joined during the hold, so that it has never got an offset.
+func (r *Record) IsWaiting(memberID string) bool {
+	if r.Hold == nil {
+		return false
+	}
+	_, isReader := slices.BinarySearch(r.Hold.Readers, FingerprintOf(memberID))
+	return !isReader
+}
