@@ -202,7 +202,12 @@ func (w *Owners) brokerHas(ctx context.Context, deadline time.Time, name entity.
 	if has || err != nil || name.Kind != entity.Group {
 		return has, err
 	}
-	return w.o.LogHasOffsets(ctx, name.ID)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if has, err = w.o.LogHasOffsets(ctx, name.ID); err != nil {
+		w.lookups[name.Kind].warn(name.ID, err, "new groups wait until kcoord has read the broker's "+entity.Topic(name.Kind))
+	}
+	return has, err
 }
 
 // learn tells a shard who gets a name that kcoord does not have.

@@ -58,6 +58,9 @@ func (s *session) pollIfDue(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := s.release(ctx, func(one *waiter) bool { return one.needsNoPoll && one.ticket <= ticket }); err != nil {
+		return err
+	}
 	if isDue {
 		if err := s.pollAll(ctx, began, listed); err != nil {
 			return err

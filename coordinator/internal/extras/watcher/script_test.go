@@ -99,7 +99,13 @@ func (s *script) run(args []string) string {
 			return err.Error() + "\n"
 		}
 	case "log-has":
-		return fmt.Sprintln(args[1], "is in the log:", must(s.Watcher().LogHasOffsets(context.Background(), args[1])))
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		has, err := s.Watcher().LogHasOffsets(ctx, args[1])
+		if err != nil {
+			return fmt.Sprintln(args[1], "may be in the log")
+		}
+		return fmt.Sprintln(args[1], "is in the log:", has)
 	case "requests":
 		return s.countRequests()
 	case "stop":

@@ -67,6 +67,8 @@ type Watcher struct {
 type waiter struct {
 	groups   []string // polls remove those that they have got
 	isForAll bool
+	// needsNoPoll means that only the log matters. If it cannot be read, the wait ends.
+	needsNoPoll bool
 	// then runs at the end of the wait, on the session's goroutine and under the lock. Its changes are durable before the
 	// wait ends. It may be nil.
 	then   func(*session)
