@@ -89,7 +89,7 @@ func (n *Node) groupEffect(e group.Effect) {
 // not block. Group waits while the group is loaded, while the broker is asked for it, and while a move holds it. If the
 // broker owns the group, reply gets ErrAtBroker.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
-	if err := n.topics.Verify(withoutSender(req)); err != nil {
+	if err := n.topics.Verify(req); err != nil {
 		reply(nil, err)
 		return
 	}

@@ -37,7 +37,6 @@ func (c *changingTopic) ID(name string) [16]byte {
 func (c *changingTopic) AskID(_ context.Context, name string) ([16]byte, error) {
 	return c.ID(name), nil
 }
-func (c *changingTopic) Verify(context.Context, []string) error { return nil }
 
 func (c *changingTopic) IDs(context.Context) (map[string][16]byte, error) {
 	ids := map[string][16]byte{}

@@ -39,6 +39,11 @@ func (o oneTopic) Confirm(_ context.Context, ids map[string][16]byte) (map[strin
 
 func (o oneTopic) AskID(context.Context, string) ([16]byte, error) { return [16]byte{o.id}, nil }
 
+func (oneTopic) Verify(context.Context, []string) error { return nil }
+func (oneTopic) IsMissing(string) bool                  { return false }
+func (oneTopic) Expect(string, [16]byte)                {}
+func (oneTopic) SawDeletion([16]byte) bool              { return true }
+
 // hiddenTopic shows its topic only after a question.
 type hiddenTopic struct {
 	oneTopic
@@ -149,6 +154,7 @@ func TestStoredTopicIDs(t *testing.T) {
 		},
 		"the next leader's broker lags": func(t *topicTest) {
 			t.node.DeleteTopicOffsets(map[string][16]byte{"t": {2}})
+			t.restart(oneTopic{id: 2})
 			t.commit("new", 2, 5)
 			t.restart(oneTopic{id: 1, lags: true})
 			if err := t.commit("old", 1, 1001); !errors.Is(err, ErrLoading) {

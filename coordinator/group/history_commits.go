@@ -15,12 +15,13 @@ import (
 // Sender is the client of a connection, as the history names it. It never changes, so all its requests can share it.
 type Sender struct {
 	history.Actor
-	committer history.Committer
+	Connection uint64 // its number, or 0
+	committer  history.Committer
 }
 
 // NewSender returns the sender with the given number of its connection.
 func NewSender(by history.Actor, connection uint64) *Sender {
-	return &Sender{by, history.NewCommitter(&by, connection)}
+	return &Sender{by, connection &^ history.HasFetched, history.NewCommitter(&by, connection)}
 }
 
 // IsTool reports whether the sender has the client id of an admin tool.

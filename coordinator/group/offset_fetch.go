@@ -80,15 +80,12 @@ func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseG
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		mem.topics = append(mem.topics, kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID})
-		visible, aside := g, e.offsetsSetAside(t.Topic, t.TopicID)
+		visible := g
 		if t.TopicID == [16]byte{} && m.isHidden(e, t.Topic) {
 			visible = nil
 		}
 		for _, p := range t.Partitions {
 			o := state.Offset{Offset: -1, LeaderEpoch: -1}
-			if kept, has := aside[p]; has {
-				o = state.Offset{Offset: kept.Offset, LeaderEpoch: kept.LeaderEpoch, Metadata: string(kept.Metadata)}
-			}
 			if visible != nil {
 				if c, has := visible.Offset(t.Topic, p); has && !isOtherTopic(c.TopicID, t.TopicID) {
 					o = c

@@ -27,14 +27,6 @@ func (e *entry) readSetAside(t setaside.Topic) setaside.Record {
 	return setaside.Decode(e.own.Record(t.Label()))
 }
 
-// offsetsSetAside returns the offsets for a Fetch that names the id of an absent topic. Package topicids adds that id.
-func (e *entry) offsetsSetAside(name string, id [16]byte) map[int32]setaside.Offset {
-	if !e.own.HasRecordWith(setaside.LabelPrefix) {
-		return nil // Label allocates
-	}
-	return e.readSetAside(setaside.Topic{Name: name, ID: id}).Offsets
-}
-
 // writeSetAside deletes the record if the value is nil.
 func (e *entry) writeSetAside(t setaside.Topic, value []byte, out *output) {
 	out.Record(private(ownership.Key(e.id, t.Label()), value))

@@ -18,6 +18,8 @@ type TxnCommit struct {
 	*kmsg.TxnOffsetCommitRequest
 	HasMember bool          // the request's version has fields for the generation and the member (v3, KIP-447)
 	By        history.Actor // the client; the machine adds the member and the transactional id
+	// Connection is the number of the client's connection, or 0.
+	Connection uint64
 }
 
 // TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it

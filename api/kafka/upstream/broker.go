@@ -53,6 +53,8 @@ type Broker struct {
 
 	// Only Broker.run uses these fields.
 	second      *secondLink // link to a second broker, which may know more topics; see moveToBetter
+	neighbours  []string    // in sidecar mode: the addresses of the other live brokers
+	disputedAt  time.Time   // when the brokers last failed to confirm a new topic id
 	isReady     bool        // whether the channel ready is closed
 	hasCompared bool        // whether the first list of topics was compared with that of a second broker
 	tries       int         // number of refreshes until the channel tried was closed

@@ -102,9 +102,12 @@ func (b *Broker) setCluster(ctx context.Context, resp *kmsg.MetadataResponse) {
 			}
 		}
 	}
+	b.neighbours = nil
 	for _, br := range resp.Brokers {
-		if br.NodeID == c.NodeID {
-			b.localAddr.Store(new(hostPort(br.Host, br.Port)))
+		if addr := hostPort(br.Host, br.Port); br.NodeID == c.NodeID {
+			b.localAddr.Store(&addr)
+		} else {
+			b.neighbours = append(b.neighbours, addr)
 		}
 	}
 	b.cluster.Store(c)

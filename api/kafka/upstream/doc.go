@@ -21,9 +21,9 @@
 //     answers a question for its name with UNKNOWN_TOPIC_OR_PARTITION. All responses must come from the same cluster,
 //     and other brokers must agree. A response does not count if it has lost __consumer_offsets, or if it is empty and the
 //     broker may have restarted.
-//   - Its name has another topic id than before. The old topic may have been deleted long ago: kcoord may have just
-//     started, and learned the old id from a broker that lags. So only offsets that do not belong to the new id are
-//     deleted.
+//   - Its name has another topic id than before, and the live brokers confirm that id. Until then the topic counts as
+//     missing. The old topic may have been deleted long ago: kcoord may have just started, and learned the old id from a
+//     broker that lags. So only offsets that do not belong to the new id are deleted.
 //
 // Both can still be wrong, so the coordinator puts the offsets back if the topic returns with the same id.
 //
@@ -31,11 +31,12 @@
 // offsets are written after the old ones have been deleted.
 //
 // A topic can be created again between two refreshes. So the coordinator calls Verify before it returns an offset by name,
-// and before a commit by name that does not continue from the committed offset. If the answer is late, a gateway also
-// asks another broker. That broker can only confirm the view.
+// and before a commit by name that is the first of its connection or does not continue from the committed offset. Verify also
+// asks a second broker, and fails if that one differs. If the first answer is late, a gateway accepts another broker's answer,
+// but only if it confirms the view.
 //
-// If a topic is deleted while kcoord is down, the view never sees it. The coordinator stores topic ids for this case.
-// It deletes the offsets when a new topic has the name, and Confirm shows that the brokers agree on the new id.
+// If a topic is deleted while kcoord is down, the view never sees it. The coordinator stores topic ids for this case. It names
+// an absent topic with Expect. If a new topic has the name, Confirm shows whether the brokers agree on the new id.
 //
 // One goroutine of the Broker sends all questions about topics, one after the other.
 //

@@ -24,7 +24,9 @@ type question struct {
 	names    []string
 	ids      [][16]byte
 	wantsAll bool // the question is about all topics
-	done     chan error
+	// needsAgreement means that the question fails if a second broker lacks a topic of the view.
+	needsAgreement bool
+	done           chan error
 }
 
 // Ask asks the broker for topics. After it returns nil, Asked and AskedID return the topics as they were at some time
@@ -32,9 +34,13 @@ type question struct {
 //
 // Ask waits at most Options.Timeout, even if a broker hangs, because heartbeats on the same connection wait behind it.
 func (t *Topics) Ask(ctx context.Context, names []string, ids [][16]byte) error {
+	return t.ask(ctx, &question{names: names, ids: ids})
+}
+
+func (t *Topics) ask(ctx context.Context, q *question) error {
 	ctx, cancel := context.WithTimeout(ctx, t.b.o.Timeout)
 	defer cancel()
-	return t.await(ctx, t.b.questions, &question{names: names, ids: ids})
+	return t.await(ctx, t.b.questions, q)
 }
 
 // await passes a question to Broker.run or Broker.answerHedges, and waits for the answer.
@@ -88,28 +94,16 @@ func (b *Broker) answerFromList(ctx context.Context, l *link, q *question) error
 	return unknown.errorFor(q)
 }
 
-// askBrokers asks for topics and updates the view. In gateway mode, it also asks another broker if the response
-// contains nothing new.
+// askBrokers asks for topics and updates the view. It also asks a second broker, because the first one may lag.
 func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
 	if len(names)+len(ids) == 0 {
 		return unknown, nil
 	}
-	before := b.topics.all(names, ids)
 	unknown, err = b.ask(ctx, l, names, ids)
-	if err != nil || !b.gateway() || allNew(before, b.topics.all(names, ids)) || !b.moveToBetter(ctx, l, names, ids, &unknown) {
+	if err != nil || !b.moveToBetter(ctx, l, names, ids, &unknown) {
 		return unknown, err
 	}
 	return b.ask(ctx, l, names, ids)
-}
-
-// allNew compares topics before and after a request. It reports whether all of them exist now, and are new or changed.
-func allNew(before, now []*Topic) bool {
-	for i := range now {
-		if now[i] == nil || now[i] == before[i] {
-			return false
-		}
-	}
-	return true
 }
 
 // ask asks the link's broker for topics and updates the view. It returns the topics about which the response says
@@ -142,6 +136,7 @@ func (b *Broker) ask(ctx context.Context, l *link, names []string, ids [][16]byt
 		return unknown, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	unknown.addMissing(resp, names, ids)
+	b.confirmReplaced(ctx, l, resp)
 	b.reportDeleted(ctx, b.topics.update(resp, &unknown), "topics were deleted and created again")
 	b.topics.publishCatalog()
 	return unknown, nil

@@ -52,7 +52,7 @@ func TestUnknownTopicFailsOnlyItsQuestion(t *testing.T) {
 		ask(false, nil, id(3))
 		ask(false, nil, id(9))
 		askers.Wait()
-		if n := b.requests(); n > 4 { // a refresh, the first question, and all others by name and by id
+		if n := b.requests(); n > 5 { // a refresh, the first question, all others by name and by id, and the confirmation of the new id
 			t.Fatalf("%d requests: the questions did not share one", n)
 		}
 	})

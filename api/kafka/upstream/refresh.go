@@ -27,9 +27,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	case len(resp.Brokers) == 0:
 		err = cmp.Or(b.checkStartingBroker(resp), errNoBrokers)
 	default:
-		if err = b.checkCluster(resp); err == nil {
-			err = b.confirmReplaced(ctx, l, resp)
-		}
+		err = b.checkCluster(resp)
 	}
 	if err != nil {
 		l.moveOn()
@@ -44,6 +42,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 		b.current.Store(&at)
 	}
 	b.refreshAuthorizer(ctx, l)
+	b.confirmReplaced(ctx, l, resp)
 	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), start)
 	b.topics.refreshTook = time.Since(start.at)
@@ -101,6 +100,7 @@ func (b *Broker) confirmDeleted(ctx context.Context, l *link, brokers []kmsg.Met
 	if err != nil || b.topics.fromOtherCluster(resp) {
 		return // the next refresh tries again
 	}
+	b.confirmReplaced(ctx, l, resp)
 	replaced, deleted := b.topics.updateSuspects(resp, suspects)
 	b.topics.publishCatalog()
 	b.reportDeleted(ctx, replaced, "topics were deleted and created again")

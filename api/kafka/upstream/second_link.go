@@ -15,8 +15,7 @@ const (
 	skipFailedFor = 10 * time.Second       // by default, Kafka lists a dead broker for 9 s
 )
 
-// secondLink asks a live broker other than the one that refreshes the view. It is only used in gateway mode, and is not
-// safe for concurrent use.
+// secondLink asks a live broker other than the one that refreshes the view. It is not safe for concurrent use.
 type secondLink struct {
 	link     *link
 	addr     string // the current broker, or the one to try first
@@ -27,6 +26,10 @@ type secondLink struct {
 func (b *Broker) newSecondLink() *secondLink {
 	s := &secondLink{live: b.liveAddresses, failedAt: map[string]time.Time{}}
 	s.link = b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialTo(ctx, s.addr, b.o.Account.TLS) })
+	if !b.gateway() {
+		s.live = func() []string { return b.neighbours }
+		s.link = b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialAdvertised(ctx, s.addr) })
+	}
 	return s
 }
 

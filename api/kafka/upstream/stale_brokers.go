@@ -4,32 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// In gateway mode, kcoord may ask one broker now and another one later. The second may lag behind the first. Then its
-// response does not contain the newest topics, and it shows the old ids of topics that were deleted and created again.
-// Both would look like a deletion. So before offsets are deleted, all live brokers must agree.
+// A broker may lag behind the others. Then its response does not contain the newest topics, and it shows the old ids of
+// topics that were deleted and created again. Both would look like a deletion. Even one address can lead to another broker at
+// any time. So before offsets are deleted, the live brokers must agree.
 
-var errLags = errors.New("upstream: the broker's topics differ from those of other brokers; it may lag behind")
+var errDisputed = errors.New("the brokers disagree about the topic, so one of them lags")
 
-// unconfirmed is the error for topics that have another id at one broker, while not all brokers confirm it.
-type unconfirmed struct {
-	error
-	names []string
-}
-
-func (u unconfirmed) Unwrap() error { return u.error }
-
-// isUnconfirmed reports whether an error puts the id of one of the names in doubt.
-func isUnconfirmed(err error, names []string) bool {
-	u, _ := errors.AsType[unconfirmed](err)
-	return slices.ContainsFunc(u.names, func(name string) bool { return slices.Contains(names, name) })
-}
+// disputedCode replaces the error code of a topic whose new id the brokers do not confirm.
+var disputedCode = kerr.InconsistentTopicID.Code
 
 // hasMoved reports whether the link is connected to another broker than the one that answered the last refresh.
 func (b *Broker) hasMoved(l *link) bool {
@@ -37,27 +28,33 @@ func (b *Broker) hasMoved(l *link) bool {
 	return b.gateway() && at != nil && *at != l.addr
 }
 
-// moveToBetter moves the link to another broker if that one knows more about the topics. It reports whether it has
-// moved the link. A broker that has lost the cluster still answers, but never learns about new topics. If two live
-// brokers show different ids for a name, either may lag, so the topic is added to the argument unknown.
+// moveToBetter asks a second broker. If that one knows more about the topics, a gateway moves the link to it, and
+// moveToBetter returns true. A broker that has lost the cluster still answers, but never learns about new topics. If the link
+// stays, either broker may lag, so their differences are added to the argument unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
 	resp, err := b.second.topics(ctx, l.addr, names, ids)
 	if err != nil {
 		return false
 	}
-	var disputed []string
-	if !b.topics.fromOtherCluster(resp) {
-		disputed = b.topics.replacedIn(resp)
+	if b.topics.fromOtherCluster(resp) {
+		return false
 	}
-	if b.topics.hasNewTopics(resp) || len(disputed) > 0 && !listsBroker(resp, l.addr) {
+	if b.gateway() && (b.topics.hasNewTopics(resp) || len(b.topics.replacedIn(resp)) > 0 && !listsBroker(resp, l.addr)) {
 		l.close()
 		l.addr = b.second.addr
 		return true
 	}
-	for _, name := range disputed {
-		unknown.add(&name, [16]byte{}, unconfirmed{errLags, disputed})
-	}
+	b.topics.addDifferences(resp, unknown)
 	return false
+}
+
+// addDifferences adds the topics of the view that a second broker shows with another id, or not at all.
+func (t *Topics) addDifferences(resp *kmsg.MetadataResponse, unknown *unknownTopics) {
+	for name := range t.replacedIn(resp) {
+		unknown.add(&name, [16]byte{}, errDisputed)
+	}
+	_, absent := parseTopics(resp, &unknownTopics{})
+	unknown.lacking = slices.DeleteFunc(absent, func(name string) bool { return t.Asked(name) == nil })
 }
 
 func listsBroker(resp *kmsg.MetadataResponse, addr string) bool {
@@ -79,32 +76,70 @@ func (t *Topics) hasNewTopics(resp *kmsg.MetadataResponse) bool {
 	})
 }
 
-// confirmReplaced returns an error if a response shows new ids of topics, and not all live brokers show them. It does
-// nothing if the response comes from the broker that answered the last refresh.
-func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.MetadataResponse) error {
-	if !b.hasMoved(l) {
-		return nil
-	}
+// confirmReplaced must see each response before the view does. If a name has a new id that the live brokers do not confirm,
+// it gives the topic an error in the response, and the topic counts as missing. Other topics are not affected.
+func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.MetadataResponse) {
 	replaced := b.topics.replacedIn(resp)
 	if len(replaced) == 0 {
-		return nil
+		return
 	}
-	// Ask only the brokers in the response. A broker that has lost the cluster is not among them. If it were asked, it
-	// would show old ids forever.
-	var live []string
-	for _, br := range resp.Brokers {
-		live = append(live, hostPort(br.Host, br.Port))
-	}
-	err := b.askEach(ctx, live, replaced, func(other *kmsg.MetadataResponse) error {
-		if b.topics.allReplacedIn(other, replaced) {
-			return nil
+	var confirmed map[string][16]byte
+	if time.Since(b.disputedAt) >= fastRefresh { // each attempt opens a connection to every broker
+		confirmed, _ = b.agreed(ctx, resp.Brokers, replaced) // after an error, no id is confirmed
+		if len(confirmed) < len(replaced) {
+			b.disputedAt = time.Now()
+			l.moveOn()
 		}
-		return errLags
-	})
-	if err != nil {
-		return unconfirmed{err, replaced}
 	}
-	return nil
+	b.topics.mu.Lock()
+	defer b.topics.mu.Unlock()
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.Topic != nil && replaced[*t.Topic] != confirmed[*t.Topic] {
+			t.ErrorCode = disputedCode
+			b.topics.hide(*t.Topic)
+		}
+	}
+}
+
+// agreed returns those of the ids that all answers show. It asks each of the brokers on a new connection. A gateway needs all
+// answers. For a sidecar a majority is enough, because a live broker cannot be reached while its sidecar is down.
+//
+// The brokers must come from a recent response. One that has lost the cluster is not among them, and would show old ids forever.
+func (b *Broker) agreed(ctx context.Context, brokers []kmsg.MetadataResponseBroker, ids map[string][16]byte) (map[string][16]byte, error) {
+	var names []string // all topics
+	if len(ids) <= maxNamed {
+		names = slices.Sorted(maps.Keys(ids))
+	}
+	var mu sync.Mutex
+	confirmed, answers := maps.Clone(ids), 0
+	var questions sync.WaitGroup
+	for _, br := range brokers {
+		l := b.linkTo(hostPort(br.Host, br.Port))
+		if own, _ := b.Cluster(); !b.gateway() && br.NodeID == own.NodeID {
+			l = b.anyLink()
+		}
+		questions.Go(func() {
+			defer l.close()
+			resp, err := l.metadata(ctx, names, nil)
+			if err != nil {
+				return
+			}
+			found, _ := parseTopics(resp, &unknownTopics{})
+			shown := map[string][16]byte{}
+			for _, topic := range found {
+				shown[topic.Name] = topic.ID
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			answers++
+			maps.DeleteFunc(confirmed, func(name string, id [16]byte) bool { return shown[name] != id })
+		})
+	}
+	questions.Wait()
+	if 2*answers <= len(brokers) || b.gateway() && answers < len(brokers) {
+		return nil, fmt.Errorf("%w: only %d of %d brokers answer", ErrUnavailable, answers, len(brokers))
+	}
+	return confirmed, nil
 }
 
 // askEach asks the brokers at some addresses for topics, and checks each response. It stops at the first error.
@@ -167,23 +202,18 @@ func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataR
 	return left
 }
 
-// replacedIn returns the topics that have another id in the response than in the view.
-func (t *Topics) replacedIn(resp *kmsg.MetadataResponse) (names []string) {
+// replacedIn returns the ids of the topics that have another id in the response than in the view.
+func (t *Topics) replacedIn(resp *kmsg.MetadataResponse) map[string][16]byte {
 	found, _ := parseTopics(resp, &unknownTopics{})
 	t.mu.RLock()
 	defer t.mu.RUnlock()
+	ids := map[string][16]byte{}
 	for _, topic := range found {
 		if t.hasOtherID(topic) {
-			names = append(names, topic.Name)
+			ids[topic.Name] = topic.ID
 		}
 	}
-	return names
-}
-
-// allReplacedIn reports whether all of the topics have another id in the response than in the view.
-func (t *Topics) allReplacedIn(resp *kmsg.MetadataResponse, names []string) bool {
-	replaced := t.replacedIn(resp)
-	return !slices.ContainsFunc(names, func(n string) bool { return !slices.Contains(replaced, n) })
+	return ids
 }
 
 // hasOtherID reports whether the view has a topic with the same name and another id.

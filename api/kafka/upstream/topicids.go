@@ -4,11 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -32,7 +28,7 @@ func (t *Topics) AskID(ctx context.Context, name string) ([16]byte, error) {
 	names := []string{name}
 	for t.Find([]byte(name)) == nil && t.b.Down() == nil {
 		err := t.Ask(ctx, names, nil)
-		mayBeDeleted := (err == nil || ctx.Err() != nil || isUnconfirmed(err, names)) && t.hasJustVanished(name)
+		mayBeDeleted := (err == nil || ctx.Err() != nil || errors.Is(err, errDisputed)) && t.hasJustVanished(name)
 		if !mayBeDeleted && !errors.Is(err, errDeleting) && t.deletingAmong(names).names == nil {
 			break
 		}
@@ -67,46 +63,29 @@ func (t *Topics) IDs(ctx context.Context) (map[string][16]byte, error) {
 	return ids, nil
 }
 
-// Confirm implements coordinator.Topics. A majority of the live brokers must answer, and all answers must show the id.
-// It does not require all brokers, because a live broker cannot be reached while its sidecar is down.
+// Confirm implements coordinator.Topics.
 func (t *Topics) Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error) {
-	var names []string // all topics
-	if len(ids) <= maxNamed {
-		names = slices.Sorted(maps.Keys(ids))
-	}
-	confirmed := maps.Clone(ids)
-	ask := func(l *link) (*kmsg.MetadataResponse, error) {
-		defer l.close()
-		resp, err := l.metadata(ctx, names, nil)
-		if err != nil {
-			return nil, err
-		}
-		found, _ := parseTopics(resp, &unknownTopics{})
-		shown := map[string][16]byte{}
-		for _, topic := range found {
-			shown[topic.Name] = topic.ID
-		}
-		maps.DeleteFunc(confirmed, func(name string, id [16]byte) bool { return shown[name] != id })
-		return resp, nil
-	}
-	first, err := ask(t.b.link())
+	l := t.b.link()
+	defer l.close()
+	resp, err := l.metadata(ctx, []string{}, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if len(first.Brokers) == 1 {
-		return confirmed, nil
+	return t.b.agreed(ctx, resp.Brokers, ids)
+}
+
+// IsMissing implements coordinator.Topics.
+func (t *Topics) IsMissing(name string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.missing[name] != nil || t.deleting[name] > 0
+}
+
+// Expect implements coordinator.Topics.
+func (t *Topics) Expect(name string, id [16]byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byName[name] == nil && t.missing[name] == nil {
+		t.missing[name] = &missingTopic{topic: &Topic{Name: name, ID: id}}
 	}
-	answers := 0
-	for _, br := range first.Brokers {
-		addr := hostPort(br.Host, br.Port)
-		if local := t.b.localAddr.Load(); local != nil && *local == addr {
-			answers++ // the first answer came from this broker
-		} else if _, err := ask(t.b.linkTo(addr)); err == nil {
-			answers++
-		}
-	}
-	if 2*answers <= len(first.Brokers) {
-		return nil, fmt.Errorf("%w: only %d of %d brokers answer", ErrUnavailable, answers, len(first.Brokers))
-	}
-	return confirmed, nil
 }

@@ -11,7 +11,8 @@ import (
 func TestConfirm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(3, Topic{"a", id(1), 1}, Topic{"b", id(2), 1})
-		topics := f.open(t, &deletions{}).Topics()
+		gateway := f.open(t, &deletions{}).Topics()
+		topics := f[1].open(t, Options{Addr: "node:1", DialTo: f.dial}).Topics() // of a sidecar
 		ids, err := topics.IDs(t.Context())
 		if err != nil || len(ids) != 2 {
 			t.Fatal(ids, err)
@@ -20,6 +21,9 @@ func TestConfirm(t *testing.T) {
 		f[3].with(func() { f[3].down = true })
 		if got, err := topics.Confirm(t.Context(), ids); !maps.Equal(got, map[string][16]byte{"a": id(1)}) {
 			t.Errorf("the brokers agree only about topic a, but got %v, %v", got, err)
+		}
+		if got, err := gateway.Confirm(t.Context(), ids); err == nil {
+			t.Errorf("a gateway has confirmed %v without all brokers", got)
 		}
 		f[2].with(func() { f[2].down = true })
 		if got, err := topics.Confirm(t.Context(), ids); err == nil {

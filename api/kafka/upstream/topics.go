@@ -59,7 +59,7 @@ type Topics struct {
 	catalogChanges map[string]group.Topic
 }
 
-// missingTopic is a topic that the latest complete responses did not contain.
+// missingTopic is a topic that the latest complete responses did not contain, or whose name has a disputed id.
 type missingTopic struct {
 	topic     *Topic
 	since     time.Time
@@ -123,18 +123,4 @@ func (t *Topics) AskedID(id [16]byte) *Topic {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.byID[id]
-}
-
-// all returns topics by name and by id, with nil for those that do not exist.
-func (t *Topics) all(names []string, ids [][16]byte) []*Topic {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	all := make([]*Topic, 0, len(names)+len(ids))
-	for _, name := range names {
-		all = append(all, t.byName[name])
-	}
-	for _, id := range ids {
-		all = append(all, t.byID[id])
-	}
-	return all
 }

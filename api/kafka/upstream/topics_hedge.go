@@ -12,23 +12,20 @@ const hedgeAfter = 100 * time.Millisecond
 
 var errUnchanged = errors.New("upstream: another broker shows the same topic ids as the view")
 
-// askHedged is like Ask. If the answer is late, it also succeeds when another live broker shows the ids of the view.
+// askHedged is like Ask, but needs agreement. If the answer is late, it also succeeds when another live broker shows the ids of the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
-	t.mu.RLock()
-	isDisputed := isUnconfirmed(t.down, names) // the other broker may be the one that lags
-	t.mu.RUnlock()
-	if !t.b.gateway() || isDisputed {
-		return t.Ask(ctx, names, nil)
+	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // the other broker may be the one that lags
+		return t.ask(ctx, &question{names: names, needsAgreement: true})
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	hedge := time.AfterFunc(hedgeAfter, func() {
-		if t.await(ctx, t.b.hedges, &question{names: names}) == nil {
+		if t.await(ctx, t.b.hedges, &question{names: names, needsAgreement: true}) == nil {
 			cancel(errUnchanged)
 		}
 	})
 	defer hedge.Stop()
-	err := t.Ask(ctx, names, nil)
+	err := t.ask(ctx, &question{names: names, needsAgreement: true})
 	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), errUnchanged) {
 		return nil
 	}
@@ -65,10 +62,7 @@ func (b *Broker) findChanged(ctx context.Context, l *secondLink, names []string)
 		return changed, err
 	}
 	changed.addMissing(resp, names, nil)
-	_, absent := parseTopics(resp, &changed)
-	vanished := slices.DeleteFunc(absent, func(name string) bool { return b.topics.Asked(name) == nil })
-	for _, name := range slices.Concat(vanished, b.topics.replacedIn(resp)) {
-		changed.add(&name, [16]byte{}, errLags)
-	}
+	parseTopics(resp, &changed)
+	b.topics.addDifferences(resp, &changed)
 	return changed, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
@@ -26,13 +27,19 @@ type offsetsWorld struct {
 	topics *Topics
 	store  *memlog.Backend
 	node   *coordinator.Node
+
+	connection   uint64      // of the commits
+	isLeaderless atomic.Bool // no coordinator learns of deletions
 }
 
 func runWithOffsets(t *testing.T, name string, brokers int32, test func(*offsetsWorld)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w := &offsetsWorld{T: t, fleet: newFleet(brokers, Topic{"a", id(1), 3})}
+			w := &offsetsWorld{T: t, connection: 1, fleet: newFleet(brokers, Topic{"a", id(1), 3})}
 			up := Open(Options{Seeds: []string{"node:1"}, DialTo: w.fleet.dial, Refresh: time.Hour, OnDeleted: func(topics map[string][16]byte) error {
+				if w.isLeaderless.Load() {
+					return nil
+				}
 				_, err := w.node.DeleteTopicOffsets(topics)
 				return err
 			}})
@@ -89,16 +96,16 @@ func (w *offsetsWorld) expectRetry(req group.Request) {
 	}
 }
 
-func (w *offsetsWorld) commit(partition int32, offset int64, epoch int32) group.Commit {
-	return group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
+func (w *offsetsWorld) commit(partition int32, offset int64, epoch int32) *group.CommitBy {
+	return &group.CommitBy{Sender: group.NewSender(history.Actor{}, w.connection), Commit: group.Commit{OffsetCommitRequest: &kmsg.OffsetCommitRequest{
 		Version: 9, Group: "g", Generation: -1, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 			Topic: "a", TopicID: w.topics.ID("a"), Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset, LeaderEpoch: epoch}},
 		}},
-	}}
+	}}}
 }
 
 func (w *offsetsWorld) commitInTxn(offset int64) {
-	w.must(group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
+	w.must(group.TxnCommit{Connection: w.connection, TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
 		Version: 5, Group: "g", Generation: -1, ProducerID: 7, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: "a", TopicID: w.topics.ID("a"), Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
 		}},
@@ -149,6 +156,27 @@ func TestTopicIsRecreatedBetweenRefreshes(t *testing.T) {
 			w.must(w.commit(1, 15, -1))
 			w.expectAfterRefresh(1, 15)
 			w.expect(0, -1)
+		},
+		"a higher offset on another connection": func(w *offsetsWorld) {
+			w.connection++
+			w.must(w.commit(0, 15, -1))
+			w.expectAfterRefresh(0, 15)
+		},
+		"a higher offset in a transaction on another connection": func(w *offsetsWorld) {
+			w.connection++
+			w.commitInTxn(15)
+			w.expectAfterRefresh(0, 15)
+		},
+		"a higher offset on a connection that has committed for another group": func(w *offsetsWorld) {
+			w.fleet.each(func(b *broker) { b.topics["a"] = Topic{"a", id(1), 3} })
+			w.connection++
+			other := w.commit(0, 1, -1)
+			other.Group = "other"
+			w.must(other)
+			time.Sleep(time.Second)
+			w.fleet.each(recreate)
+			w.must(w.commit(0, 15, -1))
+			w.expectAfterRefresh(0, 15)
 		},
 		"a transaction": func(w *offsetsWorld) {
 			w.commitInTxn(5)
@@ -210,8 +238,8 @@ func TestTopicIsRecreatedBetweenRefreshes(t *testing.T) {
 	}
 }
 
-// maxDoubt is the time for which the coordinator lets a consumer retry.
-const maxDoubt = 30 * time.Second
+// maxAbsence is the time for which the coordinator lets a consumer of a deleted topic retry.
+const maxAbsence = 30 * time.Second
 
 func TestOffsetsWithoutBrokers(t *testing.T) {
 	for name, fail := range map[string]func(*broker){"down": func(b *broker) { b.down = true }, "hangs": func(b *broker) { b.hangs = true }} {
@@ -220,18 +248,24 @@ func TestOffsetsWithoutBrokers(t *testing.T) {
 			w.expectRetry(w.fetch(0))
 			ctx, cancel := context.WithTimeout(w.Context(), time.Millisecond)
 			defer cancel()
-			w.must(w.commit(0, 5, -1))
+			w.must(w.commit(0, 11, -1))
+			w.expectRetry(w.commit(0, 5, -1))
+			w.connection++
+			w.expectRetry(w.commit(0, 12, -1))
 			w.expect(1, -1)
+			ofTool := w.fetch(0)
+			ofTool.Topics, ofTool.Memory = nil, new(group.FetchMemory)
+			w.expectRetry(ofTool)
 			if got := w.list(); len(got) != 1 {
 				w.Errorf("the list has %+v", got)
 			}
 			if ctx.Err() != nil {
 				w.Error("later requests have waited for the broker, too")
 			}
-			time.Sleep(maxDoubt - 5*time.Second)
+			time.Sleep(30 * time.Minute)
 			w.expectRetry(w.fetch(0))
-			time.Sleep(5 * time.Second)
-			w.expect(0, 5)
+			w.fleet.each(func(b *broker) { b.down, b.hangs = false, false })
+			w.expectAfterRefresh(0, 11)
 		})
 		runWithOffsets(t, name+", and the topic is created again", 1, func(w *offsetsWorld) {
 			w.fleet.each(fail)
@@ -239,7 +273,7 @@ func TestOffsetsWithoutBrokers(t *testing.T) {
 			w.expectRetry(w.fetch(0))
 			w.fleet.each(func(b *broker) { b.down, b.hangs = false, false })
 			w.topics.Changed(false)
-			time.Sleep(maxDoubt / 2)
+			time.Sleep(15 * time.Second)
 			w.expect(0, -1)
 		})
 	}
@@ -296,18 +330,31 @@ func TestTopicVanishes(t *testing.T) {
 		},
 		"for long": func(w *offsetsWorld) {
 			w.show()
-			time.Sleep(maxDoubt)
-			w.expect(0, 10)
-			w.expect(1, -1)
+			time.Sleep(maxAbsence)
+			w.expect(0, -1)
 			if got := w.list(); len(got) > 0 {
 				w.Errorf("the list has %+v", got)
 			}
+			w.show(Topic{"a", id(1), 3})
+			w.expect(0, 10)
 		},
 		"and the coordinator restarts": func(w *offsetsWorld) {
 			w.show()
 			w.restart()
 			w.expectRetry(w.fetch(0))
-			time.Sleep(maxDoubt)
+			time.Sleep(maxAbsence)
+			w.expect(0, -1)
+		},
+		"while no coordinator runs": func(w *offsetsWorld) {
+			w.isLeaderless.Store(true)
+			w.show(offsetsTopic)
+			w.isLeaderless.Store(false)
+			w.restart()
+			w.expectRetry(w.fetch(0))
+			w.show(offsetsTopic)
+			time.Sleep(maxAbsence)
+			w.expect(0, -1)
+			w.show(Topic{"a", id(1), 3})
 			w.expect(0, 10)
 		},
 		"and another group asks": func(w *offsetsWorld) {
@@ -334,6 +381,44 @@ func TestTopicVanishes(t *testing.T) {
 	} {
 		runWithOffsets(t, name, 1, test)
 	}
+}
+
+func TestOneBrokerShowsADeletedTopic(t *testing.T) {
+	runWithOffsets(t, "its offsets do not return", 3, func(w *offsetsWorld) {
+		w.show()
+		w.fleet[1].with(func() { w.fleet[1].topics["a"] = Topic{"a", id(1), 3} })
+		for range 10 {
+			w.topics.Changed(false)
+			time.Sleep(2 * time.Second)
+			if got, _ := w.ask(group.Copy{Group: "g"}); len(got.(group.Copied).Offsets) > 0 {
+				w.Fatalf("the group has %+v", got)
+			}
+		}
+	})
+}
+
+// A load balancer leads the existing connections to a broker that shows an earlier topic.
+func TestOutdatedIDAtTheSameAddress(t *testing.T) {
+	runWithOffsets(t, "gateway", 1, func(w *offsetsWorld) {
+		w.show(Topic{"a", id(2), 3}, Topic{"b", id(3), 1})
+		w.must(w.commit(0, 4, -1))
+		time.Sleep(time.Second)
+		synctest.Wait()
+		outdated, current := w.fleet[1], newFleet(1, Topic{"a", id(2), 3}, Topic{"b", id(3), 1})[1]
+		outdated.with(func() { outdated.topics["a"] = Topic{"a", id(1), 3} })
+		w.fleet[1] = current
+		for range 10 {
+			w.topics.Changed(false)
+			time.Sleep(time.Second)
+			if resp, err := w.ask(w.fetch(0)); err == nil && resp.(*kmsg.OffsetFetchResponseGroup).Topics[0].Partitions[0].Offset != 4 {
+				w.Fatalf("got %+v", resp)
+			}
+			if err := w.topics.Verify(w.Context(), []string{"b"}); err != nil || w.topics.b.Down() != nil {
+				w.Fatalf("other topics are affected: %v, %v", err, w.topics.b.Down())
+			}
+		}
+		w.expectAfterRefresh(0, 4)
+	})
 }
 
 func TestMetadataRequestsForOffsets(t *testing.T) {
@@ -406,7 +491,7 @@ func TestFirstBrokerPauses(t *testing.T) {
 		synctest.Wait()
 		pause(w.fleet[1])
 		w.topics.mu.Lock()
-		w.topics.down = unconfirmed{errLags, []string{"a"}}
+		w.topics.hide("a")
 		w.topics.mu.Unlock()
 		w.expectRetry(w.fetch(0))
 	})

@@ -3,6 +3,7 @@ package upstream
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,6 +19,8 @@ var errDeleting = errors.New("its offsets are still being deleted")
 type unknownTopics struct {
 	names map[string]error
 	ids   map[[16]byte]error
+	// lacking has the topics that a second broker does not show. They are either very new, or deleted.
+	lacking []string
 }
 
 func (u *unknownTopics) add(name *string, id [16]byte, err error) {
@@ -64,6 +67,9 @@ func (u *unknownTopics) errorFor(q *question) error {
 	for _, n := range q.names {
 		if err := u.names[n]; err != nil {
 			return err
+		}
+		if q.needsAgreement && slices.Contains(u.lacking, n) {
+			return fmt.Errorf("%w: %w", ErrUnavailable, errDisputed)
 		}
 	}
 	for _, id := range q.ids {

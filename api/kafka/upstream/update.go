@@ -23,6 +23,8 @@ func parseTopics(resp *kmsg.MetadataResponse, unknown *unknownTopics) (found []*
 				absent = append(absent, *rt.Topic)
 			}
 		case kerr.UnknownTopicID.Code:
+		case disputedCode:
+			unknown.add(rt.Topic, rt.TopicID, errDisputed)
 		case 0, kerr.LeaderNotAvailable.Code:
 			if rt.Topic != nil {
 				found = append(found, &Topic{Name: *rt.Topic, ID: rt.TopicID, Partitions: countPartitions(rt)})
@@ -60,7 +62,7 @@ func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (re
 		t.hide(name)
 	}
 	if t.down == nil { // the question may have timed out, and the next refresh may be far away
-		t.verification.noteAnswer()
+		t.verification.isSuspended = false
 	}
 	return replaced
 }
@@ -88,7 +90,7 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start ref
 	}
 	t.refreshed, t.stale, t.down = now, false, nil
 	t.changes.noteRefresh(start)
-	t.verification.noteAnswer()
+	t.verification.isSuspended = false
 	clear(t.verification.askedAt)
 
 	t.listing = listing{connection: t.connections, isEmpty: len(present) == 0, hasOffsetsTopic: present[txn.OffsetsTopic]}
@@ -98,9 +100,7 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start ref
 	}
 	for name, m := range t.missing {
 		switch {
-		case present[name]:
-			delete(t.missing, name)
-		case t.listing.isIncomplete(m.lastSeen):
+		case present[name], t.listing.isIncomplete(m.lastSeen):
 			m.responses = min(m.responses, 0)
 		default:
 			m.responses++
@@ -179,9 +179,6 @@ func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster) ||
 		isLoginError(err) && !isLoginError(t.down)
 	t.down = err
-	if _, isDisputed := errors.AsType[unconfirmed](err); !isDisputed {
-		t.verification.noteFailure(now)
-	}
 	return isNew
 }
 
@@ -202,11 +199,12 @@ func (t *Topics) show(topic *Topic, replaced map[string][16]byte) {
 	}
 	if known := t.byName[topic.Name]; known != nil {
 		if *known == *topic {
-			return // keep the pointer, so that allNew can compare it
+			return
 		}
 		topic.Name = known.Name
 		delete(t.byID, known.ID)
 	}
+	delete(t.verification.askedAt, topic.Name)
 	t.noteForCatalog(topic)
 	t.byName[topic.Name] = topic
 	if topic.ID != ([16]byte{}) {

@@ -2,69 +2,44 @@ package topicids
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
 
 // A consumer starts at the offset that it fetches. If that offset belongs to an earlier topic, or is wrongly missing, the
-// consumer skips records. kcoord cannot tell which topic has a name in two situations:
+// consumer skips records. So a fetch by name gets an error that clients retry in these situations:
 //
-//   - No broker answers.
-//   - The brokers no longer list the topic, and kcoord has not seen a client delete it.
-//
-// A fetch by name then gets an error that clients retry. After maxDoubt it gets the stored offset, because an error without
-// an end would stop applications that Kafka alone keeps running.
+//   - No broker answers, or the brokers disagree. This has no time limit. See Verify.
+//   - A broker no longer lists the topic, and its deletion is not proven. This has no time limit either.
+//   - The offsets were set aside less than maxAbsence ago, and kcoord has not seen a client delete the topic. Afterwards the
+//     topic has no offsets, as in Kafka.
 
-// maxDoubt is half of the time for which Java's consumer retries a blocking call by default.
-const maxDoubt = 30 * time.Second
+// maxAbsence is half of the time for which Java's consumer retries a blocking call by default.
+const maxAbsence = 30 * time.Second
 
 var errInDoubt = fmt.Errorf("%w: the brokers do not show which topic the offsets belong to", shard.ErrLoading)
 
-// witness has optional methods of coordinator.Topics. Without them, each reported deletion counts as certain.
-type witness interface {
-	SawDeletion(id [16]byte) bool
-	SilentSince() time.Time
+// isInDoubt reports whether the brokers lack a topic that may still exist.
+func (c *Checker) isInDoubt(name string) bool {
+	c.expect(name)
+	if c.o.Topics.IsMissing(name) {
+		return true
+	}
+	absent, isAbsent := c.stored.absence(name)
+	return isAbsent && c.o.Topics.ID(name) == [16]byte{} && time.Since(time.UnixMilli(absent.until)).Abs() < maxAbsence
 }
 
-// awaitEvidence fails while a fetch is in doubt. Later it gives the fetch the last ids of absent topics, so that the group
-// returns the offsets that it has set aside. The argument names lists the topics for which the group has offsets.
-func (c *Checker) awaitEvidence(r group.Fetch, names []string) error {
-	w, hasWitness := c.o.Topics.(witness)
-	if !hasWitness || r.Topics == nil { // consumers name their topics, and a list of offsets starts none
-		return nil
+// expect starts the search for a topic that was deleted while no coordinator ran.
+func (c *Checker) expect(name string) {
+	if t, isStored := c.stored.get(name); isStored && !t.isRemoved && t.cluster == c.o.Topics.ClusterID() {
+		c.o.Topics.Expect(name, t.id)
 	}
-	if isRecent(w.SilentSince()) {
-		return errInDoubt
-	}
-	for i := range r.Topics {
-		t := &r.Topics[i]
-		absent, isAbsent := c.stored.absence(t.Topic)
-		if !isAbsent || c.o.Topics.ID(t.Topic) != [16]byte{} || !slices.Contains(names, t.Topic) {
-			continue
-		}
-		if isRecent(time.UnixMilli(absent.until)) {
-			return errInDoubt
-		}
-		t.TopicID = absent.id
-	}
-	return nil
-}
-
-func isRecent(since time.Time) bool { return !since.IsZero() && time.Since(since).Abs() < maxDoubt }
-
-// mayExist reports whether a topic that the brokers no longer list may still exist.
-func (c *Checker) mayExist(id [16]byte) bool {
-	w, hasWitness := c.o.Topics.(witness)
-	return hasWitness && !w.SawDeletion(id)
 }
 
 // SawDeletion reports whether a client has recently deleted the latest topic of a name through kcoord.
 func (c *Checker) SawDeletion(name string) bool {
-	w, hasWitness := c.o.Topics.(witness)
-	return hasWitness && w.SawDeletion(c.LastID(name))
+	return c.o.Topics != nil && c.o.Topics.SawDeletion(c.LastID(name))
 }
 
 // An absence is a record in topicShard. It has the id of the latest topic of a name, if that topic may exist although its offsets

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
@@ -29,18 +28,27 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Topics is coordinator.Topics.
+// Topics gives access to the topics of the cluster. Only the methods with a context wait.
 type Topics interface {
+	// ClusterID returns the id of the cluster.
 	ClusterID() string
+	// ID returns the id of a topic, or zero if it is not known.
 	ID(name string) [16]byte
+	// AskID is like ID, but asks the brokers unless they are down. It fails if the context ends while the offsets of a
+	// deleted topic of this name are being deleted.
 	AskID(ctx context.Context, name string) ([16]byte, error)
+	// IDs returns the ids of all topics by name. They may come from a broker that lags.
 	IDs(ctx context.Context) (map[string][16]byte, error)
+	// Verify brings the results of ID up to date. It fails if the brokers do not answer, or disagree.
+	Verify(ctx context.Context, names []string) error
+	// Confirm returns those of the topics whose id the brokers agree on.
 	Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error)
-}
-
-// asker is an optional method of coordinator.Topics. It fails unless a broker answers.
-type asker interface {
-	Ask(ctx context.Context, names []string, ids [][16]byte) error
+	// IsMissing reports whether a topic has vanished, and its deletion is not yet proven and reported.
+	IsMissing(name string) bool
+	// Expect makes a topic that the brokers do not list count as missing, so that its deletion is proven and reported.
+	Expect(name string, id [16]byte)
+	// SawDeletion reports whether a client has recently deleted a topic through kcoord.
+	SawDeletion(id [16]byte) bool
 }
 
 const (
@@ -66,20 +74,28 @@ type Options struct {
 type Checker struct {
 	o        Options
 	stored   topicLog
+	verified committers
 	opened   time.Time
 	checked  chan struct{}      // closed after the first check, or after topicWait
 	requests chan chan struct{} // starts a check, which closes the received channel at its end
 	stopped  chan struct{}      // closed when Run returns
 	rareLog  zerolog.Logger     // writes one line a minute
 
-	changing sync.Mutex // held from the decision to remove offsets or to put them back, until the ids and marks are stored
+	// changing is held from the decision to remove offsets or to put them back, until the ids and marks are stored. That
+	// includes questions to the brokers, and fake time would stand still while a goroutine waits for a mutex.
+	changing chan struct{}
+}
+
+func (c *Checker) lock() (unlock func()) {
+	c.changing <- struct{}{}
+	return func() { <-c.changing }
 }
 
 // New returns a checker. It knows no ids before Open.
 func New(o Options) *Checker {
 	return &Checker{
-		o: o, opened: time.Now(), checked: make(chan struct{}), requests: make(chan chan struct{}), stopped: make(chan struct{}),
-		rareLog: o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute}),
+		o: o, verified: newCommitters(), opened: time.Now(), checked: make(chan struct{}), requests: make(chan chan struct{}), stopped: make(chan struct{}),
+		changing: make(chan struct{}, 1), rareLog: o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute}),
 	}
 }
 
@@ -128,7 +144,7 @@ func (c *Checker) Run(ctx context.Context) {
 	defer time.AfterFunc(topicWait, release).Stop()
 	for ctx.Err() == nil {
 		catalog := c.o.Catalog()
-		err := errors.Join(c.checkTopics(ctx), c.putBack())
+		err := errors.Join(c.checkTopics(ctx), c.putBack(ctx))
 		release()
 		if err != nil {
 			_ = wait.Sleep(ctx, topicBackoff) // the loop ends with the context
@@ -182,6 +198,9 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 			c.stored.extend(name, began) // covers the offsets that an earlier release has accepted
 		}
 	}
+	for _, name := range c.stored.namesExcept(ids) {
+		c.expect(name)
+	}
 	if len(replaced) == 0 {
 		return nil
 	}
@@ -195,21 +214,27 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 
 // replaceTopics deletes the offsets that belong to the stored ids of topics, if the brokers agree on the new ids.
 func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	confirmed, err := c.o.Topics.Confirm(ctx, ids)
-	if err != nil {
+	defer c.lock()()
+	return c.whereConfirmed(ctx, ids, func(confirmed map[string][16]byte) error {
+		until := map[string]time.Time{}
+		for name := range confirmed {
+			stored, _ := c.stored.get(name)
+			until[name] = time.UnixMilli(stored.until)
+		}
+		offsets, err := c.removeOffsets(confirmed, until)
+		if offsets > 0 {
+			c.o.Log.Info().Strs("topics", slices.Sorted(maps.Keys(confirmed))).Int("offsets", offsets).
+				Msg("deleted the offsets of topics that were deleted and created again")
+		}
 		return err
-	}
-	until := map[string]time.Time{}
-	for name := range confirmed {
-		stored, _ := c.stored.get(name)
-		until[name] = time.UnixMilli(stored.until)
-	}
-	offsets, err := c.removeOffsets(confirmed, until)
-	if offsets > 0 {
-		c.o.Log.Info().Strs("topics", slices.Sorted(maps.Keys(confirmed))).Int("offsets", offsets).
-			Msg("deleted the offsets of topics that were deleted and created again")
+	})
+}
+
+// whereConfirmed calls change with those of the ids that the brokers agree on. It fails if some are left.
+func (c *Checker) whereConfirmed(ctx context.Context, ids map[string][16]byte, change func(map[string][16]byte) error) error {
+	confirmed, err := c.o.Topics.Confirm(ctx, ids)
+	if err == nil && len(confirmed) > 0 {
+		err = change(confirmed)
 	}
 	if err == nil && len(confirmed) < len(ids) {
 		return fmt.Errorf("the brokers disagree about the ids of %d topics", len(ids)-len(confirmed))
@@ -287,8 +312,7 @@ func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) b
 // findTopicID asks the brokers only for names that may have offsets, because a topic may have just taken the name. The
 // first question of a request sets the deadline for all of them.
 func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error) {
-	hasMarks := c.stored.hasMarks(name)
-	if _, isStored := c.stored.get(name); !isStored && !hasMarks {
+	if _, isStored := c.stored.get(name); !isStored && !c.stored.hasMarks(name) {
 		return c.o.Topics.ID(name), nil
 	}
 	if deadline.IsZero() {
@@ -296,15 +320,5 @@ func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), *deadline)
 	defer cancel()
-	id, err := c.o.Topics.AskID(ctx, name)
-	if err != nil || id != [16]byte{} || !hasMarks {
-		return id, err
-	}
-	// AskID succeeds while the brokers are down. But a consumer that wrongly gets no offset may skip records.
-	if topics, canAsk := c.o.Topics.(asker); canAsk {
-		if err := topics.Ask(ctx, []string{name}, nil); err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-			return id, err
-		}
-	}
-	return c.o.Topics.ID(name), nil
+	return c.o.Topics.AskID(ctx, name)
 }

@@ -35,8 +35,7 @@ func (c *Checker) expire() error {
 
 // findSetAside returns the groups of each shard that have set offsets aside. It unmarks the topics that none of them has.
 func (c *Checker) findSetAside() (byShard [][]string, _ error) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	defer c.lock()()
 	marked := c.stored.allSetAside()
 	if len(marked) == 0 {
 		return nil, nil

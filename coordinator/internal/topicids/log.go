@@ -35,7 +35,9 @@ type storedTopic struct {
 	until   int64
 	cluster string
 
-	isCurrent bool // the brokers have shown this id since the node was opened; not stored
+	// These fields are not stored.
+	isCurrent bool // the brokers have shown this id since the node was opened
+	isRemoved bool // the topic is absent, and this node has set aside or hidden all its offsets
 }
 
 func (t storedTopic) encode() []byte {
@@ -168,9 +170,30 @@ func (l *topicLog) see(cluster, name string, id [16]byte) bool {
 	if t.id != id {
 		return false
 	}
-	t.isCurrent = true
+	t.isCurrent, t.isRemoved = true, false
 	l.byName[name] = t
 	return true
+}
+
+func (l *topicLog) noteRemoved(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t, isStored := l.byName[name]; isStored {
+		t.isRemoved = true
+		l.byName[name] = t
+	}
+}
+
+// namesExcept returns the stored names that are no keys of a map.
+func (l *topicLog) namesExcept(listed map[string][16]byte) (names []string) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for name := range l.byName {
+		if _, isListed := listed[name]; !isListed {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // extend notes that the offsets of a name up to a commit time belong to its stored id.

@@ -1,6 +1,7 @@
 package topicids
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -12,33 +13,39 @@ import (
 
 var errPending = errors.New("an open transaction has offsets of these topics")
 
-// putBack gives all groups their offsets of the topics that have returned. One broker's answer is enough, because it
-// replaces no offset. If that broker lags, the topics vanish again.
-func (c *Checker) putBack() error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	returned := map[setaside.Topic]bool{}
-	var names []string
+// putBack gives all groups their offsets of the topics that have returned. The brokers must agree, because one that lags can
+// show a deleted topic.
+func (c *Checker) putBack(ctx context.Context) error {
+	defer c.lock()()
+	ids := map[string][16]byte{}
 	for _, t := range c.stored.allSetAside() {
 		if c.o.Topics.ID(t.Name) == t.ID && c.StoredID(t.Name) == t.ID {
-			returned[t] = true
-			names = append(names, t.Name)
+			ids[t.Name] = t.ID
 		}
 	}
-	if len(returned) == 0 {
+	if len(ids) == 0 {
 		return nil
 	}
-	slices.Sort(names)
-	offsets, err := c.putBackInShards(returned)
-	if offsets > 0 {
-		c.o.Log.Warn().Strs("topics", names).Int("offsets", offsets).Msg("topics that seemed deleted have returned; their offsets are back")
-	}
-	if err != nil {
-		c.rareLog.Warn().Err(err).Strs("topics", names).
+	err := c.whereConfirmed(ctx, ids, func(confirmed map[string][16]byte) error {
+		returned := map[setaside.Topic]bool{}
+		for name, id := range confirmed {
+			returned[setaside.Topic{Name: name, ID: id}] = true
+		}
+		offsets, err := c.putBackInShards(returned)
+		if offsets > 0 {
+			c.o.Log.Warn().Strs("topics", slices.Sorted(maps.Keys(confirmed))).Int("offsets", offsets).
+				Msg("topics that seemed deleted have returned; their offsets are back")
+		}
+		if err != nil {
+			return err
+		}
+		return c.stored.unmarkSetAside(slices.Collect(maps.Keys(returned)))
+	})
+	if err != nil && ctx.Err() == nil {
+		c.rareLog.Warn().Err(err).Strs("topics", slices.Sorted(maps.Keys(ids))).
 			Msg("topics have returned, but their offsets cannot be put back yet; their consumers wait while kcoord tries again")
-		return err
 	}
-	return c.stored.unmarkSetAside(slices.Collect(maps.Keys(returned)))
+	return err
 }
 
 func (c *Checker) putBackInShards(returned map[setaside.Topic]bool) (offsets int, _ error) {

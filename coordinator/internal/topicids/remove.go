@@ -12,8 +12,7 @@ import (
 
 // DeleteOffsets implements coordinator.Node.DeleteTopicOffsets.
 func (c *Checker) DeleteOffsets(topics map[string][16]byte) (offsets int, err error) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	defer c.lock()()
 	return c.removeOffsets(topics, nil)
 }
 
@@ -23,8 +22,7 @@ const maxRemovalPause = 30 * time.Second
 // finishRemovals sets aside the offsets that a transaction or a crash has left behind. Their topics are marked and absent,
 // but still have their stored ids.
 func (c *Checker) finishRemovals() (wasIdle bool) {
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	defer c.lock()()
 	absent := map[string][16]byte{}
 	for _, t := range c.stored.allSetAside() {
 		if c.StoredID(t.Name) == t.ID && c.o.Topics.ID(t.Name) == [16]byte{} {
@@ -71,7 +69,12 @@ func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]tim
 		return offsets, nil
 	}
 	if hasPending { // absent topics keep their stored ids, so that new topics of these names do not get the remaining offsets
-		maps.DeleteFunc(req.Topics, func(_ string, newID [16]byte) bool { return newID == [16]byte{} })
+		for name, newID := range req.Topics {
+			if newID == [16]byte{} {
+				c.stored.noteRemoved(name)
+				delete(req.Topics, name)
+			}
+		}
 	}
 	return offsets, c.stored.replace(c.o.Topics.ClusterID(), req.Topics)
 }
@@ -84,7 +87,7 @@ func (c *Checker) removeInShard(s shards.Group, req setaside.Remove) (done setas
 	absent := maps.Clone(req.OldIDs)
 	maps.DeleteFunc(absent, func(name string, id [16]byte) bool {
 		isDecided := c.stored.isSetAside(name, id) // maybe by an earlier leader, which has seen the deletion
-		return isDecided || req.Topics[name] != [16]byte{} || !c.mayExist(id)
+		return isDecided || req.Topics[name] != [16]byte{} || c.o.Topics.SawDeletion(id)
 	})
 	if err := c.stored.noteAbsences(absent); err != nil {
 		return done, err

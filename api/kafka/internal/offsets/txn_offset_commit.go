@@ -66,8 +66,8 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	}
 	k.Conn.Transactions().CommitInTxn(
 		coordinator.TxnCommit{
-			Client: k.Conn.TxnSender(), TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: req, HasMember: k.Version >= 3}, Implicit: k.Version >= 5,
-			Control: k.Conn.Controls(req.TransactionalID),
+			TxnCommit: group.TxnCommit{TxnOffsetCommitRequest: req, HasMember: k.Version >= 3, Connection: k.Conn.Number()},
+			Client:    k.Conn.TxnSender(), Implicit: k.Version >= 5, Control: k.Conn.Controls(req.TransactionalID),
 		},
 		func(done group.TxnCommitted, err error) {
 			k.Guard(func() {
