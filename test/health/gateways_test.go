@@ -62,6 +62,38 @@ func TestCopiedAddress(t *testing.T) {
 
 var needsAttention = regexp.MustCompile(`(?m)^kcoord_needs_attention\S+ [1-9]`)
 
+// expectUnhealthy asks a node once in each way. kcoord wait must give a reason.
+func expectUnhealthy(t *testing.T, n *rig.Node, reason string) {
+	t.Helper()
+	if out, err := n.Admin("status", "--fail-if-unhealthy"); err == nil {
+		t.Errorf("the status is healthy: %s", out)
+	}
+	if page, err := pageOf(n); err != nil || strings.Contains(page, "Nothing needs attention") {
+		t.Errorf("the page shows no fault: %v", err)
+	}
+	if metrics, err := n.Metrics(); err != nil || !needsAttention.MatchString(metrics) {
+		t.Errorf("the metric shows no fault: %v", err)
+	}
+	if out, err := n.Admin("wait", "--timeout", "10s"); err == nil || !strings.Contains(out, reason) {
+		t.Errorf("kcoord wait does not wait for %q: %s", reason, out)
+	}
+}
+
+func TestRestartWithoutBrokers(t *testing.T) {
+	t.Parallel()
+	b := rig.Dev(t)
+	n, between := rig.NewGateway(b, nil), freeport.Address()
+	proxy := lateproxy.StartAt(t, between, n.Settings["upstream"])
+	n.Settings["upstream"] = between
+	n.Start()
+	siteOf(t, b, rig.Alone(n)).awaitHealth()
+	proxy.Close()
+	n.Stop()
+	n.Start()
+	rig.Retry(t, "a status", func() error { _, err := statusOf(n); return err })
+	expectUnhealthy(t, n, "the broker has not responded yet")
+}
+
 // TestClosedPort sends the clients of a gateway through a proxy, which is not there at first.
 func TestClosedPort(t *testing.T) {
 	t.Parallel()
@@ -92,18 +124,7 @@ func TestClosedPort(t *testing.T) {
 	n.Stop()
 	n.Start()
 	n.AwaitReady()
-	if out, err := n.Admin("status", "--fail-if-unhealthy"); err == nil {
-		t.Errorf("a restart has hidden the fault: %s", out)
-	}
-	if page, err := pageOf(n); err != nil || strings.Contains(page, "Nothing needs attention") {
-		t.Errorf("a restart has hidden the fault on the page: %v", err)
-	}
-	if metrics, err := n.Metrics(); err != nil || !needsAttention.MatchString(metrics) {
-		t.Errorf("a restart has hidden the fault in the metric: %v", err)
-	}
-	if out, err := n.Admin("wait", "--timeout", "10s"); err == nil || !strings.Contains(out, outside) {
-		t.Errorf("a restart has hidden the fault from kcoord wait: %s", out)
-	}
+	expectUnhealthy(t, n, outside)
 	s.expect(fault{kind: "client-path", text: "Clients cannot reach .*" + unreachable, stopsClient: true})
 	lateproxy.StartAt(t, outside, inside)
 	s.awaitHealth()
