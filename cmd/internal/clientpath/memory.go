@@ -35,7 +35,8 @@ func (m *memory) note(s stepID, now time.Time) {
 func (m *memory) lastWorked(ids ...stepID) (last time.Time, hasWorked bool) {
 	for _, id := range ids {
 		at, isKnown := m.workedAt[id]
-		if hasWorked = hasWorked || isKnown; at.After(last) {
+		hasWorked = hasWorked || isKnown
+		if at.After(last) {
 			last = at
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// holdingOffsets returns the debt of a logged transaction so that it holds back the offsets, if the transaction is a commit.
+// holdingOffsets sets the field Commit if the debt belongs to a logged commit. The debt then holds back that commit's offsets.
 func (c *Comparison) holdingOffsets(d debt) (debt, error) {
 	if !d.isCommit() || len(d.Topics) == 0 {
 		return d, nil
