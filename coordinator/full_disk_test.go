@@ -202,7 +202,7 @@ func TestBlockedDiskRefusesInsteadOfWaiting(t *testing.T) {
 		_, reportErr := n.txns.Ask(txn.MarkersDone{TransactionalID: "x"})
 		for name, err := range map[string]error{
 			"a report of markers":   reportErr,
-			"the ledger":            n.Versions.SetMoving(true),
+			"the ledger":            n.Versions.NoteMoves(),
 			"a give-back of groups": n.GiveBackGroups(t.Context(), []string{"g"}, false, nil),
 			"a give-back of ids":    n.GiveBackTxns(t.Context(), []string{"x"}, false, nil),
 		} {

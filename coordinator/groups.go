@@ -93,7 +93,7 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 		reply(nil, err)
 		return
 	}
-	if err := n.requireLevel(req); err != nil {
+	if err := n.checkServed(req); err != nil {
 		reply(nil, err)
 		return
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
-	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -27,9 +26,9 @@ const (
 func (n *Node) newGroupMover() *moves.Groups {
 	return moves.NewGroups(moves.GroupOptions{
 		Owners: n.owners, Mirror: n.mirror, Watcher: n.watcher, Log: n.o.Log, Space: n.o.Space, Context: n.ctx, Ask: n.groups.Ask, TopicIDs: n.listedTopic,
-		Writes:                func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
-		RequireConsumerGroups: func() error { return n.Versions.Require(upgrade.ConsumerGroups) },
-		CheckOffsetsReplicas:  n.o.CheckOffsetsReplicas,
+		Writes:               func() metadataversion.RecordVersions { return n.Versions.Finalized().Writes() },
+		CheckConsumerGroups:  n.Versions.CheckConsumerGroups,
+		CheckOffsetsReplicas: n.o.CheckOffsetsReplicas,
 	})
 }
 

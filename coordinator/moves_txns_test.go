@@ -224,7 +224,7 @@ func TestTxnMovesWithCrashes(t *testing.T) {
 					p, _ = s.goOn(p)
 					move = (*Node).GiveBackTxnsNow
 				} else {
-					err := s.owners.RequireLevel()
+					err := s.Versions.NoteMoves()
 					if err != nil {
 						t.Error(err)
 					}

@@ -49,9 +49,8 @@ type Options struct {
 	// Checkpoint and Downgrades are passed on to package upgrade, as Options.Checkpoint and Options.Folder.
 	Checkpoint func(dir string) (bytes int64, err error)
 	Downgrades string
-	// CheckVersion and CheckLevel are passed on to package upgrade, too.
+	// CheckVersion is passed on to package upgrade, too.
 	CheckVersion func(metadataversion.Target) error
-	CheckLevel   func(upgrade.Level) error
 
 	TxnShards int // transaction.state.log.num.partitions; must not change either; 0 stands for 50
 	Txn       txn.Config
@@ -206,7 +205,7 @@ func Open(o Options) (*Node, error) {
 	n.unreadableGroups.log, n.unreadableGroups.entity = o.Log, "group"
 	n.unreadableTxns.log, n.unreadableTxns.entity = o.Log, "transactional id"
 	versions, err := upgrade.Open(upgrade.Options{
-		Backend: o.Backend, Log: o.Log, Checkpoint: room.Checkpoints(o.Space, o.Checkpoint), Folder: o.Downgrades, CheckVersion: o.CheckVersion, CheckLevel: o.CheckLevel,
+		Backend: o.Backend, Log: o.Log, Checkpoint: room.Checkpoints(o.Space, o.Checkpoint), Folder: o.Downgrades, CheckVersion: o.CheckVersion,
 		CheckRoom: func() error { return room.CheckReserve(o.Space) },
 	})
 	if err != nil {
@@ -270,7 +269,7 @@ func Open(o Options) (*Node, error) {
 	n.Versions.Start(n.upgradable())
 	n.startWatcher()
 	n.groupMover = n.newGroupMover()
-	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover(), NeedsLevel: n.hasBrokerOffsets}))
+	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover()}))
 	n.done.Go(runMirror)
 	n.done.Go(func() { n.history.Run(n.ctx) })
 	n.done.Go(func() { n.history.FollowTopics(n.ctx, o.Catalog) })

@@ -16,7 +16,7 @@ import (
 
 func (n *Node) openOwners() {
 	n.owners = owners.New(owners.Options{
-		Shards: ownedShards{n}, Level: n.Versions, Connect: n.o.Cluster, Log: n.o.Log,
+		Shards: ownedShards{n}, NoteMoves: n.Versions.NoteMoves, Connect: n.o.Cluster, Log: n.o.Log,
 		LogHasOffsets: func(ctx context.Context, group string) (bool, error) { return n.watcher.LogHasOffsets(ctx, group) }, // the watcher starts later
 	})
 	n.LeaveToBroker(n.o.BrokerGroups, n.o.BrokerTxns)

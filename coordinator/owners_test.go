@@ -25,6 +25,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
+	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
@@ -113,7 +114,6 @@ type ownersWorld struct {
 	brokers *namesAtBrokers
 	backend *memlog.Backend
 	log     bytes.Buffer
-	older   error // the result of Options.CheckLevel
 }
 
 func withOwners(t *testing.T, test func(t *testing.T, w *ownersWorld)) {
@@ -129,9 +129,8 @@ func (w *ownersWorld) open() {
 	var err error
 	w.Node, err = Open(Options{
 		Backend: w.backend, Shards: 2, TxnShards: 2, IdleMemory: 1 << 20, Log: zerolog.New(zerolog.SyncWriter(&w.log)),
-		Group:      group.Config{MetadataMaxChars: 100, Retention: time.Hour, RetentionCheckInterval: time.Minute},
-		Cluster:    func() (cluster.Sender, func()) { return w.brokers, func() {} },
-		CheckLevel: func(upgrade.Level) error { return w.older },
+		Group:   group.Config{MetadataMaxChars: 100, Retention: time.Hour, RetentionCheckInterval: time.Minute},
+		Cluster: func() (cluster.Sender, func()) { return w.brokers, func() {} },
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -313,34 +312,10 @@ func TestPrivateRecordsKeepTheName(t *testing.T) {
 				t.Errorf("listed: %s", ids)
 			}
 		})
-		if f := w.Versions.Finalized(); f.NeededLevel() != 0 {
-			t.Errorf("older releases refuse the data: %+v", f)
-		}
 		if err := w.owners.Write(t.Context(), name, ownership.Record{Label: "test"}); err != nil {
 			t.Fatal(err)
 		}
 		w.expect(name.ID, ownership.Broker)
-	})
-}
-
-func TestMixedQuorumOwnsAllNames(t *testing.T) {
-	withOwners(t, func(t *testing.T, w *ownersWorld) {
-		w.older = errors.New("node 3 is older")
-		w.crash()
-		w.expect("broker", ownership.Broker) // all nodes have been new before
-		if err := w.owners.RequireLevel(); err == nil {
-			t.Error("a move can begin")
-		}
-		w.Close()
-		w.backend.Close()
-		w.backend = memlog.New(Index)
-		w.open()
-		w.expect("broker", ownership.Kcoord)
-		if err := w.send(commit("broker-2", "t", 1)); err != nil {
-			t.Error(err)
-		}
-		w.older = nil
-		w.expect("broker", ownership.Broker)
 	})
 }
 
@@ -363,19 +338,37 @@ func (s *scriptedMover) Step(ctx context.Context, _ string, m ownership.Move) (o
 	}
 }
 
+// driveWith replaces the node's own movers.
+func (w *ownersWorld) driveWith(mover ownership.Mover) *owners.Owners {
+	w.owners.Close()
+	w.owners.Wait()
+	w.openOwners()
+	w.owners.Start(owners.Moves{Groups: mover})
+	return w.owners
+}
+
+func TestMoveIsResumedAfterAFailedWrite(t *testing.T) {
+	withOwners(t, func(t *testing.T, w *ownersWorld) {
+		mover := &scriptedMover{next: make(chan ownership.Move)}
+		o := w.driveWith(mover)
+		time.Sleep(time.Minute)
+		go o.Move(t.Context(), entity.Name{ID: "broker"}, ownership.Move{To: ownership.Kcoord, Phase: "watch", Serves: ownership.Broker}, nil)
+		time.Sleep(time.Minute)
+		w.backend.FailNext(errors.New("the disk has failed"), true)
+		mover.next <- ownership.Move{Phase: "hold"}
+		time.Sleep(time.Minute)
+		if moves := w.Moves(); len(moves) != 1 || moves[0].Phase != "hold" || !moves[0].IsResumed {
+			t.Errorf("the running moves are %+v, want the resumed phase hold", moves)
+		}
+	})
+}
+
 func TestMoveHoldsRequestsAndIsResumed(t *testing.T) {
 	withOwners(t, func(t *testing.T, w *ownersWorld) {
 		mover := &scriptedMover{next: make(chan ownership.Move)}
-		drive := func() *owners.Owners { // replaces the node's own movers
-			w.owners.Close()
-			w.owners.Wait()
-			w.openOwners()
-			w.owners.Start(owners.Moves{Groups: mover})
-			return w.owners
-		}
 		name, first := entity.Name{ID: "broker"}, ownership.Move{To: ownership.Kcoord, Phase: "watch", Serves: ownership.Broker}
 		stamp := w.expect(name.ID, ownership.Broker)
-		o := drive()
+		o := w.driveWith(mover)
 		if _, err := o.Move(t.Context(), name, ownership.Move{To: ownership.Broker, Phase: "watch"}, nil); !errors.Is(err, ownership.ErrWrongOwner) {
 			t.Errorf("giving back a group of the broker: %v", err)
 		}
@@ -394,12 +387,21 @@ func TestMoveHoldsRequestsAndIsResumed(t *testing.T) {
 			t.Errorf("a request that has waited too long: %v", err)
 		}
 		w.crash()
-		drive()
+		w.driveWith(mover)
 		held := make(chan error, 1)
 		go func() { held <- w.send(commit(name.ID, "t", 2)) }()
 		time.Sleep(2 * time.Second)
-		if len(held) > 0 || w.Versions.Finalized().NeededLevel() != upgrade.Owners {
-			t.Error("the move does not hold its name, or older releases accept the data")
+		if len(held) > 0 {
+			t.Error("the move does not hold its name")
+		}
+		err := w.backend.Latest(upgrade.LedgerShard, func(_ storage.Offset, r storage.Record) error {
+			if !bytes.Contains(r.Value, []byte(`"kcoord.moves":1`)) {
+				return fmt.Errorf("a leader of 0.7.0 would not resume the move: %s", r.Value)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
 		mover.next <- ownership.Move{Phase: ownership.Done, Serves: ownership.Broker, Problem: "not safe"}
 		if err := <-held; !errors.Is(err, ErrAtBroker) || w.expect(name.ID, ownership.Broker) == stamp {
@@ -407,10 +409,6 @@ func TestMoveHoldsRequestsAndIsResumed(t *testing.T) {
 		}
 		if want := []string{"watch false", "watch false", "hold false", "hold true"}; !slices.Equal(mover.seen, want) {
 			t.Errorf("phases %q, want %q", mover.seen, want)
-		}
-		time.Sleep(3 * time.Second)
-		if level := w.Versions.Finalized().NeededLevel(); level != 0 {
-			t.Errorf("the level is still %d", level)
 		}
 	})
 }

@@ -61,7 +61,7 @@ func (n *Node) beginAfterRestore() error {
 // markRestored holds all names of some shards until they are compared with the broker, and returns their number.
 func (n *Node) markRestored(first storage.ShardID, count int) (names int, err error) {
 	for i := range storage.ShardID(count) {
-		marked, err := restored.Mark(n.o.Backend, first+i, n.o.RestoredUntil, n.o.RestoredIsLatest, func() error { return n.Versions.SetMoving(true) })
+		marked, err := restored.Mark(n.o.Backend, first+i, n.o.RestoredUntil, n.o.RestoredIsLatest, n.Versions.NoteMoves)
 		if err != nil {
 			return 0, err
 		}

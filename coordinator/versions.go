@@ -1,9 +1,6 @@
 package coordinator
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/machine"
@@ -83,14 +80,10 @@ func (n *Node) configureGroups(i int, m shards.GroupMachine) {
 	}
 }
 
-// requireLevel returns an error if a request may create data that needs a level, and the level is not available.
-func (n *Node) requireLevel(req group.Request) error {
+// checkServed refuses the heartbeat of a consumer group while group.version is 0.
+func (n *Node) checkServed(req group.Request) error {
 	if _, is := req.(group.ConsumerHeartbeat); !is {
 		return nil
 	}
-	err := n.Versions.Require(upgrade.ConsumerGroups)
-	if _, isRefused := errors.AsType[*upgrade.NotServedError](err); err == nil || isRefused {
-		return err
-	}
-	return fmt.Errorf("%w: %w", ErrNotCoordinator, err)
+	return n.Versions.CheckConsumerGroups()
 }

@@ -41,12 +41,6 @@ func (r BeginOffsets) Topics() Topics {
 	return Topics{{Name: BrokerOffsetsTopic, Partitions: []int32{r.BrokerPartition}}}
 }
 
-// HasBrokerOffsets asks whether any open transaction of a shard includes a group of the broker. The response is a bool.
-type HasBrokerOffsets struct{}
-
-// Entity is part of Request.
-func (HasBrokerOffsets) Entity() (string, bool) { return "", false }
-
 func (m *Machine) beginOffsets(e *entry, r BeginOffsets, out *output) Response {
 	if r.Implicit {
 		return e.writes.count(m.add(e, requestNames[ActAddImplicit], r.Client, r.Producer, r.Topics(), 2, out))
@@ -61,15 +55,6 @@ func (m *Machine) beginOffsets(e *entry, r BeginOffsets, out *output) Response {
 		code = m.add(e, "TxnOffsetCommit", r.Client, r.Producer, r.Topics(), m.hard.Txn(e.id).Version, out)
 	}
 	return e.writes.count(code)
-}
-
-func (m *Machine) hasBrokerOffsets() bool {
-	for e := range m.dir.Unsorted() {
-		if t := m.hard.Txn(e.id); t != nil && includesBrokerOffsets(t) {
-			return true
-		}
-	}
-	return false
 }
 
 func includesBrokerOffsets(t *state.Txn) bool {

@@ -83,7 +83,7 @@ func commitAs(t *testing.T, n *coordinator.Node, groupID, member string, epoch i
 func expectNotServed(t *testing.T, n *coordinator.Node, reason string) {
 	t.Helper()
 	_, err := heartbeat(n, "g", "m", 0)
-	if _, ok := errors.AsType[*upgrade.NotServedError](err); !ok || !strings.Contains(err.Error(), reason) {
+	if !errors.Is(err, upgrade.ErrNoConsumerGroups) || !strings.Contains(err.Error(), reason) {
 		t.Errorf("a heartbeat got %v, want %q", err, reason)
 	}
 }
@@ -94,20 +94,11 @@ func withoutConsumerGroups() metadataversion.Target {
 	return to
 }
 
-func TestLevelIsStoredAtFirstUse(t *testing.T) {
+func TestConsumerGroupsEndBelowTheirVersion(t *testing.T) {
 	b := openPebble(t, vfs.NewMem())
 	defer b.Close()
-	older := errors.New("node 2 is too old")
-	n := openNode(t, b, b.Checkpoint, withConsumers, func(o *coordinator.Options) {
-		o.CheckLevel = func(upgrade.Level) error { return older }
-	})
+	n := openNode(t, b, b.Checkpoint, withConsumers)
 	defer n.Close()
-	expectLevel := func(want upgrade.Level) {
-		t.Helper()
-		if f, _, err := upgrade.ReadFinalized(b.Latest); err != nil || f.Level != want || f != n.Versions.Finalized() {
-			t.Fatalf("stored: %+v, %v; in memory: %+v; want level %d", f, err, n.Versions.Finalized(), want)
-		}
-	}
 	change := func(to metadataversion.Target) {
 		t.Helper()
 		if _, err := n.Versions.Change(t.Context(), upgrade.Change{To: to, Force: true}); err != nil {
@@ -115,21 +106,13 @@ func TestLevelIsStoredAtFirstUse(t *testing.T) {
 		}
 		awaitRewrite(t, n)
 	}
-	expectNotServed(t, n, "node 2 is too old")
-	expectLevel(0)
-	older = nil
 	epoch := joinConsumer(t, n, "g", "m")
-	expectLevel(upgrade.ConsumerGroups)
-
-	older = errors.New("node 2 was rolled back")
 	change(metadataversion.TargetOf(metadataversion.V4_0_IV0))
-	expectLevel(upgrade.ConsumerGroups)
 	if next, err := heartbeat(n, "g", "m", epoch); err != nil || next != epoch {
 		t.Errorf("at 4.0, the member has epoch %d instead of %d: %v", next, epoch, err)
 	}
 
 	change(metadataversion.TargetOf(metadataversion.V3_9_IV0))
-	expectLevel(0)
 	expectNotServed(t, n, "group.version is 0: turn it on with kcoord upgrade --to 4.0-IV0")
 }
 
@@ -203,7 +186,7 @@ func deleteConsumerGroups(t *testing.T, to metadataversion.Target) {
 	var members sync.WaitGroup
 	members.Go(func() {
 		for i := 0; n.Versions.Finalized().Levels[metadataversion.GroupVersion] > 0 && i < 30; i++ {
-			if _, err := heartbeat(n, "small", fmt.Sprint("late", i), 0); err != nil && !kerr.IsRetriable(err) && !errors.As(err, new(*upgrade.NotServedError)) {
+			if _, err := heartbeat(n, "small", fmt.Sprint("late", i), 0); err != nil && !kerr.IsRetriable(err) && !errors.Is(err, upgrade.ErrNoConsumerGroups) {
 				t.Errorf("a join during the downgrade: %v", err)
 			}
 		}
@@ -295,9 +278,6 @@ func TestQuietOffsetOutlastsItsLastMember(t *testing.T) {
 func expectOnlyOffsets(t *testing.T, n *coordinator.Node, b storage.Compactor, epochs map[string]int32) {
 	t.Helper()
 	expectNotServed(t, n, "group.version is 0")
-	if level := n.Versions.Finalized().Level; level != 0 {
-		t.Errorf("the data still needs level %d", level)
-	}
 	for groupID, epoch := range epochs {
 		if err := commitAs(t, n, groupID, "m0", epoch, 9); err == nil || kerr.IsRetriable(err) || offset(t, n, groupID, "t") != 7 {
 			t.Errorf("%s: an earlier member's commit got %v, and the offset is %d", groupID, err, offset(t, n, groupID, "t"))

@@ -27,16 +27,6 @@
 // the brokers. It takes a record from the checkpoint only if the current one is exactly the result of rewriting it. So no
 // clock decides which of the two counts.
 //
-// # Levels
-//
-// Earlier releases of kcoord finalize features that they cannot serve, such as group.version. So each release also has
-// a Level. A request that needs a level calls Require first, which stores the level once all nodes have it. Releases
-// with a lower level then refuse the ledger, so they neither start nor lead. The ledger precedes all records of the
-// level in the quorum's log, so no election can bypass it. Data that has never used a level stays open to older
-// releases. A downgrade that turns the feature off lowers the level when its rewrite ends.
-//
-// The level Owners is stored only for as long as older releases would get the data wrong (SetMoving).
-//
 // # Following the cluster
 //
 // UpdateFeatures changes the cluster's levels and kcoord's own, which cannot happen in one step. The cluster validates the

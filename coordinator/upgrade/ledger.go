@@ -26,19 +26,24 @@ var ledgerKey = []byte("kcoord.versions")
 // ledgerFormat is the format of the record's value, which is JSON.
 const ledgerFormat = 1
 
+// These entries among the ledger's features are kcoord's own. This build accepts them, and does not act on them.
+const (
+	levelFeature = "kcoord.level" // releases up to 0.7.0 have stored it with the first consumer group
+	movesFeature = "kcoord.moves" // see NoteMoves
+)
+
 // ledger is the stored form of the finalized version and of the rewrite. It is one record in the backend, so that both
 // change together and every checkpoint contains them.
 type ledger struct {
 	Format   int              `json:"format"`
-	Epoch    int64            `json:"epoch"` // grows with each change of the version, the features or the level
+	Epoch    int64            `json:"epoch"` // grows with each change of the version or the features
 	Version  string           `json:"metadata.version"`
 	Features map[string]int16 `json:"features"`
 	Rewrite  *Rewrite         `json:"rewrite,omitempty"`      // nil: no rewrite is running
 	Last     *Rewrite         `json:"last_rewrite,omitempty"` // the last rewrite that ended
 	// Restored holds where the logs of transactional ids ended when the backend was last restored from a backup.
-	Restored  map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
-	HadOwners bool                               `json:"had_owners,omitempty"` // see KeepOwners
-	// Older releases drop these fields when they write the ledger.
+	Restored map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
+
 	PrefersCluster         bool              `json:"prefers_cluster,omitempty"`
 	Pending                *features.Request `json:"pending,omitempty"`
 	ClusterHadGroupVersion bool              `json:"cluster_had_group_version,omitempty"`
@@ -97,17 +102,12 @@ type Finalized struct {
 	Version metadataversion.Version
 	Levels  metadataversion.Levels
 	Epoch   int64 // grows with each change
-	Level   Level // the lowest level of a release that can serve the stored data, apart from IsMoving
-	// IsMoving is true while the data may have an unfinished move, or a transaction with offsets at the broker.
-	IsMoving bool
 	// PrefersCluster is true if kafka-features means the cluster by default. Older releases created data without it.
 	PrefersCluster bool
 	// ClusterHadGroupVersion is true if the cluster had turned on group.version while it could still go back to Kafka 3.
 	ClusterHadGroupVersion bool
 	// HasLostEpochs is true if a downgrade has ever deleted records. They may have had the epochs of consumer groups.
 	HasLostEpochs bool
-
-	hadOwners bool
 }
 
 // Target returns the finalized version and the levels as a metadataversion.Target.
@@ -123,7 +123,7 @@ func (f Finalized) Writes() metadataversion.RecordVersions {
 // finalized returns the finalized version. It fails if a newer release of kcoord wrote the ledger and this one does not
 // know the version.
 func (l *ledger) finalized() (Finalized, error) {
-	f := Finalized{Epoch: l.Epoch, hadOwners: l.HadOwners, PrefersCluster: l.PrefersCluster, ClusterHadGroupVersion: l.ClusterHadGroupVersion}
+	f := Finalized{Epoch: l.Epoch, PrefersCluster: l.PrefersCluster, ClusterHadGroupVersion: l.ClusterHadGroupVersion}
 	f.HasLostEpochs = l.hasLostEpochs()
 	if l.Format != ledgerFormat {
 		return f, fmt.Errorf("the finalized version is stored in format %d, and this build knows format %d: start the release of kcoord that wrote it, or a newer one", l.Format, ledgerFormat)
@@ -138,10 +138,7 @@ func (l *ledger) finalized() (Finalized, error) {
 		switch {
 		case known && level <= feature.Highest():
 			f.Levels[feature] = level
-		case name == levelFeature && level >= 0 && int(level) < len(levels):
-			f.Level = Level(level)
-		case name == movingFeature && level == 1:
-			f.IsMoving = true
+		case (name == levelFeature || name == movesFeature) && level <= 1:
 		default:
 			return f, fmt.Errorf("the finalized feature %s=%d is unknown: start the release of kcoord that wrote it, or a newer one", name, level)
 		}
@@ -154,17 +151,14 @@ func (l *ledger) with(f Finalized) *ledger {
 	out := &ledger{Format: ledgerFormat, Epoch: f.Epoch, Version: f.Version.String(), Features: map[string]int16{}, PrefersCluster: true}
 	if l != nil {
 		out.Rewrite, out.Last, out.Restored = l.Rewrite.clone(), l.Last.clone(), l.Restored
-		out.HadOwners, out.PrefersCluster, out.Pending = l.HadOwners, l.PrefersCluster, l.Pending
+		out.PrefersCluster, out.Pending = l.PrefersCluster, l.Pending
 		out.ClusterHadGroupVersion, out.LostEpochs = l.ClusterHadGroupVersion, l.hasLostEpochs()
 	}
 	for _, feature := range metadataversion.Features() {
 		out.Features[feature.String()] = f.Levels[feature]
 	}
-	if f.Level > 0 {
-		out.Features[levelFeature] = int16(f.Level)
-	}
-	if f.IsMoving {
-		out.Features[movingFeature] = 1
+	if l.hasMovesNote() {
+		out.Features[movesFeature] = 1
 	}
 	return out
 }
@@ -275,6 +269,21 @@ func (v *Versions) NoteClusterGroupVersion(had bool) error {
 	l.ClusterHadGroupVersion = had
 	return v.store(l)
 }
+
+// NoteMoves must succeed before a move is logged, because a leader of 0.7.0 resumes no move without the note. That release removes
+// the note when all moves have ended. NoteMoves waits for the disk only if the note is missing.
+func (v *Versions) NoteMoves() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.ledger.hasMovesNote() {
+		return nil
+	}
+	l := v.ledger.with(v.Finalized())
+	l.Features[movesFeature] = 1
+	return v.store(l)
+}
+
+func (l *ledger) hasMovesNote() bool { return l != nil && l.Features[movesFeature] == 1 }
 
 // store writes a ledger, and makes it the current one.
 //

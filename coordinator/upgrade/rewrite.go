@@ -96,11 +96,7 @@ func (v *Versions) retryLater(waiting int, err error) bool {
 func (v *Versions) storeRewrite(r *Rewrite, ended bool) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	f := v.Finalized()
-	if level := f.levelAfterRewrite(); ended && level != f.Level {
-		f.Level, f.Epoch = level, f.Epoch+1
-	}
-	l := v.ledger.with(f)
+	l := v.ledger.with(v.Finalized())
 	l.Rewrite = r.clone()
 	if ended {
 		l.Rewrite, l.Last = nil, l.Rewrite

@@ -23,8 +23,6 @@ type Options struct {
 	Folder string
 	// CheckVersion returns an error if a node of the quorum does not know the target. It may be nil.
 	CheckVersion func(metadataversion.Target) error
-	// CheckLevel returns an error if a node of the quorum has a lower level. It may be nil.
-	CheckLevel func(Level) error
 	// CheckRoom returns an error if a write would wait for disk space. It may be nil.
 	CheckRoom func() error
 }
@@ -123,7 +121,7 @@ func (v *Versions) Finalized() Finalized { return *v.finalized.Load() }
 func (v *Versions) finalize(c Change, r *Rewrite) error {
 	v.mu.Lock()
 	before := v.Finalized()
-	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1, Level: before.Level, IsMoving: before.IsMoving}
+	f := Finalized{Version: c.To.Version, Levels: c.To.Levels, Epoch: before.Epoch + 1}
 	l := v.ledger.with(f)
 	l.Rewrite, l.Pending = r, nil
 	err := v.store(l)

@@ -53,8 +53,8 @@ type GroupOptions struct {
 	TopicIDs membercheck.TopicIDs
 	// Writes returns the versions in which kcoord writes records.
 	Writes func() metadataversion.RecordVersions
-	// RequireConsumerGroups must succeed before a consumer group is stored.
-	RequireConsumerGroups func() error
+	// CheckConsumerGroups must succeed before a consumer group is stored.
+	CheckConsumerGroups func() error
 	// CheckOffsetsReplicas is that of coordinator.Options.
 	CheckOffsetsReplicas func() error
 	// Context ends when the node closes.

@@ -228,7 +228,7 @@ func (t *taking) store(ctx context.Context, id string) error {
 		_, err = t.checkTxnCommits(id, taken, status.TxnCommits)
 	}
 	if err == nil && taken.Consumer != nil {
-		err = m.RequireConsumerGroups()
+		err = m.CheckConsumerGroups()
 	}
 	if err != nil {
 		return err

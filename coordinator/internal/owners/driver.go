@@ -28,9 +28,6 @@ const (
 // Moves are the parts that Start needs.
 type Moves struct {
 	Groups, Txns ownership.Mover
-	// NeedsLevel reports whether the shards have data, other than moves, that a release without owners would get wrong.
-	// If it cannot tell, it returns true. It may be nil.
-	NeedsLevel func() bool
 }
 
 // driver runs the moves.
@@ -40,6 +37,7 @@ type driver struct {
 
 	hasBacklog  atomic.Bool // moves from before this start may be logged, but not running
 	hasRestored atomic.Bool // one of them had the phase ownership.Restored
+	needsScan   atomic.Bool // the logs may have a move that is not running
 
 	mu      sync.Mutex
 	running map[entity.Name]*run
@@ -87,6 +85,29 @@ func (w *Owners) Prefer(name entity.Name) {
 	}
 }
 
+// Start resumes the logged moves. From then on, it also resumes those that have stopped before their end.
+func (w *Owners) Start(m Moves) {
+	d := &w.driver
+	d.moves = m
+	if w.Cluster == nil {
+		return
+	}
+	d.hasBacklog.Store(true)
+	d.needsScan.Store(true)
+	d.done.Go(func() {
+		for pause := time.Duration(0); wait.Sleep(w.ctx, pause) == nil; pause = time.Second {
+			if !d.needsScan.Swap(false) {
+				continue
+			}
+			if hasMoves, err := w.resumeAll(); hasMoves || err != nil {
+				d.needsScan.Store(true)
+			} else if d.hasBacklog.Swap(false) && d.hasRestored.Load() {
+				w.o.Log.Info().Str("audit", "restore").Msg("all restored groups and transactional ids have been compared with the broker")
+			}
+		}
+	})
+}
+
 // resumeAll drives the logged moves that are not running. It returns when the last one has begun. It lists one shard at a
 // time, because a restore logs a move for each name.
 func (w *Owners) resumeAll() (hasMoves bool, err error) {
@@ -129,13 +150,14 @@ func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 //
 // A move to kcoord fails with ownership.ErrWrongOwner if kcoord has the name, and a move to the broker if it does not.
 func (w *Owners) Move(ctx context.Context, name entity.Name, first ownership.Move, progress Progress) (ownership.Move, error) {
-	release, err := w.useLevel()
-	if err != nil {
+	if err := w.Check(); err != nil {
 		return first, err
 	}
-	defer release()
 	if !w.Covers(name) {
 		return first, fmt.Errorf("%.100q is not a valid %s", name.ID, name.Kind)
+	}
+	if err := w.o.NoteMoves(); err != nil {
+		return first, err
 	}
 	first.Began = time.Now()
 	r, err := w.launch(name, &first, progress)
@@ -190,6 +212,7 @@ func (w *Owners) launch(name entity.Name, first *ownership.Move, progress Progre
 		d.mu.Lock()
 		delete(d.running, name)
 		d.mu.Unlock()
+		d.needsScan.Store(true) // drive can end before its move
 		close(r.ended)
 	})
 	return r, nil

@@ -41,21 +41,11 @@ type Shards interface {
 // Keys visits the keys of a shard's durable private records that have a prefix.
 type Keys func(prefix string, visit func(key []byte)) error
 
-// Level is the level of package upgrade that owners need.
-type Level interface {
-	// Check returns an error while a node of the quorum runs a release without owners.
-	CheckOwners() error
-	// KeepOwners makes CheckOwners succeed in later terms, too.
-	KeepOwners() error
-	// SetMoving stores whether releases without owners must refuse the data.
-	SetMoving(bool) error
-	IsMoving() bool
-}
-
 // Options are the parts that Owners uses.
 type Options struct {
 	Shards Shards
-	Level  Level
+	// NoteMoves is upgrade.Versions.NoteMoves.
+	NoteMoves func() error
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
 	Connect func() (s cluster.Sender, disconnect func())
 	// LogHasOffsets reports whether the broker may have offsets of a group that its coordinator does not find.
@@ -71,12 +61,10 @@ type Owners struct {
 	o       Options
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
-	isOn    atomic.Bool
 	stamps  atomic.Uint64
 	left    atomic.Pointer[[2]*regexp.Regexp] // by kind: new names that are left to the broker
 	lookups [2]*lookup                        // by kind
 	driver  driver
-	level   levelUsers
 }
 
 // New returns Owners that do nothing in the background until Start.
@@ -116,19 +104,12 @@ func (w *Owners) Leave(groups, txns *regexp.Regexp) {
 	w.left.Store(&[2]*regexp.Regexp{entity.Group: groups, entity.Txn: txns})
 }
 
-// Check returns nil if the broker can own names. Otherwise kcoord owns all. Once the broker can, that lasts.
+// Check returns nil if the broker can own names. Otherwise kcoord owns all.
 func (w *Owners) Check() error {
-	if w.isOn.Load() {
-		return nil
-	}
 	if w.Cluster == nil {
 		return ownership.ErrOff
 	}
-	err := w.o.Level.CheckOwners()
-	if err == nil {
-		w.isOn.Store(true)
-	}
-	return err
+	return nil
 }
 
 func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Add(1)) }

@@ -319,11 +319,11 @@ func (w *world) expectOwner(name entity.Name, want ownership.Owner) {
 	}
 }
 
-// expectEnd checks that nothing is left of the comparison, so that older releases can open the data.
+// expectEnd checks that nothing is left of the comparison.
 func (w *world) expectEnd() {
 	w.t.Helper()
 	<-time.After(time.Minute)
-	if moves := w.Moves(); len(moves) > 0 || w.Versions.IsMoving() {
+	if moves := w.Moves(); len(moves) > 0 {
 		w.t.Errorf("the comparison has not ended: %v", moves)
 	}
 }

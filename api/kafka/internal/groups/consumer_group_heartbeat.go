@@ -136,11 +136,10 @@ func consumerHeartbeatResponse(k *call.Call, resp group.Response, err error) kms
 
 // consumerError returns the code and the message for an error that has prevented the group's own answer.
 func consumerError(err error) (code int16, message *string) {
-	_, isNotServed := errors.AsType[*upgrade.NotServedError](err)
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return kerr.UnsupportedVersion.Code, nil
-	case isNotServed, errors.Is(err, errNoTopicIDs):
+	case errors.Is(err, upgrade.ErrNoConsumerGroups), errors.Is(err, errNoTopicIDs):
 		return kerr.UnsupportedVersion.Code, new(err.Error())
 	}
 	return call.Code(err), nil
