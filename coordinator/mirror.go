@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -109,6 +110,9 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	if err == nil && c.IsQuarantined {
 		err = errQuarantined
 	}
+	if err == nil && c.HeldBy != nil {
+		err = s.goBack(id, c.HeldBy, c.Offsets)
+	}
 	if err != nil {
 		return mirror.Group{}, err
 	}
@@ -130,6 +134,17 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 		}
 	}
 	return g, nil
+}
+
+// goBack replaces the offsets of a held group by its way back, because the broker would hand them to any consumer.
+func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group.OffsetChange) error {
+	earlier, err := s.n.OffsetsBeforeRefusals(s.n.ctx, id, held)
+	for i, o := range offsets {
+		if back := max(held.WayBack(entity.PartitionOf(o.Topic, o.Partition), o.New, earlier), 0); back < o.New {
+			offsets[i] = group.OffsetChange{Topic: o.Topic, Partition: o.Partition, New: back, LeaderEpoch: -1}
+		}
+	}
+	return err
 }
 
 // Committing asks the shards first, because a commit is stored as owed before its shard completes it.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/membercheck"
 )
 
 // noMetadata is an empty string. All partitions without metadata point to it.
@@ -152,6 +153,8 @@ type Copied struct {
 	Offsets   []OffsetChange // sorted; New is the offset
 	Record    []byte         // nil: none
 	Committed time.Time      // of the latest offset
+	// HeldBy is nil unless a refusal holds the offsets.
+	HeldBy *membercheck.Record
 
 	Exists        bool // the group has members, offsets or other records of Kafka's
 	IsNew         bool // the broker did not have the name when the group was created; soft state
@@ -197,7 +200,7 @@ func (m *Machine) copy(e *entry, r Copy) Copied {
 	e.reported = unchanged
 	c := Copied{
 		Record: e.own.Record(r.Label), Exists: e.exists(), IsNew: e.own.WasNew(), IsMoving: e.own.Move() != nil, IsQuarantined: e.quarantined,
-		IsConsumer: e.kind == kindConsumer,
+		IsConsumer: e.kind == kindConsumer, HeldBy: m.heldBy(e),
 	}
 	if g := e.consumer(); g != nil {
 		c.Epoch, c.Members = g.Epoch(), g.MemberCount()

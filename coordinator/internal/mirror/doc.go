@@ -24,6 +24,8 @@
 // the transaction, the other groups of the same shard wait too. Commands that move an offset back wait for a round. Another
 // tool's reset can reach the broker late, for example around a restart or a failover, or while many offsets expire.
 //
+// While a refusal holds a group's offsets, the Store returns their way back instead (package membercheck).
+//
 // The copy must also be usable without kcoord. So a round gives the broker's group a form in which the offsets do not
 // expire early, and in which kcoord's members may join again.
 //

@@ -44,6 +44,26 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 		cure(w)
 		w.expect(giveBack, "moved")
 	})
+	inWorld(t, "a held group stays, and the broker has its way back", func(w *world) {
+		expectCopy := func(want int64) {
+			<-time.After(5 * time.Second)
+			if got := offsetAt(w.broker, "g"); got != want {
+				w.t.Errorf("the broker has the offset %d, want %d", got, want)
+			}
+		}
+		w.kcoord.ConfigureMirror(coordinator.MirrorConfig{Enabled: true, Interval: time.Second, Rate: 100})
+		w.must(outsider("g").commit(w.kcoord, 10))
+		refuse(w)
+		w.must(outsider("g").commit(w.kcoord, 15))
+		expectCopy(10)
+		w.expect((*coordinator.Node).ForceGiveBackGroups, "it is held")
+		cure(w)
+		expectCopy(15)
+
+		refuse(w)
+		do[any](w.kcoord, membercheck.Begin{Group: "g"})
+		expectCopy(0) // without a history, no earlier offset is known
+	})
 	refuseDuringMove := func(w *world) {
 		m := join(w.kcoord, "g", false)
 		time.AfterFunc(10*time.Second, func() {
