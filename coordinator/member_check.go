@@ -130,7 +130,7 @@ func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *me
 		return nil, err
 	}
 	began, offsets := refused.FirstRefusals()
-	return restore.BeforeRefusals(events, began, offsets), nil
+	return restore.BeforeRefusals(events, began, offsets, n.topics.StoredID), nil
 }
 
 // listedTopic is a membercheck.TopicIDs.

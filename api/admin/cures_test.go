@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -101,6 +104,24 @@ func (w *cureTest) expectApply(plan *adminpb.CurePlan, want codes.Code) {
 	if _, err := w.cures.ApplyCure(w.t.Context(), plan); status.Code(err) != want {
 		w.t.Fatalf("got %v, want %v", err, want)
 	}
+}
+
+func TestCureIsOnlyForTheTopicOfItsPlan(t *testing.T) {
+	w := newCureTest(t)
+	w.startAt(5)
+	w.refuse(8)
+	plan := w.plan(&adminpb.PlanCureRequest{Choice: "go-back"})
+	client, err := kgo.NewClient(kgo.SeedBrokers(w.cluster.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	_, deleteErr := kadm.NewClient(client).DeleteTopic(t.Context(), "orders")
+	_, createErr := kadm.NewClient(client).CreateTopic(t.Context(), 2, 1, nil, "orders")
+	if err := errors.Join(deleteErr, createErr); err != nil {
+		t.Fatal(err)
+	}
+	w.expectApply(plan, codes.FailedPrecondition)
 }
 
 func TestCureSetsOffsets(t *testing.T) {

@@ -35,7 +35,8 @@ type OffsetChange struct {
 	Expected  int64 // the offset that the partition must have now; -1: none
 	New       int64 // -1: delete the offset
 
-	LeaderEpoch int32 // -1: none
+	TopicID     [16]byte // of the topic to which the new offset belongs; zero: unknown
+	LeaderEpoch int32    // -1: none
 	Metadata    string
 }
 
@@ -145,7 +146,7 @@ func (m *Machine) writeOffsets(e *entry, hard *state.Group, changes []OffsetChan
 		if c.New >= 0 {
 			written++
 			out.Record(state.Record{Kind: state.KindOffset, Group: e.id, Topic: c.Topic, Partition: c.Partition, Offset: state.Offset{
-				Offset: c.New, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata, Committed: m.now,
+				Offset: c.New, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata, Committed: m.now, TopicID: c.TopicID,
 			}})
 		} else if hard != nil {
 			deleted += m.deleteOffset(hard, c.Topic, c.Partition, out)

@@ -12,13 +12,19 @@ import (
 )
 
 // CommitOffsets commits offsets without a member, in one request. It returns the first error; the broker may have accepted the
-// other offsets.
-func CommitOffsets(ctx context.Context, b Brokers, group string, offsets []Offset) error {
+// other offsets. It names the topics by id if all ids are known, and the broker allows that.
+func CommitOffsets(ctx context.Context, b Brokers, group string, offsets []Offset, topicIDs map[string][16]byte) error {
+	const lastWithNames, firstWithIDs = 9, 10
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group = 9, group // the last version with the names of topics
+	req.Version, req.Group = firstWithIDs, group
+	names := map[[16]byte]string{}
 	for i, o := range offsets {
 		if i == 0 || o.Topic != offsets[i-1].Topic {
-			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
+			id := topicIDs[o.Topic]
+			if id == ([16]byte{}) {
+				req.Version = lastWithNames
+			}
+			req.Topics, names[id] = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic, TopicID: id}), o.Topic
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
@@ -31,7 +37,7 @@ func CommitOffsets(ctx context.Context, b Brokers, group string, offsets []Offse
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			err = cmp.Or(err, partitionError(t.Topic, p.Partition, p.ErrorCode))
+			err = cmp.Or(err, partitionError(cmp.Or(t.Topic, names[t.TopicID]), p.Partition, p.ErrorCode))
 		}
 	}
 	return err

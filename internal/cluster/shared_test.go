@@ -36,7 +36,7 @@ func TestSharedCallsGetTheirOwnAnswers(t *testing.T) {
 		b.Topics["t"] = clustertest.Topic{Partitions: 1}
 		shared := cluster.New(b).Shared()
 		for i := range int64(groups) {
-			if err := cluster.CommitOffsets(t.Context(), shared, fmt.Sprint(i), []cluster.Offset{{Topic: "t", Offset: i}}); err != nil {
+			if err := cluster.CommitOffsets(t.Context(), shared, fmt.Sprint(i), []cluster.Offset{{Topic: "t", Offset: i}}, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -159,7 +159,7 @@ func (a *application) cure() {
 	a.mayAutoCommit(0, 1) // a consumer commits when it stops
 	a.change(func(r *Record) {
 		began, refused := r.FirstRefusals()
-		earlier := restore.BeforeRefusals(a.events, began, refused)
+		earlier := restore.BeforeRefusals(a.events, began, refused, func(string) (unknown [16]byte) { return unknown })
 		isExact := r.Refusals().Passed.IsZero() && !a.autoCommits
 		var back []Offset
 		for p, committed := range a.committed {

@@ -60,8 +60,9 @@ func TestPlansAfterTheClockHasCaughtUp(t *testing.T) {
 		chosen := &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_UndoEventMs{UndoEventMs: reset.UnixMilli()}}
 		w.expectMany(&adminpb.PlanRestoresRequest{Each: chosen}, "a=20 b=20")
 
-		w.reset(0, 5, "a", "b")
-		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=0 b=0")
+		w.reset(0, 3, "a", "b") // each run has its own topic id
+		w.reset(3, 5, "a", "b")
+		w.expectMany(&adminpb.PlanRestoresRequest{Each: undo()}, "a=3 b=3")
 	})
 }
 

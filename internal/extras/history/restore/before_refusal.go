@@ -10,8 +10,8 @@ import (
 
 // BeforeRefusals returns the last known offsets from before a refused producer began its work. If the group had already committed
 // all offsets of one refusal by then, the result is from before that commit. A lower offset since then wins, because a transaction can
-// take back an auto-commit.
-func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64) map[Partition]int64 {
+// take back an auto-commit. It leaves out the offsets of earlier topics than those whose ids idOf returns.
+func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]int64 {
 	before := events
 	if i := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(began) }); i >= 0 {
 		before = events[:i]
@@ -23,7 +23,9 @@ func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]
 	known, _ := lastKnown(events[:end])
 	offsets := map[Partition]int64{}
 	for p, t := range known {
-		offsets[p] = t.Offset
+		if !IsOtherTopic(t.TopicID, idOf(p.Topic)) {
+			offsets[p] = t.Offset
+		}
 	}
 	for _, e := range events[end:] {
 		for _, c := range e.Changes {

@@ -60,7 +60,7 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 	if s.Changes, err = changesOf(plan); err != nil {
 		return s, err
 	}
-	if err := pl.checkPartitions(ctx, plan.Changes); err != nil {
+	if err := pl.identifyTopics(ctx, plan.Changes, s.Changes); err != nil {
 		return s, err
 	}
 	if !dryRun {
@@ -136,9 +136,9 @@ func changesOf(plan *Plan) (changes []group.OffsetChange, err error) {
 	return changes, nil
 }
 
-// checkPartitions returns an error if a change sets the offset of a partition that the broker does not have, or
-// if it is meant for an earlier topic of the same name.
-func (pl *Planner) checkPartitions(ctx context.Context, changes []Change) error {
+// identifyTopics gives the result of changesOf its topic ids, so that no offset reaches a later topic of the same name. It fails if a
+// change sets the offset of a partition that the broker does not have, or if it is meant for an earlier topic.
+func (pl *Planner) identifyTopics(ctx context.Context, changes []Change, converted []group.OffsetChange) error {
 	names := topicsToSet(changes)
 	if len(names) == 0 {
 		return nil
@@ -147,7 +147,7 @@ func (pl *Planner) checkPartitions(ctx context.Context, changes []Change) error 
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
-	for _, c := range changes {
+	for i, c := range changes {
 		if c.New == nil {
 			continue
 		}
@@ -161,6 +161,7 @@ func (pl *Planner) checkPartitions(ctx context.Context, changes []Change) error 
 		if c.TopicID != nil && *c.TopicID != formatTopicID(topics[c.Topic].ID) {
 			return status.Errorf(codes.FailedPrecondition, "topic %q was deleted and created again since the plan was made: make a new plan", c.Topic)
 		}
+		converted[i].TopicID = topics[c.Topic].ID
 	}
 	return nil
 }

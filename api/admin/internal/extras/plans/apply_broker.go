@@ -92,10 +92,18 @@ func differing(changes []group.OffsetChange, current map[entity.TopicPartition]i
 // writeAtBroker sends the changes, and stops at the first error. The broker writes each request as one batch of limited size.
 func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group.SetOffsets) error {
 	const maxRequest, recordOverhead = 512 << 10, 80
+	topicIDs := map[string][16]byte{}
+	for _, c := range r.Changes {
+		if c.New >= 0 {
+			topicIDs[c.Topic] = c.TopicID
+		}
+	}
 	for _, deletes := range []bool{false, true} {
-		send := cluster.CommitOffsets
-		if deletes {
-			send = cluster.DeleteOffsets
+		send := func(some []cluster.Offset) error {
+			if deletes {
+				return cluster.DeleteOffsets(ctx, b, r.Group, some)
+			}
+			return cluster.CommitOffsets(ctx, b, r.Group, some, topicIDs)
 		}
 		changes := slices.DeleteFunc(slices.Clone(r.Changes), func(c group.OffsetChange) bool {
 			deletesNothing := c.New < 0 && c.Expected < 0
@@ -113,7 +121,7 @@ func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group
 				}
 			}
 			pl.Inspector.Node().Watcher().Announce(r.Group, p)
-			err := repeatAfterTimeout(func() error { return send(ctx, b, r.Group, some) })
+			err := repeatAfterTimeout(func() error { return send(some) })
 			pl.Inspector.Node().Watcher().Announce(r.Group, p.Answered(err == nil || errors.Is(err, kerr.TopicAuthorizationFailed)))
 			if err != nil {
 				return err
@@ -188,6 +196,8 @@ func refusalAtBroker(err error) (codes.Code, string) {
 		return codes.FailedPrecondition, "the commit has timed out, and may still take effect until the group commits again"
 	case is(kerr.TopicAuthorizationFailed):
 		return codes.PermissionDenied, "kcoord's account needs the right Read on the group's topics"
+	case is(kerr.UnknownTopicID):
+		return codes.FailedPrecondition, "a topic was deleted since the plan was made, so make a new plan"
 	case is(kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.NonEmptyGroup, kerr.GroupSubscribedToTopic):
 		return codes.FailedPrecondition, "a member has joined, so stop the group's consumers"
 	}

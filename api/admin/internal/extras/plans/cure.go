@@ -58,10 +58,11 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	refused, inputs, err := pl.findInputs(ctx, stored, g, req.Partitions)
+	refused, topicIDs, err := pl.findInputs(ctx, stored, g, req.Partitions)
 	if err != nil {
 		return nil, err
 	}
+	inputs := slices.Sorted(maps.Keys(topicIDs))
 	if lacksInputs(req, refused, g) {
 		return nil, askForTopics(req.Group, inputs)
 	}
@@ -69,6 +70,9 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	plan := &CurePlan{Plan: Plan{Group: req.Group}, Refusals: refused.Count, NeedsChoice: req.Choice == "" && mayBePassed}
 	if plan.Changes, err = pl.cureChanges(ctx, req, refused, inputs); err != nil {
 		return nil, err
+	}
+	for i, c := range plan.Changes {
+		plan.Changes[i].TopicID = plannedTopicID(topicIDs[c.Topic])
 	}
 	keepUnmoved(plan.Changes, g.Offsets, false)
 	producers, err := pl.refusedProducers(ctx, refused)
@@ -133,14 +137,14 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 	return refused, g, checkUnused(&readers)
 }
 
-// findInputs returns the topics that the application is known to read. It leaves deleted topics out of them, and out of the record.
-func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, []string, error) {
+// findInputs returns the ids of the topics that the application is known to read. It leaves deleted topics out of them, and out of the record.
+func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, map[string][16]byte, error) {
 	known := slices.AppendSeq(slices.Clone(refused.Inputs), maps.Keys(refused.Topics))
 	for _, o := range g.Offsets {
 		known = append(known, o.Topic)
 	}
-	known = slices.Compact(slices.Sorted(slices.Values(known)))
-	topics, err := pl.Broker.CurrentTopics(ctx, known)
+	asked := slices.DeleteFunc(named.Topics(), func(name string) bool { return !entity.IsTopicName(name) }) // PlanReset explains a wrong name
+	topics, err := pl.Broker.CurrentTopics(ctx, slices.Compact(slices.Sorted(slices.Values(append(asked, known...)))))
 	if err != nil {
 		return nil, nil, status.Error(codes.Unavailable, err.Error())
 	}
@@ -151,7 +155,10 @@ func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, 
 		_, exists := current(name)
 		return !exists
 	})
-	inputs := slices.Compact(slices.Sorted(slices.Values(append(known, named.Topics()...))))
+	inputs := map[string][16]byte{}
+	for _, name := range append(known, named.Topics()...) {
+		inputs[name] = topics[name].ID
+	}
 	return refused.WithoutEnded(current), inputs, nil
 }
 

@@ -28,6 +28,14 @@ type restoreTopic struct {
 // formatTopicID formats a topic id as Kafka's tools do.
 func formatTopicID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
+// plannedTopicID returns the value for Change.TopicID.
+func plannedTopicID(id [16]byte) *string {
+	if id == [16]byte{} {
+		return nil
+	}
+	return new(formatTopicID(id))
+}
+
 // fitToTopics compares the targets with the broker's topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
 	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // the partitions of a refusal are known
@@ -144,9 +152,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 		if isAtStart && (t.IsStart || isBeforeLog) {
 			c.keepPosition(now)
 		}
-		if topic.ID != [16]byte{} {
-			c.TopicID = new(formatTopicID(topic.ID))
-		}
+		c.TopicID = plannedTopicID(topic.ID)
 		differs = differs || !c.keeps(now)
 		usable, p.result.Plan.Changes = append(usable, tp), append(p.result.Plan.Changes, *c)
 	}
