@@ -55,7 +55,7 @@ func fold(all []finding) []finding {
 }
 
 func (n *nowView) problem(p *adminpb.Problem) finding {
-	f := finding{Key: short(p.GetKind()) + " " + text(p.GetCommand()), Tone: "warn", Text: text(p.GetText()), Command: p.GetCommand()}
+	f := finding{Key: short(p.GetKind()) + " " + short(p.GetTransactionalId()), Tone: "warn", Text: text(p.GetText()), Command: p.GetCommand()}
 	if p.GetSevere() {
 		f.Tone = "bad"
 	}
@@ -77,7 +77,7 @@ func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 // sharedAccident shows a command that has changed several groups.
 func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	f := finding{
-		Key: text(a.GetCommand()), Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
+		Key: fmt.Sprint("accident ", a.GetSinceMs()), Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
 		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
 	}
 	if a.DismissCommand != nil {
