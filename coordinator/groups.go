@@ -35,6 +35,7 @@ func (n *Node) newGroupShard(i int) shards.Group {
 			m := group.New(n.groupConfigOf(i), rand.Reader)
 			m.ShareMemberLimit(n.members.total)
 			m.ShareCatalog(n.o.Catalog)
+			m.ShareSilence(func() bool { return n.o.Topics != nil && n.o.Topics.IsSilent() })
 			m.ShareRestored(func() bool { return n.wasRestored || n.Versions.Finalized().HasLostEpochs })
 			m.ShareSessionGrace(func() time.Duration { return max(0, time.Until(n.o.SessionsFrom)) })
 			m.ShareCalendar(n.calendar.Until)

@@ -40,6 +40,7 @@ func (o oneTopic) Confirm(_ context.Context, ids map[string][16]byte) (map[strin
 func (o oneTopic) AskID(context.Context, string) ([16]byte, error) { return [16]byte{o.id}, nil }
 
 func (oneTopic) Verify(context.Context, []string) error { return nil }
+func (oneTopic) IsSilent() bool                         { return false }
 func (oneTopic) IsMissing(string) bool                  { return false }
 func (oneTopic) Expect(string, [16]byte)                {}
 func (oneTopic) SawDeletion([16]byte) bool              { return true }

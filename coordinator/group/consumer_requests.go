@@ -30,6 +30,11 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 // must not block. It returns nil while the topics are not known.
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
+// ShareSilence sets the function that reports whether no broker answers. Consumers then get no offsets, as in a held group.
+func (m *Machine) ShareSilence(isSilent func() bool) {
+	m.consumers.OffsetsWait = func(id string) bool { return isSilent() || m.heldBy(m.dir.Find(id)) != nil }
+}
+
 // ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records.
 // Consumer groups then skip the epochs that the log may lack. Classic groups need not, because their members get new
 // random ids.

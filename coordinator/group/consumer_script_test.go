@@ -28,6 +28,7 @@ var consumerCommands = map[string]func(*script){
 	},
 	"bytes":   func(s *script) { s.h.Printf("%d bytes of members\n", s.h.Machine.MemberBytes()) },
 	"rewrite": (*script).rewrite,
+	"brokers": func(s *script) { s.h.isSilent = s.Has("silent") },
 }
 
 var scriptedConsumers = ConsumerConfig{

@@ -48,6 +48,7 @@ type harness struct {
 	seen    func(name string, resp Response)
 
 	grace    time.Duration
+	isSilent bool // no broker answers
 	catalog  *Catalog
 	catalogs int64    // the version of the latest catalog
 	jobs     []Assign // that have not run yet
@@ -73,6 +74,7 @@ func newHarness(fail func(string, ...any)) *harness {
 func (h *harness) open() {
 	h.Machine = New(h.cfg, &h.rand)
 	h.Machine.ShareCatalog(func() *Catalog { return h.catalog })
+	h.Machine.ShareSilence(func() bool { return h.isSilent })
 	h.Machine.ShareTopicIDs(func(topic string) [16]byte { return map[string][16]byte{"known": {15: 9}}[topic] })
 	h.Machine.ShareSessionGrace(func() time.Duration { return h.grace })
 	h.Machine.ShareSamples(func([]byte) []history.Event { return h.samples[max(len(h.samples)-3, 0):] })

@@ -97,6 +97,7 @@ func New(cfg Config, rand io.Reader) *Machine {
 	m.ShareMemberLimit(m.MemberBytes)
 	m.ReportChanges(func(string, bool) {})
 	m.ShareCatalog(func() *Catalog { return nil })
+	m.ShareSilence(func() bool { return false })
 	m.ShareRestored(func() bool { return false })
 	m.ShareSessionGrace(func() time.Duration { return 0 })
 	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })

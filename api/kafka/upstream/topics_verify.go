@@ -96,6 +96,13 @@ func (t *Topics) unverified(names []string, now time.Time) (due []string, _ erro
 	return due, nil
 }
 
+// IsSilent reports whether the latest attempt to read the topics has failed or timed out. It does not wait.
+func (t *Topics) IsSilent() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.verification.isSuspended || t.down != nil
+}
+
 // canMoveOn reports whether another broker could refresh the view.
 func (b *Broker) canMoveOn() bool { return b.gateway() && len(b.Live()) > 1 }
 

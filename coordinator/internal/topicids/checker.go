@@ -41,6 +41,8 @@ type Topics interface {
 	IDs(ctx context.Context) (map[string][16]byte, error)
 	// Verify brings the results of ID up to date. It fails if the brokers do not answer, or disagree.
 	Verify(ctx context.Context, names []string) error
+	// IsSilent reports whether the brokers do not answer. It does not wait.
+	IsSilent() bool
 	// Confirm returns those of the topics whose id the brokers agree on.
 	Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error)
 	// IsMissing reports whether a topic has vanished, and its deletion is not yet proven and reported.

@@ -128,6 +128,9 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	if isChanged {
 		resubscribed = g.update(cat, mb, next)
 	}
+	if r.Joins() {
+		g.withhold(mb)
+	}
 	reassigned := false
 	if !r.IsReadOnly {
 		g.updateTarget(cat)

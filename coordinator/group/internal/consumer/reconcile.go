@@ -12,7 +12,7 @@ type memberState int8
 const (
 	settled    memberState = iota // it has the target of its epoch
 	unrevoked                     // it must give up partitions before it gets the next epoch
-	unreleased                    // it waits for partitions that other members still have
+	unreleased                    // it waits for partitions that other members still have, or for their offsets
 )
 
 // isKnown is false for a state that a later version of Kafka has written.
@@ -91,10 +91,11 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 		return next
 	}
 	next.epoch = g.target.AssignmentEpoch
+	mustWait := g.mustWait(mb)
 	for _, h := range holdingsOf(mb.target) {
 		switch p := h.partition; {
 		case kept.has(p) || !g.wants(cat, mb, p):
-		case g.owners.has(p) && !mb.revoking.has(p):
+		case mustWait, g.owners.has(p) && !mb.revoking.has(p):
 			next.state = unreleased
 		default:
 			next.assigned = append(next.assigned, holding{p, next.epoch})
@@ -102,6 +103,18 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 	}
 	next.assigned = slices.Clone(next.assigned.sorted()) // without the spare capacity
 	return next
+}
+
+// mustWait reports whether a member gets no new partitions. Java's consumer waits for partitions without a limit. But its poll throws
+// if it has waited for their offsets for default.api.timeout.ms. The classic consumer does not.
+func (g *Group) mustWait(mb *member) bool { return !mb.isClassic() && g.s.OffsetsWait(g.id) }
+
+// withhold takes the stored partitions from a member that joins again, because it would ask for their offsets.
+func (g *Group) withhold(mb *member) {
+	if len(mb.assigned) > 0 && g.mustWait(mb) {
+		g.putCurrent(mb, current{epoch: mb.epoch, previous: mb.previous, state: unreleased, tags: mb.tags})
+		g.s.Timers.Cancel(&mb.deadline)
+	}
 }
 
 // awaitsPartition reports whether another member has a partition of this member's target.

@@ -31,6 +31,8 @@ type Step struct {
 	UsedMemberBytes func() int
 	// WasRestored reports whether a restore, a recovery or a downgrade has ever removed records from the log.
 	WasRestored func() bool
+	// OffsetsWait reports whether a group's consumers get no offsets for now.
+	OffsetsWait func(group string) bool
 	// SessionGrace is added to the sessions that RestartTimers starts.
 	SessionGrace time.Duration
 
