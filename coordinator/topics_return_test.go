@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
@@ -105,6 +106,19 @@ func runReturnTest(t *testing.T, run func(*returnTest)) {
 		defer func() { tt.node.Close(); tt.backend.Close() }()
 		noError(t, tt.commit("g", 1, 7))
 		run(tt)
+	})
+}
+
+// The topic was created again between the check of a plan and its request.
+func TestPlanDoesNotReachALaterTopic(t *testing.T) {
+	runReturnTest(t, func(t *returnTest) {
+		t.replace(2)
+		t.expect("g", -1)
+		req := group.SetOffsets{Group: "g", Changes: []group.OffsetChange{{Topic: "t", TopicID: [16]byte{1}, Expected: -1, New: 9}}}
+		if resp, err := wait.Reply(t.Context(), func(reply func(group.Response, error)) { t.node.Group(req, reply) }); err == nil {
+			t.Errorf("the offset of the earlier topic was accepted: %+v", resp)
+		}
+		t.expectNone()
 	})
 }
 

@@ -284,6 +284,7 @@ func (c *Checker) hasStoredTopics(req group.Request) bool {
 	case group.SetOffsets:
 		for i, change := range r.Changes {
 			ok = ok && (i > 0 && change.Topic == r.Changes[i-1].Topic || isStored(change.Topic, [16]byte{}))
+			ok = ok && (change.TopicID == [16]byte{} || isStored(change.Topic, change.TopicID))
 		}
 	case group.Fetch:
 		if r.Topics == nil {
