@@ -5,12 +5,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -76,12 +76,9 @@ func checkData(t *testing.T, file string, isQuorum bool) {
 	s.Node().Settings[abortInterval] = "100"
 	s.Broker().Dev.Stop() // without a broker, the open transaction does not time out
 	s.Node().Start()
-	s.expectOffset("solo", 8)
-	s.expectOffset("readers", 11)
 	s.expectMember(c.Member)
-	if _, err := s.Node().Offset("readers", topic); !errors.Is(err, kerr.UnstableOffsetCommit) {
-		t.Errorf("the open transaction has no pending offset: %v", err)
-	}
+	s.expectOutput(`"offset":11,`, "offsets", "list", "readers", "-o", "json") // a consumer would wait for the broker
+	s.expectOutput(fmt.Sprintf(`"offset":12,.*"pending":{"producer_id":%d,`, c.Open.ID), "record", "list", "--group", "readers")
 
 	s.Broker().Dev.Start()
 	rig.Await(t, "the timeout of the open transaction", func() bool { return s.describe(c.Open).State == "CompleteAbort" })
@@ -91,6 +88,8 @@ func checkData(t *testing.T, file string, isQuorum bool) {
 	if got := s.Kcoord.Offset("readers", topic); got != 11 {
 		t.Errorf("the offset after the abort is %d, want 11", got)
 	}
+	s.expectOffset("solo", 8)
+	s.expectOffset("readers", 11)
 	if status, err := s.Node().Admin("downgrade", "status"); err != nil || !strings.Contains(status, "4.3-IV") {
 		t.Errorf("the finalized version is not 4.3: %s, %v", status, err)
 	}
@@ -108,6 +107,16 @@ func checkData(t *testing.T, file string, isQuorum bool) {
 	rig.MustRun(t, "downgrade", "restore", checkpoints[0], "--yes")
 	s.Kcoord.Start()
 	s.expectOffset("solo", 8) // committed after the checkpoint
+}
+
+func (s *recording) expectOutput(pattern string, command ...string) {
+	s.t.Helper()
+	var out string
+	s.Kcoord.Do(strings.Join(command, " "), func(n *rig.Node) (err error) {
+		out, err = n.Admin(command...)
+		return err
+	})
+	rig.Expect(s.t, out, pattern)
 }
 
 func (s *recording) expectOffset(group string, want int64) {
