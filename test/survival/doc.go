@@ -37,6 +37,11 @@
 // admin client and its producer run, and a third member must read exactly the new records. The tag "full" adds
 // a sidecar and a quorum's follower.
 //
+// # Waits
+//
+// The tests TestWaitFor* let plain consumers wait for a held group and for a stopped broker. Each must then read from its
+// committed offset, without a restart. They take about seven minutes, and add librdkafka 1.9.
+//
 // # Duplicates
 //
 // TestDuplicates runs a busy producer of librdkafka without idempotence while gateways stop and return. In the control,

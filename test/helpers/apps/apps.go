@@ -48,6 +48,7 @@ const Copy = "copy"
 // App describes an application.
 type App struct {
 	// Library is java, librdkafka, aiokafka, kafka-python, kafkajs, franz-go, sarama or kafka-go. kafka-go has only the kind Copy.
+	// There is also librdkafka-1.9, which has only the kind "classic", and no login.
 	Library, Kind string
 	Bootstrap     []string
 	Name          string // its client id, group and transactional id
@@ -70,6 +71,10 @@ func (a App) Command(t rig.T) *exec.Cmd {
 		self, err := os.Executable()
 		rig.Check(t, err)
 		return exec.Command(self, append([]string{a.Library}, args...)...)
+	case a.Library == "librdkafka-1.9":
+		file, err := rig.Librdkafka("1.9.2")
+		rig.Check(t, err)
+		return exec.Command("env", append([]string{"LIBRDKAFKA=" + file, "python3", "-u", testdata + a.Library + "_app.py"}, args...)...)
 	case a.Library == "java":
 		if a.ClassPath == "" {
 			a.ClassPath = rig.Jars(t, rig.KafkaVersion)

@@ -26,6 +26,22 @@ func Python(packages ...string) (string, error) {
 	return filepath.Join(dir, "bin", "python"), err
 }
 
+// Librdkafka returns the path of a release of the C library. It comes from a wheel for Python 3.9, which need not be installed.
+func Librdkafka(version string) (string, error) {
+	dir, err := installOnce("python-librdkafka-"+version, func(dir string) error {
+		return runInstaller("python3", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--target", dir,
+			"--python-version", "3.9", "--only-binary", ":all:", "confluent-kafka=="+version)
+	})
+	if err != nil {
+		return "", err
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "*", "librdkafka*")) // fails only for a bad pattern
+	if len(files) != 1 {
+		return "", fmt.Errorf("%s has %d files of librdkafka instead of one", dir, len(files))
+	}
+	return files[0], nil
+}
+
 // NodeModules returns a value for NODE_PATH that provides an npm package, given as NAME@VERSION.
 func NodeModules(pkg string) (string, error) {
 	dir, err := installOnce("node-"+pkg, func(dir string) error {
