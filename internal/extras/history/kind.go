@@ -56,8 +56,8 @@ const (
 
 // kinds describes the kinds that the API shows. Their names never change.
 var kinds = map[Kind]struct {
-	name       string
-	class      Class
+	name  string
+	class Class
 }{
 	Progress:       {name: "progress", class: Samples},
 	Reset:          {name: "reset", class: OffsetChanges},
