@@ -95,6 +95,8 @@ func TestCureAfterAnElection(t *testing.T) {
 	for _, a := range all {
 		if a.autoCommits {
 			o.awaitFinding(a, "went-past-refused")
+			description, _ := o.describe(a)
+			rig.Expect(t, description, "The group is held")
 			o.cure(a, "--go-back")
 			a.autoCommits = false
 		} else {
