@@ -125,7 +125,7 @@ func (f waitingFetch) backOff(deadline time.Time) bool {
 	return false
 }
 
-// discardReply lets the call be completed again. The call gets its first weight back.
+// discardReply lets the call be completed again. It also removes the response's size from the window.
 func (f waitingFetch) discardReply(weight int) {
 	c := f.c
 	c.mu.Lock()

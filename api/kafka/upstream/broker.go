@@ -54,12 +54,12 @@ type Broker struct {
 	// Only Broker.run uses these fields.
 	second      *secondLink // link to a second broker, which may know more topics; see moveToBetter
 	neighbours  []string    // in sidecar mode: the addresses of the other live brokers
-	disputedAt  time.Time   // when the brokers last failed to confirm a new topic id
-	isReady     bool        // whether the channel ready is closed
-	hasCompared bool        // whether the first list of topics was compared with that of a second broker
-	tries       int         // number of refreshes until the channel tried was closed
-	refusals    int         // number of responses in a row that came from another cluster
-	bypassAddr  string      // the address that the last bypass warning named, or unknownBroker; empty: no warning
+	dispute     dispute
+	isReady     bool   // whether the channel ready is closed
+	hasCompared bool   // whether the first list of topics was compared with that of a second broker
+	tries       int    // number of refreshes until the channel tried was closed
+	refusals    int    // number of responses in a row that came from another cluster
+	bypassAddr  string // the address that the last bypass warning named, or unknownBroker; empty: no warning
 }
 
 // Open starts to watch the broker, which need not be running yet.

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,9 +16,6 @@ import (
 // any time. So before offsets are deleted, the live brokers must agree.
 
 var errDisputed = errors.New("the brokers disagree about the topic, so one of them lags")
-
-// disputedCode replaces the error code of a topic whose new id the brokers do not confirm.
-var disputedCode = kerr.InconsistentTopicID.Code
 
 // hasMoved reports whether the link is connected to another broker than the one that answered the last refresh.
 func (b *Broker) hasMoved(l *link) bool {
@@ -74,72 +69,6 @@ func (t *Topics) hasNewTopics(resp *kmsg.MetadataResponse) bool {
 		}
 		return known.ID == topic.ID && known.Partitions < topic.Partitions
 	})
-}
-
-// confirmReplaced must see each response before the view does. If a name has a new id that the live brokers do not confirm,
-// it gives the topic an error in the response, and the topic counts as missing. Other topics are not affected.
-func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.MetadataResponse) {
-	replaced := b.topics.replacedIn(resp)
-	if len(replaced) == 0 {
-		return
-	}
-	var confirmed map[string][16]byte
-	if time.Since(b.disputedAt) >= fastRefresh { // each attempt opens a connection to every broker
-		confirmed, _ = b.agreed(ctx, resp.Brokers, replaced) // after an error, no id is confirmed
-		if len(confirmed) < len(replaced) {
-			b.disputedAt = time.Now()
-			l.moveOn()
-		}
-	}
-	b.topics.mu.Lock()
-	defer b.topics.mu.Unlock()
-	for i := range resp.Topics {
-		if t := &resp.Topics[i]; t.Topic != nil && replaced[*t.Topic] != confirmed[*t.Topic] {
-			t.ErrorCode = disputedCode
-			b.topics.hide(*t.Topic)
-		}
-	}
-}
-
-// agreed returns those of the ids that all answers show. It asks each of the brokers on a new connection. A gateway needs all
-// answers. For a sidecar a majority is enough, because a live broker cannot be reached while its sidecar is down.
-//
-// The brokers must come from a recent response. One that has lost the cluster is not among them, and would show old ids forever.
-func (b *Broker) agreed(ctx context.Context, brokers []kmsg.MetadataResponseBroker, ids map[string][16]byte) (map[string][16]byte, error) {
-	var names []string // all topics
-	if len(ids) <= maxNamed {
-		names = slices.Sorted(maps.Keys(ids))
-	}
-	var mu sync.Mutex
-	confirmed, answers := maps.Clone(ids), 0
-	var questions sync.WaitGroup
-	for _, br := range brokers {
-		l := b.linkTo(hostPort(br.Host, br.Port))
-		if own, _ := b.Cluster(); !b.gateway() && br.NodeID == own.NodeID {
-			l = b.anyLink()
-		}
-		questions.Go(func() {
-			defer l.close()
-			resp, err := l.metadata(ctx, names, nil)
-			if err != nil {
-				return
-			}
-			found, _ := parseTopics(resp, &unknownTopics{})
-			shown := map[string][16]byte{}
-			for _, topic := range found {
-				shown[topic.Name] = topic.ID
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			answers++
-			maps.DeleteFunc(confirmed, func(name string, id [16]byte) bool { return shown[name] != id })
-		})
-	}
-	questions.Wait()
-	if 2*answers <= len(brokers) || b.gateway() && answers < len(brokers) {
-		return nil, fmt.Errorf("%w: only %d of %d brokers answer", ErrUnavailable, answers, len(brokers))
-	}
-	return confirmed, nil
 }
 
 // askEach asks the brokers at some addresses for topics, and checks each response. It stops at the first error.

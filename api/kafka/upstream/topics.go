@@ -45,8 +45,7 @@ type Topics struct {
 
 	verification verification
 
-	// Only Broker.run uses these fields, with one exception: other goroutines may read the fields down and missing while
-	// they hold mu.
+	// Only Broker.run uses these fields, except down and missing, which mu guards.
 	cluster     string
 	refreshed   time.Time
 	down        error // the error of the latest refresh, or nil

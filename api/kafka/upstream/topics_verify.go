@@ -22,7 +22,7 @@ type verification struct {
 	isSuspended bool                 // the brokers hang, so Verify does not ask before their next answer
 }
 
-var errSilent = fmt.Errorf("%w: it has not answered the latest question", ErrUnavailable)
+var errSilent = fmt.Errorf("%w: the latest question has got no answer", ErrUnavailable)
 
 // Verify asks the brokers whether names still have the ids in the view. If a topic was created again, Verify waits until
 // OnDeleted has succeeded and the view has the new id. It fails if that outlasts the context, if the brokers disagree, or if
@@ -37,10 +37,13 @@ func (t *Topics) Verify(ctx context.Context, names []string) error {
 }
 
 func (t *Topics) verify(ctx context.Context, names []string) error {
-	for {
+	for isFirst := true; ; isFirst = false {
 		err := errDeleting
 		if t.deletingAmong(names).names == nil {
 			err = t.askUnverified(ctx, names)
+		}
+		if isFirst && err != nil && !mayEndSoon(err) && ctx.Err() != nil { // later attempts have only the rest of the time
+			t.noteSilence()
 		}
 		if !mayEndSoon(err) || wait.Sleep(ctx, verifiedFor) != nil {
 			return err
@@ -66,7 +69,6 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 		err = errDeleting
 	}
 	if err != nil && !mayEndSoon(err) && ctx.Err() != nil {
-		t.noteSilence()
 		return err
 	}
 	t.mu.Lock()
@@ -78,7 +80,8 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	return err
 }
 
-// unverified fails at once while a question would be in vain, because a client's heartbeats wait behind it.
+// unverified returns the names without a recent answer. It fails at once while the brokers are down, because a client's
+// heartbeats wait behind its request.
 func (t *Topics) unverified(names []string, now time.Time) (due []string, _ error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

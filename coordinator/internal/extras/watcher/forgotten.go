@@ -7,6 +7,9 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
+// maxFailures is the number of failed sessions after which new groups no longer wait for the watcher.
+const maxFailures = 3
+
 // LogHasOffsets reports whether __consumer_offsets may still have offsets of a group that its coordinator does not find. Kafka
 // drops an empty consumer group from its memory if it refuses the join of a classic member. It writes no tombstones, so the
 // group's next member gets the offsets back.
@@ -29,12 +32,16 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string) (bool, error) {
 	return history.OriginOf(last.Kind, false, last.Detail) == history.NotInLog && last.Source == history.BrokerLog, err
 }
 
-// mayReadLog returns false if a wait would have no end: the brokers refuse the log, or the watcher pauses for lack of space.
+// mayReadLog returns false if a wait would have no end: the brokers refuse the log, the watcher pauses for lack of space, or
+// it keeps failing.
 func (w *Watcher) mayReadLog() (may bool) {
 	w.guard(func() {
 		w.readLocked(func() {
-			s := w.session
-			may = s == nil || !s.isBlocked && (!isLasting(s.reason) || errors.Is(s.reason, errNoRecords))
+			if s := w.session; s != nil {
+				may = !s.isBlocked && (!isLasting(s.reason) || errors.Is(s.reason, errNoRecords))
+			} else {
+				may = w.failures < maxFailures
+			}
 		})
 	})
 	return may

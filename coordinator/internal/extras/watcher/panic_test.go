@@ -54,6 +54,37 @@ func TestWatcherRecoversFromPanics(t *testing.T) {
 	}
 }
 
+func TestNewGroupsDoNotWaitForAWatcherThatKeepsFailing(t *testing.T) {
+	panicstest.Expect(t, 4, 0)
+	synctest.Test(t, func(t *testing.T) {
+		b := &buggyBroker{broker: &broker{}, function: "(*session).followCatalog"}
+		w := newWorld(t.Fatalf, b.broker)
+		var isBroken atomic.Bool
+		w.options.Catalog = func() *group.Catalog {
+			b.isArmed.Store(isBroken.Load())
+			b.enter()
+			return w.catalog.Load()
+		}
+		w.check(w.start())
+		defer w.stop()
+		w.check(w.sync())
+		ask := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err := w.Watcher().LogHasOffsets(ctx, "new")
+			return err
+		}
+		isBroken.Store(true)
+		if ask() == nil {
+			t.Error("after one failure, a name counts as new")
+		}
+		time.Sleep(10 * time.Second)
+		if err := ask(); err != nil {
+			t.Errorf("after four failures, a new name still waits: %v", err)
+		}
+	})
+}
+
 func survivePanic(t *testing.T, function string, endsSession bool) {
 	b := &buggyBroker{broker: &broker{}, function: function}
 	w := newWorld(t.Fatalf, b.broker)

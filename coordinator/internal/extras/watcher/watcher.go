@@ -53,11 +53,12 @@ type Watcher struct {
 	hiddenTopics sync.Map // topicFact by name
 
 	// Only the watcher's own goroutine changes the session, so it reads it without the lock. The exception is health.
-	mu      sync.RWMutex
-	session *session // nil while the state is loaded
-	problem error    // why there is no session
-	ticket  uint64   // the latest one; see waiter
-	waiters map[*waiter]struct{}
+	mu       sync.RWMutex
+	session  *session // nil while the state is loaded
+	problem  error    // why there is no session
+	failures int      // counts the short sessions in a row
+	ticket   uint64   // the latest one; see waiter
+	waiters  map[*waiter]struct{}
 }
 
 // waiter is a caller that waits until the watcher has read all that the broker had acknowledged before the call.
@@ -109,10 +110,13 @@ func (w *Watcher) run(ctx context.Context) {
 		} else {
 			backoff.Pause = time.Second
 		}
-		w.locked(func() { w.endSession(err) })
-		if time.Since(began) > backoff.Max {
-			backoff.Pause = time.Second
-		}
+		w.locked(func() {
+			w.endSession(err)
+			w.failures++
+			if time.Since(began) > backoff.Max {
+				backoff.Pause, w.failures = time.Second, 0
+			}
+		})
 		if backoff.Sleep(ctx) != nil {
 			return
 		}

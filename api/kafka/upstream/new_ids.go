@@ -1,0 +1,114 @@
+package upstream
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// confirmWait limits the questions about a new topic id. The questions of clients wait behind them, and give up after 2.5 s.
+	confirmWait = 1500 * time.Millisecond
+	// After a failed attempt, the next one waits this many times as long as it took, and at least for fastRefresh.
+	confirmPauses = 4
+	// lastingDispute is longer than Kafka lists a dead broker by default.
+	lastingDispute = 10 * time.Second
+)
+
+// disputedCode replaces the error code of a topic whose new id the brokers do not confirm.
+var disputedCode = kerr.InconsistentTopicID.Code
+
+// dispute is a series of failed attempts to confirm new topic ids.
+type dispute struct {
+	warnAt, retryAt time.Time
+}
+
+// confirmReplaced must see each response before the view does. If a name has a new id that the live brokers do not confirm,
+// it gives the topic an error in the response, and the topic counts as missing. The rest of the response stays usable.
+func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.MetadataResponse) {
+	replaced := b.topics.replacedIn(resp)
+	if len(replaced) == 0 {
+		return
+	}
+	var confirmed map[string][16]byte
+	if began := time.Now(); !began.Before(b.dispute.retryAt) {
+		ctx, cancel := context.WithTimeout(ctx, confirmWait)
+		defer cancel()
+		var err error
+		if confirmed, err = b.agreed(ctx, resp.Brokers, replaced); len(confirmed) < len(replaced) {
+			b.noteDispute(began, replaced, err)
+			l.moveOn()
+		}
+	}
+	b.topics.mu.Lock()
+	defer b.topics.mu.Unlock()
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.Topic != nil && replaced[*t.Topic] != confirmed[*t.Topic] {
+			t.ErrorCode = disputedCode
+			b.topics.hide(*t.Topic)
+		}
+	}
+}
+
+// noteDispute delays the next attempt, and warns once a minute if the dispute lasts. The error is nil if enough brokers have answered.
+func (b *Broker) noteDispute(began time.Time, ids map[string][16]byte, err error) {
+	d, now := &b.dispute, time.Now()
+	if isNew := began.Sub(d.retryAt) > lastingDispute+b.o.Refresh; isNew {
+		d.warnAt = began.Add(lastingDispute)
+	}
+	d.retryAt = now.Add(max(fastRefresh, confirmPauses*now.Sub(began)))
+	if now.After(d.warnAt) {
+		d.warnAt = now.Add(time.Minute)
+		b.o.Log.Warn().Err(err).Strs("topics", slices.Sorted(maps.Keys(ids))).
+			Msg("topics have new ids at one broker, and their clients wait until the others confirm that: check that all brokers answer, and reach the controller")
+	}
+}
+
+// agreed returns those of the ids that all answers show. It asks each of the brokers on a new connection. A gateway needs all
+// answers. For a sidecar a majority is enough, because a live broker cannot be reached while its sidecar is down.
+//
+// The brokers must come from a recent response. One that has lost the cluster is not among them, and would show old ids forever.
+func (b *Broker) agreed(ctx context.Context, brokers []kmsg.MetadataResponseBroker, ids map[string][16]byte) (map[string][16]byte, error) {
+	var names []string // all topics
+	if len(ids) <= maxNamed {
+		names = slices.Sorted(maps.Keys(ids))
+	}
+	var mu sync.Mutex
+	var silent []int32
+	confirmed := maps.Clone(ids)
+	var questions sync.WaitGroup
+	for _, br := range brokers {
+		l := b.linkTo(hostPort(br.Host, br.Port))
+		if own, _ := b.Cluster(); !b.gateway() && br.NodeID == own.NodeID {
+			l = b.anyLink()
+		}
+		questions.Go(func() {
+			defer l.close()
+			resp, err := l.metadata(ctx, names, nil)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				silent = append(silent, br.NodeID)
+				return
+			}
+			found, _ := parseTopics(resp, &unknownTopics{})
+			shown := map[string][16]byte{}
+			for _, topic := range found {
+				shown[topic.Name] = topic.ID
+			}
+			maps.DeleteFunc(confirmed, func(name string, id [16]byte) bool { return shown[name] != id })
+		})
+	}
+	questions.Wait()
+	if 2*len(silent) >= len(brokers) || b.gateway() && len(silent) > 0 {
+		slices.Sort(silent)
+		return nil, fmt.Errorf("%w: the brokers %v do not answer", ErrUnavailable, silent)
+	}
+	return confirmed, nil
+}
