@@ -20,8 +20,8 @@ func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // RefusalNoted is the response to OffsetsRefused.
 type RefusalNoted struct {
-	// Since is the producer's start, or a time during its latest commit of offsets. No output of later input is committed. It is zero if
-	// it is unknown, for example because the shard has opened during the transaction.
+	// Since is the time of the producer's start, or of its latest transaction that has committed offsets. It is zero if it is unknown,
+	// for example because the shard has opened during the refused transaction.
 	Since time.Time
 }
 

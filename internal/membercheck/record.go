@@ -43,7 +43,7 @@ type Record struct {
 	// Passed is the time at which a commit has first passed the way back.
 	Passed int64 `json:"passed,omitempty"`
 
-	// Hold is nil unless the group is held. Releases up to 0.7.0 lack it, so only IsHeld tells whether it is.
+	// Hold is set while the group is held. Records of releases up to 0.7.0 lack it, so only IsHeld decides.
 	Hold *Hold `json:"hold,omitempty"`
 }
 
