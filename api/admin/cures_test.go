@@ -184,7 +184,7 @@ func TestCureEndsTheHold(t *testing.T) {
 	for choice, want := range map[string]string{"go-back": "4", "keep": "6"} {
 		w := newCureTest(t)
 		w.startAt(4)
-		w.commit("g", 0, 6)
+		w.commit("g", 0, 6) // orders-1 has no offset, so both choices change one
 		reader := w.join("g")
 		w.refuse(8)
 		if _, err := w.cures.PlanCure(t.Context(), &adminpb.PlanCureRequest{Group: "g", Choice: choice}); status.Code(err) != codes.FailedPrecondition {
@@ -200,6 +200,29 @@ func TestCureEndsTheHold(t *testing.T) {
 		if got := w.fetch(); got != want || !strings.Contains(fmt.Sprint(plan.Warnings), "members wait for their offsets") {
 			t.Errorf("the member that has waited gets %s, after the plan %v", got, plan)
 		}
+	}
+}
+
+func TestCureKeepsOffsetsUnderReaders(t *testing.T) {
+	w := newCureTest(t)
+	w.commit("g", 1, 3)
+	w.startAt(4)
+	w.commit("g", 0, 6)
+	w.join("g")
+	w.refuse(8)
+	for _, choice := range []string{"", "go-back"} {
+		_, err := w.cures.PlanCure(t.Context(), &adminpb.PlanCureRequest{Group: "g", Choice: choice})
+		if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "--keep") {
+			t.Errorf("the choice %q: %v", choice, err)
+		}
+	}
+	if got := w.fetch(); got != "COORDINATOR_LOAD_IN_PROGRESS" {
+		t.Fatalf("before the cure, a consumer gets %s", got)
+	}
+	plan := w.plan(&adminpb.PlanCureRequest{Choice: "keep"})
+	w.expectApply(plan, codes.OK)
+	if got := w.fetch(); got != "6" || len(plan.Changes) > 0 || w.begin() == 0 {
+		t.Errorf("a consumer gets %s, or the producer is not fenced, after the plan %v", got, plan)
 	}
 }
 

@@ -86,6 +86,8 @@ func (g fenceGroup) answer(c fenceCommit, version int, policy string) (*kerr.Err
 		return nil, LegacyAllowed
 	case policy == "warn":
 		return nil, LegacyWarned
+	case c.member == "a" && strings.Contains(g.setup, "join as=a"): // a former member
+		return kerr.UnknownMemberID, LegacyNot
 	case version < 3:
 		return kerr.UnsupportedForMessageFormat, LegacyDenied
 	}

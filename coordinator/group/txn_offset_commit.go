@@ -1,6 +1,8 @@
 package group
 
 import (
+	"regexp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
@@ -34,7 +36,7 @@ type TxnCommitted struct {
 type LegacyCommit uint8
 
 const (
-	LegacyNot     LegacyCommit = iota // the commit is from a member, has no offsets, or is refused as in Kafka
+	LegacyNot     LegacyCommit = iota // the commit is from a member, has no offsets, or is refused as in Kafka or as a former member's
 	LegacyAllowed                     // allowed without a warning, as in Kafka
 	LegacyWarned                      // allowed, with a warning in the log
 	LegacyDenied
@@ -122,6 +124,10 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	return resp
 }
 
+// joinedMemberID matches the ids that JoinGroup gives out. Other ids may never have been in the group: with group.protocol=consumer,
+// librdkafka sends an id of its own also after assign().
+var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
 // mayTxnCommit is the fence. A commit passes if it names a current member, with a valid generation or member epoch.
 // Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides. No policy lets a
 // refused producer go on.
@@ -140,6 +146,8 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	switch legacy := m.cfg.legacy(r.Group); {
 	case legacy != LegacyDenied && !e.wasRefused(r):
 		return none, legacy
+	case e.isSupported() && joinedMemberID.MatchString(r.MemberID):
+		return unknownMemberID, LegacyNot // a former member: librdkafka may forget its generation after ILLEGAL_GENERATION
 	case r.HasMember:
 		return unknownMemberID, LegacyDenied // the Java client aborts the transaction and can continue
 	default:

@@ -20,8 +20,9 @@ func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // RefusalNoted is the response to OffsetsRefused.
 type RefusalNoted struct {
-	// Since is the time of the producer's start, or of its latest transaction that has committed offsets. It is zero if it is unknown,
-	// for example because the shard has opened during the refused transaction.
+	// Since is the time of the producer's start, or of its latest transaction that has committed offsets. The producer has committed no
+	// output for records that it read later. Since is zero if it is unknown, for example because the shard has opened during the refused
+	// transaction.
 	Since time.Time
 }
 

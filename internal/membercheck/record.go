@@ -38,7 +38,7 @@ type Record struct {
 	Began int64 `json:"began,omitempty"`
 	// IsPreceded means that another commit may have stored the offsets of a transaction before it was refused.
 	IsPreceded bool `json:"preceded,omitempty"`
-	// HasPlainCommit means that a client has committed outside a transaction since, as an auto-commit does.
+	// HasPlainCommit means that a client has advanced an offset outside a transaction since, as an auto-commit does.
 	HasPlainCommit bool `json:"plainCommit,omitempty"`
 	// Passed is the time at which a commit has first passed the way back.
 	Passed int64 `json:"passed,omitempty"`
@@ -223,9 +223,9 @@ func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.T
 // CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that the
 // application has polled, but has not sent to kcoord yet. So these get a way back too.
 func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
-	r.HasPlainCommit = true
 	for _, o := range offsets {
 		if o.Offset > o.Committed {
+			r.HasPlainCommit = true
 			r.enter(now, o, 0)
 		}
 	}

@@ -137,7 +137,7 @@ func (*PlanCureRequest_Timestamp) isPlanCureRequest_Start() {}
 type CurePlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// All input partitions, including those whose offset stays.
+	// All input partitions, including those whose offset stays. Empty if members read the group.
 	Changes []*OffsetChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The number of refused commits.
 	Refusals int64 `protobuf:"varint,3,opt,name=refusals,proto3" json:"refusals,omitempty"`

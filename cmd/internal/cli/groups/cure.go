@@ -42,7 +42,11 @@ func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if plan.GetNeedsChoice() {
 		return c.refuseToChoose(a, plan)
 	}
-	if ok, err := c.Confirm(ctx, a, "confirm that the application has stopped, and cure the group"); !ok {
+	stopped := "the application has"
+	if c.Keep && len(plan.GetChanges()) == 0 { // members may go on reading
+		stopped = "the refused producers have"
+	}
+	if ok, err := c.Confirm(ctx, a, "confirm that "+stopped+" stopped, and cure the group"); !ok {
 		return err
 	}
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
@@ -102,12 +106,11 @@ func printCure(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 const maxCureRows = 20
 
 func printCureChanges(a *cli.AdminFlags, all []*adminpb.OffsetChange) error {
-	shown, none := all, "Its topics no longer exist."
+	shown := all
 	if len(all) > maxCureRows {
 		shown = slices.DeleteFunc(slices.Clone(all), func(c *adminpb.OffsetChange) bool { return c.Current != nil && c.GetCurrent() == c.GetNew() })
-		none = "No offset changes."
 	}
-	if err := a.PrintTable(cli.PlanTable([]*adminpb.OffsetsPlan{{Changes: shown}}, false), none); err != nil || len(shown) == len(all) {
+	if err := a.PrintTable(cli.PlanTable([]*adminpb.OffsetsPlan{{Changes: shown}}, false), "No offset changes."); err != nil || len(shown) == len(all) {
 		return err
 	}
 	var topics []string

@@ -105,8 +105,8 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 	return next
 }
 
-// mustWait reports whether a member gets no new partitions. Java's consumer waits for partitions without a limit. But its poll throws
-// if it has waited for their offsets for default.api.timeout.ms. The classic consumer does not.
+// mustWait reports whether a member gets no new partitions. Java's consumer throws after a minute without offsets, but waits for
+// partitions forever. Classic members do not throw.
 func (g *Group) mustWait(mb *member) bool { return !mb.isClassic() && g.s.OffsetsWait(g.id) }
 
 // withhold takes the stored partitions from a member that joins again, because it would ask for their offsets.

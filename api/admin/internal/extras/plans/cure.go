@@ -40,7 +40,7 @@ type Cure struct {
 	Time  int64
 }
 
-// CurePlan has a change for each input partition.
+// CurePlan has a change for each input partition, or none if members read the group.
 type CurePlan struct {
 	Plan
 	Refusals    int64
@@ -49,7 +49,8 @@ type CurePlan struct {
 	TransactionalIDs, Warnings, NextSteps []string
 }
 
-// PlanCure fails if the group has members, unless they all wait for their offsets.
+// PlanCure fails if the group has members that may have got their offsets, unless the choice is Keep and no offset changes. That plan has
+// no changes, so the members can go on committing.
 func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
 		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
@@ -57,6 +58,10 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	stored, g, err := pl.readRefused(ctx, req.Group)
 	if err != nil {
 		return nil, err
+	}
+	inUse := checkNoReaders(stored, g)
+	if inUse != nil && req.Choice != Keep {
+		return nil, inUse
 	}
 	refused, topicIDs, err := pl.findInputs(ctx, stored, g, req.Partitions)
 	if err != nil {
@@ -72,6 +77,9 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 		return nil, err
 	}
 	for i, c := range plan.Changes {
+		if inUse != nil && *c.New != orMinusOne(c.Current) {
+			return nil, fmt.Errorf("%w. This cure must set the offset of %s-%d", inUse, c.Topic, c.Partition)
+		}
 		plan.Changes[i].TopicID = plannedTopicID(topicIDs[c.Topic])
 	}
 	keepUnmoved(plan.Changes, g.Offsets, false)
@@ -83,7 +91,10 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
 	}
 	plan.Warnings = slices.Concat(warnOfAbsentTopics(stored, inputs), cureWarnings(req, refused, plan.Changes, inputs))
-	if len(g.Members) > 0 {
+	if inUse != nil {
+		plan.Changes = nil
+		plan.Warnings = append(plan.Warnings, "the group's members go on reading. If a refused producer belongs to one of them, stop it first")
+	} else if len(g.Members) > 0 {
 		plan.Warnings = append(plan.Warnings, "the group's members wait for their offsets, and go on directly after the cure. If they may still be refused, stop them first")
 	}
 	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
@@ -111,7 +122,7 @@ func mayAutoCommit(refused *membercheck.Record) bool {
 	return refused.IsPreceded || refused.HasPlainCommit
 }
 
-// readRefused returns the record of a group that has refusals, and no member that may have got an offset.
+// readRefused returns the record of a group that has refusals.
 func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Record, *inspect.Group, error) {
 	node := pl.Inspector.Node()
 	if node == nil {
@@ -128,13 +139,20 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 	if err != nil {
 		return nil, nil, err
 	}
-	refused := membercheck.Decode(s.Records[membercheck.Label])
+	return membercheck.Decode(s.Records[membercheck.Label]), g, nil
+}
+
+// checkNoReaders fails if a member may have got an offset.
+func checkNoReaders(refused *membercheck.Record, g *inspect.Group) error {
 	readers := *g
 	readers.Members = slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.Member) bool { return refused.IsWaiting(m.ID) })
 	if len(g.Members) > 0 && len(readers.Members) == 0 {
-		return refused, g, nil
+		return nil
 	}
-	return refused, g, checkUnused(&readers)
+	if err := checkUnused(&readers); err != nil {
+		return fmt.Errorf("%w. Stop the members first. Only a cure with --keep that changes no offset works while they read", err)
+	}
+	return nil
 }
 
 // findInputs returns the ids of the topics that the application is known to read. It leaves deleted topics out of them, and out of the record.
@@ -296,11 +314,14 @@ func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Act
 	if plan.NeedsChoice {
 		return a, status.Errorf(codes.InvalidArgument, "a commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)
 	}
-	refused, _, err := pl.readRefused(ctx, plan.Group)
+	refused, g, err := pl.readRefused(ctx, plan.Group)
 	if err != nil {
 		return a, err
 	}
-	stillRuns := status.Errorf(codes.FailedPrecondition, "kcoord has refused another commit of group %q since the plan was made: stop the application, and cure the group again", plan.Group)
+	if err := checkNoReaders(refused, g); err != nil && len(plan.Changes) > 0 {
+		return a, err
+	}
+	stillRuns := status.Errorf(codes.FailedPrecondition, "kcoord has refused another commit of group %q since the plan was made: stop the refused producer, and cure the group again", plan.Group)
 	if refused.Count != plan.Refusals {
 		return a, stillRuns
 	}
