@@ -69,7 +69,7 @@ func (s *saveCommand) checkReplaceable(ctx context.Context, saved *backup.Descri
 	default:
 		return nil
 	}
-	return cli.Refuse(fmt.Errorf("%s %s: name another file, or replace it with --overwrite", existing.name(), what))
+	return cli.Refuse(fmt.Errorf("%s %s: name another file. Add --overwrite only if you no longer need this one", existing.name(), what))
 }
 
 // download writes a backup and verifies it meanwhile.

@@ -34,14 +34,14 @@ func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 			}
 		}
 	}
-	if lines == nil {
+	if lines == nil && w.partitions > 0 {
 		return "Ready: " + w.evidence(), nil
 	}
 	if refused != nil {
 		refusal = cli.Refuse(fmt.Errorf("the next restart may stop writes to %s: give these topics a replica to spare, or go on with --allow-outage REGEXP",
 			table.FirstNames(refused, 5)))
 	}
-	return "Recovered: " + w.evidence() + "\n" + strings.Join(lines, "\n"), refusal
+	return strings.Join(append([]string{"Recovered: " + w.evidence()}, lines...), "\n"), refusal
 }
 
 // evidence says on what the verdict rests.

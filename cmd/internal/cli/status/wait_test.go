@@ -119,4 +119,7 @@ func TestReadyNeedsAReplicaToSpare(t *testing.T) {
 			t.Errorf("with %s:\n got %s\nwant %s", risks, got, want)
 		}
 	}
+	if text, _ := (&waiter{}).verdict(allowed); text != "Recovered: kcoord sees no partition whose replicas it could check." {
+		t.Errorf("without partitions: %s", text)
+	}
 }

@@ -278,7 +278,7 @@ func cureWarnings(req *Cure, refused *membercheck.Record, changes []Change, inpu
 		all = append(all, fmt.Sprintf("the new offsets are past the refused records of %s, so the application will not read these again", table.FirstNames(unread, 10)))
 	}
 	if mayAutoCommit(refused) {
-		all = append(all, "another commit may have stored the offsets of refused transactions, as an auto-commit does. That would skip their records")
+		all = append(all, "another commit may have moved the offsets past the refused records, as an auto-commit does. Consumers would then skip them")
 	}
 	if refused.IsPreceded && req.Choice != Keep {
 		all = append(all, "the way back is an earlier offset from the history, or else the start of the log, so records can repeat")
