@@ -3,12 +3,16 @@
 package quorum
 
 import (
+	"errors"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// A kcoord that knows that its broker has no authorizer serves offsets without that broker, also after a restart.
+// A kcoord that knows that its broker has no authorizer answers clients without that broker, also after a restart. Only a stored
+// offset waits for it, because its topic may have been created again.
 func TestStartWithoutBroker(t *testing.T) {
 	t.Parallel()
 	broker := rig.NewDev(t, nil)
@@ -21,5 +25,10 @@ func TestStartWithoutBroker(t *testing.T) {
 	n.Stop()
 	broker.Kill()
 	n.Start()
+	expectOffset(t, c, "other", -1)
+	if offset, err := n.Offset(group, "t"); !errors.Is(err, kerr.CoordinatorLoadInProgress) {
+		t.Errorf("without a broker, a consumer got %d and %v", offset, err)
+	}
+	broker.Start()
 	expectOffset(t, c, "t", 7)
 }
