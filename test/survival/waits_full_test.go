@@ -196,6 +196,23 @@ func (w *waits) awaitRecords(waiters []*waiter) {
 	}
 }
 
+// awaitEachMember writes records until all members have read one. Otherwise a member could hang unnoticed beside another.
+func (w *waits) awaitEachMember(waiters []*waiter) {
+	began := time.Now()
+	for _, c := range waiters {
+		for i, m := range c.members {
+			for !strings.Contains("\n"+m.Log(), "\nread ") {
+				if time.Since(began) > resumeLimit {
+					w.t.Errorf("member %d of %s has read nothing", i+1, c.app.Name)
+					break
+				}
+				w.write(1)
+				time.Sleep(time.Second)
+			}
+		}
+	}
+}
+
 // check logs the table of results, and fails if one differs from the wanted one.
 func (w *waits) check(want func(*waiter) fate) {
 	w.awaitRecords(w.waiters)
@@ -234,6 +251,7 @@ func TestWaitForHeldGroup(t *testing.T) {
 	w.awaitMembers(held)
 	time.Sleep(holdTime / 3) // the first members give up partitions
 	w.cure(held)
+	w.awaitEachMember(held)
 	w.check(func(*waiter) fate { return survived })
 }
 
