@@ -12,7 +12,7 @@ import (
 // verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.
 //
 // Waiting adds no replica, so the other partitions are a refusal unless the operator allows their topics. Partitions with one
-// replica are only named: whoever has created them so has accepted their outage.
+// replica are only named, because their outage is intended.
 func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	var lines, refused []string
 	for _, risk := range []struct {
