@@ -1034,7 +1034,7 @@ type PlanRestoreRequest struct {
 	// has lost internal topics. Each of these refusals becomes a warning.
 	Force bool `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`
 	// The caller's clock when it sends the request. If kcoord's clock is behind, "at_ms" and the "since_ms" of PlanRestores move back
-	// by the difference, so that no record is skipped. 0: these times are by kcoord's clock.
+	// by the difference. An undo is refused if that decides which changes it includes. 0: these times are by kcoord's clock.
 	NowMs         int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

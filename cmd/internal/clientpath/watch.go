@@ -199,7 +199,8 @@ func merge(steps []step) (merged []step) {
 	return merged
 }
 
-// addFailure adds a step that has failed in all rounds since a time. The time last is zero unless it has worked since the start.
+// addFailure adds a step that has failed in all rounds since a time. The argument last is when the step last worked, or zero
+// if it has not worked since the start.
 func (r *Result) addFailure(s step, hasWorked bool, last, since, now time.Time) {
 	switch {
 	case s.isWrong && last.IsZero(), hasWorked && now.Sub(since) >= Patience:

@@ -39,7 +39,7 @@ type WaitCommand struct {
 // Help returns the details for --help.
 func (*WaitCommand) Help() string {
 	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk, " +
-		"the addresses for clients work, all voters are up to date, the brokers answer, and all their replicas are in sync. " +
+		"the addresses for clients that have worked before work again, all voters are up to date, the brokers answer, and all their replicas are in sync. " +
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +

@@ -143,14 +143,20 @@ func TestPlansTakeTheEarlierTime(t *testing.T) {
 
 				since := callersTime()
 				w.reset(30, 0, "a")
-				until := callersTime()
+				until, second := callersTime(), time.Now().UnixMilli()
 				w.reset(30, 0, "b")
-				w.expectMany(&adminpb.PlanRestoresRequest{Each: fromCaller(undo()), SinceMs: since.UnixMilli()}, "a=30 b=30")
-				var m manyPlans
-				err := m.receive(w.t.Context(), w.api, &adminpb.PlanRestoresRequest{Each: fromCaller(undo()), SinceMs: since.UnixMilli(), UntilMs: until.Add(-time.Second).UnixMilli()})
-				if err == nil || !strings.Contains(err.Error(), "cannot tell which changes came before --until") {
-					w.t.Errorf("an undo with an unclear end got %v", err)
+				for _, unclear := range []*adminpb.PlanRestoresRequest{
+					{SinceMs: since.UnixMilli()},
+					{SinceMs: at.UnixMilli(), UntilMs: until.Add(-time.Second).UnixMilli()},
+				} {
+					unclear.Each = fromCaller(undo())
+					var m manyPlans
+					if err := m.receive(w.t.Context(), w.api, unclear); err == nil || !strings.Contains(err.Error(), "cannot tell which changes --since and --until include") {
+						w.t.Errorf("an undo of the unclear range %v got %v", unclear, err)
+					}
 				}
+				// kcoord prints ranges with the times of changes.
+				w.expectMany(&adminpb.PlanRestoresRequest{Each: fromCaller(undo()), SinceMs: second, UntilMs: second}, "b=30")
 			})
 		})
 	}

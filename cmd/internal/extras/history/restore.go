@@ -115,7 +115,7 @@ func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, group str
 	if e := resp.GetReverses(); e != nil {
 		err = a.PrintNote(formatReversed(e))
 	} else if err == nil && req.GetAtMs() != 0 {
-		err = a.PrintNote(fmt.Sprintf("This restores the offsets of %s.", cli.FormatTime(req.GetAtMs())))
+		err = a.PrintNote(fmt.Sprintf("This restores the offsets of %s or earlier.", cli.FormatTime(req.GetAtMs())))
 	}
 	if err != nil {
 		return err

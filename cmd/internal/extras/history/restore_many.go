@@ -161,7 +161,7 @@ func (m *manyPlans) printTables(a *cli.AdminFlags, atMs int64) error {
 		fmt.Println()
 	}
 	if len(m.reverses) == 0 {
-		fmt.Printf("This restores the offsets of %s.\n", cli.FormatTime(atMs))
+		fmt.Printf("This restores the offsets of %s or earlier.\n", cli.FormatTime(atMs))
 	} else {
 		fmt.Println("This reverses:")
 		if err := a.PrintTable(batchTable(m.reverses), ""); err != nil {

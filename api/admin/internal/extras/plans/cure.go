@@ -95,7 +95,7 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 		plan.Changes = nil
 		plan.Warnings = append(plan.Warnings, "the group's members go on reading. If a refused producer belongs to one of them, stop it first")
 	} else if len(g.Members) > 0 {
-		plan.Warnings = append(plan.Warnings, "the group's members wait for their offsets, and go on directly after the cure. If they may still be refused, stop them first")
+		plan.Warnings = append(plan.Warnings, "the group's members wait for their offsets, and go on directly after the cure. If you have not changed or exempted the application, stop it first")
 	}
 	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
 	if mayAutoCommit(refused) {

@@ -36,11 +36,23 @@ func (req *Restore) warnOfClock(t time.Time) []string {
 		req.Behind.Round(time.Second), inspect.FormatEventTime(req.earlier(t)))}
 }
 
-// hasUnclearEnd reports whether the clocks disagree about a change at the end of a range. Neither meaning is the safe one: an undo
+// byOwnClock returns the request without the difference of the clocks, if a bound of its range is the exact time of a change. Such a
+// time comes from kcoord's own output.
+func (h *manyHistories) byOwnClock(req *RestoreMany) *RestoreMany {
+	if !slices.ContainsFunc(h.changes, func(c restore.GroupChange) bool { return c.At.Equal(req.Since) || c.At.Equal(req.Until) }) {
+		return req
+	}
+	own := *req
+	own.Each.Behind = 0
+	return &own
+}
+
+// hasUnclearRange reports whether the clocks disagree about a change at either end of a range. Neither meaning is the safe one: an undo
 // of too many changes can skip records, like an undo of too few.
-func (h *manyHistories) hasUnclearEnd(req *RestoreMany) bool {
+func (h *manyHistories) hasUnclearRange(req *RestoreMany) bool {
 	return req.Each.Behind >= maxClockSkew && slices.ContainsFunc(h.changes, func(c restore.GroupChange) bool {
-		return c.IsSelected && c.At.After(req.Each.earlier(req.Until)) && !c.At.After(req.Until)
+		isNear := func(bound time.Time) bool { return !c.At.Before(req.Each.earlier(bound)) && !c.At.After(bound) }
+		return c.IsSelected && (isNear(req.Since) || isNear(req.Until))
 	})
 }
 

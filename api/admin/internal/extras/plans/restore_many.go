@@ -70,19 +70,14 @@ func (pl *Planner) PlanMany(ctx context.Context, req *RestoreMany, report func(R
 	if err != nil {
 		return err
 	}
-	named := req.Since
-	if req.Each.Moment == AtTime {
-		named = req.Each.Time
-	}
-	if err := report(Report{Warnings: req.Each.warnOfClock(named)}); err != nil {
-		return err
-	}
 	var chosen map[string]chosenChanges
 	if req.Each.Moment != AtTime {
 		if chosen, err = pl.chooseChanges(ctx, req, ids, report); err != nil {
 			return err
 		}
 		ids = slices.Sorted(maps.Keys(chosen))
+	} else if err := report(Report{Warnings: req.Each.warnOfClock(req.Each.Time)}); err != nil {
+		return err
 	} else if err := pl.reportUnknown(ctx, req, ids, report); err != nil {
 		return err
 	}

@@ -32,6 +32,7 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 	if err != nil {
 		return nil, err
 	}
+	req = h.byOwnClock(req)
 	var choice restore.Choice
 	var when string
 	switch {
@@ -43,12 +44,12 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 		choice = restore.ChooseLatest(restore.Batches(h.changes))
 	}
 	denied, warnings := h.omittedAsDenied(choice.Batches)
-	warnings = slices.Concat(warnings, choiceWarnings(req, choice))
+	warnings = slices.Concat(req.Each.warnOfClock(req.Since), warnings, choiceWarnings(req, choice))
 	var cause string
 	if h.restsOnWrongTimes(req, choice) {
 		cause = clockWentBack + "the order of the changes"
-	} else if h.hasUnclearEnd(req) {
-		cause = "kcoord's clock is behind that of this command, so it cannot tell which changes came before --until"
+	} else if h.hasUnclearRange(req) {
+		cause = "kcoord's clock is behind that of this command, so it cannot tell which changes --since and --until include"
 	}
 	if cause != "" {
 		if !req.Each.Force {
