@@ -97,7 +97,7 @@ func (t *transactions) abort(ctx context.Context, plan *adminpb.AbortPlan) error
 		return t.endHanging(ctx, plan, false)
 	}
 	only := txn.Producer{ID: txn.ProducerID(plan.GetProducerId()), Epoch: txn.Epoch(plan.GetProducerEpoch())}
-	req := txn.Abort{Client: caller(ctx), User: header(ctx, UserKey), TransactionalID: id, Only: &only}
+	req := txn.ForceEnd{Client: caller(ctx), User: header(ctx, UserKey), TransactionalID: id, Only: &only}
 	if plan.StartedMs != nil {
 		req.Started = time.UnixMilli(plan.GetStartedMs())
 	}

@@ -22,7 +22,7 @@ func TestAdmitDuringMove(t *testing.T) {
 		End{EndTxnRequest: &kmsg.EndTxnRequest{TransactionalID: "x"}},
 		Describe{TransactionalID: "x"},
 		Explain{TransactionalID: "x"},
-		Abort{TransactionalID: "x"},
+		ForceEnd{TransactionalID: "x"},
 	}
 	for serves, want := range map[ownership.Owner]error{
 		ownership.Kcoord: nil, ownership.Nobody: ownership.ErrHeld, ownership.Broker: ownership.ErrAtBroker,
@@ -42,6 +42,6 @@ func TestAdmitDuringMove(t *testing.T) {
 		for _, req := range requests {
 			expect(req, want)
 		}
-		expect(Abort{TransactionalID: "x", timedOut: true}, nil)
+		expect(ForceEnd{TransactionalID: "x", timedOut: true}, nil)
 	}
 }

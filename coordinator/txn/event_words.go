@@ -21,6 +21,12 @@ func (ev Event) String() string {
 		return fmt.Sprintf("the transaction of %v, of %s, took too long and was aborted under %v", ev.Before, by, ev.After)
 	case RuleAdmin:
 		return fmt.Sprintf("%s aborted the transaction of %v under %v", by, ev.Before, ev.After)
+	case RuleAdminCommit:
+		return fmt.Sprintf("%s committed the transaction of %v under %v", by, ev.Before, ev.After)
+	case RuleDoubtCommit:
+		return fmt.Sprintf("%s committed the transaction of producer id %d, which was in doubt", by, ev.Before.ID)
+	case RuleDoubtAbort:
+		return fmt.Sprintf("%s aborted the transaction of producer id %d, which was in doubt", by, ev.Before.ID)
 	case RuleRotated:
 		return fmt.Sprintf("%s used up the epochs of %v and got %v", by, ev.Before, ev.After)
 	case RuleRefused:

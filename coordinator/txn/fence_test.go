@@ -20,7 +20,7 @@ func harnessAfter(t *testing.T, lines ...string) *harness {
 func TestAbortNamesItsTransaction(t *testing.T) {
 	for age, want := range map[time.Duration]int16{0: none, time.Second: invalidTxnState} {
 		h := harnessAfter(t, "init", "add t=a-0")
-		got := h.do(Abort{TransactionalID: "x", Started: h.Now.Add(-age)})
+		got := h.do(ForceEnd{TransactionalID: "x", Started: h.Now.Add(-age)})
 		if got != (Result{want}) {
 			t.Errorf("abort of the transaction that began %v ago: %s", age, answer(got))
 		}
@@ -30,7 +30,7 @@ func TestAbortNamesItsTransaction(t *testing.T) {
 func TestRotationNeedsAnotherProducerID(t *testing.T) {
 	h := harnessAfter(t, "init", "epoch to=32766", "add t=a-0")
 	for _, fresh := range []ProducerID{h.producers["x"].ID, -1} {
-		got := h.once(Abort{TransactionalID: "x", Fresh: &fresh})
+		got := h.once(ForceEnd{TransactionalID: "x", Fresh: &fresh})
 		if got != (NeedProducerID{}) {
 			t.Errorf("with producer id %d: %s", fresh, answer(got))
 		}

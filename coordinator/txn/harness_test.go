@@ -121,7 +121,7 @@ func (h *harness) do(req Request) Response {
 	case End:
 		r.Fresh = &fresh
 		req = r
-	case Abort:
+	case ForceEnd:
 		r.Fresh = &fresh
 		req = r
 	}

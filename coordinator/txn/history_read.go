@@ -70,7 +70,7 @@ func (ev *Event) IsFence() bool {
 		return ev.Before != state.NoProducer
 	case RuleRotated:
 		return !ev.Other.is(ev.By)
-	case RuleInitAborts, RuleTimeout, RuleAdmin, RuleRetired:
+	case RuleInitAborts, RuleTimeout, RuleAdmin, RuleAdminCommit, RuleRetired:
 		return true
 	default:
 		return ev.Request != ""

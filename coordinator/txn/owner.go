@@ -24,7 +24,7 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	switch r := req.(type) {
 	case Init, AddPartitions, AddOffsets, AddImplicit, BeginWrite, VerifyOffsets, BeginOffsets, End, Describe, Explain:
 		err = e.own.Admit(now, e.Stored)
-	case Abort:
+	case ForceEnd:
 		if !r.timedOut {
 			err = e.own.Admit(now, e.Stored)
 		}

@@ -158,7 +158,7 @@ func TestRandomProducers(t *testing.T) {
 			"late":      func(t *rapid.T) { w.reportUnknown(t) },
 			"reconnect": func(t *rapid.T) { w.pick(t).conn = 0 },
 			"abort": func(t *rapid.T) {
-				w.ask(txn.Abort{TransactionalID: w.pick(t).id, Fresh: w.next()}, func(txn.Response) {})
+				w.ask(txn.ForceEnd{TransactionalID: w.pick(t).id, Fresh: w.next()}, func(txn.Response) {})
 			},
 			"look": func(t *rapid.T) {
 				w.ask(txn.Explain{TransactionalID: w.pick(t).id}, nil)
