@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/diskspace/diskspacetest"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -29,7 +30,7 @@ import (
 // txnBroker is a broker whose coordinator has the transactional id "x".
 type txnBroker struct {
 	mu       sync.Mutex
-	producer txn.Producer
+	producer txn.Producer // has NoEpoch if the broker lacks the id
 	state    string
 	verifies string
 	initCode int16
@@ -87,6 +88,11 @@ func (b *txnBroker) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Res
 	case *kmsg.DescribeTransactionsRequest:
 		if b.isHidden {
 			return nil, kerr.TransactionalIDAuthorizationFailed
+		}
+		if b.producer.Epoch == txnstate.NoEpoch {
+			return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
+				TransactionalID: "x", ErrorCode: kerr.TransactionalIDNotFound.Code,
+			}}}, nil
 		}
 		return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
 			TransactionalID: "x", State: b.state, StartTimestamp: b.started, TimeoutMillis: 30_000, ProducerID: int64(b.producer.ID), ProducerEpoch: int16(b.producer.Epoch),
@@ -320,7 +326,7 @@ func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 		time.Sleep(time.Minute) // the transaction times out
 		s.cluster.mu.Lock()
 		defer s.cluster.mu.Unlock()
-		if want := fmt.Sprintf("__consumer_offsets-1 %d/1 commit=false", p.ID); !slices.Equal(s.cluster.markers, []string{want}) {
+		if want := fmt.Sprintf("__consumer_offsets-1 %d/%d commit=false", p.ID, p.Epoch+1); !slices.Equal(s.cluster.markers, []string{want}) {
 			t.Errorf("%q, not %q", s.cluster.markers, want)
 		}
 	})

@@ -148,6 +148,59 @@ func TestAStartMovesAnID(t *testing.T) {
 	})
 }
 
+// start returns the producer in the response to an InitProducerId of kcoord's id.
+func (s *txnSite) start(as txn.Producer) txn.Producer {
+	s.t.Helper()
+	req := initOf("x")
+	req.ProducerID, req.ProducerEpoch = int64(as.ID), int16(as.Epoch)
+	resp, failed := txnAsk[*kmsg.InitProducerIDResponse](s.Node, req)
+	if failed || resp.ErrorCode != 0 {
+		s.t.Fatalf("the InitProducerId of %v: %+v", as, resp)
+	}
+	return txn.Producer{ID: txn.ProducerID(resp.ProducerID), Epoch: txn.Epoch(resp.ProducerEpoch)}
+}
+
+// Flink takes epoch 0 for an unused id, and ends its search for open transactions there.
+func TestAMoveNeverIssuesEpoch0(t *testing.T) {
+	startAtBroker := func(s *txnSite, _ txn.Producer) txn.Producer { return s.sendToBroker(txn.ActInit, txnstate.NoProducer) }
+	startAtKcoord := func(s *txnSite, _ txn.Producer) txn.Producer { return s.start(txnstate.NoProducer) }
+	commitAtBroker := func(s *txnSite, p txn.Producer) txn.Producer { return s.sendToBroker(txn.ActCommit, p) }
+	abort := func(s *txnSite, p txn.Producer) txn.Producer { p, _ = s.goOn(p); return p }
+	for name, c := range map[string]struct {
+		move moveTxns
+		to   ownership.Owner
+		next func(*txnSite, txn.Producer) txn.Producer
+	}{
+		"a start takes":                {(*Node).TakeTxns, ownership.Kcoord, startAtBroker},
+		"a commit takes":               {(*Node).TakeTxns, ownership.Kcoord, commitAtBroker},
+		"a start follows a take":       {(*Node).TakeTxnsNow, ownership.Kcoord, startAtKcoord},
+		"an abort follows a take":      {(*Node).TakeTxnsNow, ownership.Kcoord, abort},
+		"a new epoch follows a take":   {(*Node).TakeTxnsNow, ownership.Kcoord, (*txnSite).start},
+		"a start gives back":           {(*Node).GiveBackTxns, ownership.Broker, startAtKcoord},
+		"a commit gives back":          {(*Node).GiveBackTxns, ownership.Broker, (*txnSite).commit},
+		"a start follows a give-back":  {(*Node).GiveBackTxnsNow, ownership.Broker, startAtBroker},
+		"an abort follows a give-back": {(*Node).GiveBackTxnsNow, ownership.Broker, abort},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTxnSite(t, func(s *txnSite) {
+				p := brokersProducer
+				if c.to == ownership.Broker {
+					s.broker.producer.Epoch = txnstate.NoEpoch
+					if p = s.start(txnstate.NoProducer); p.Epoch != 0 {
+						s.t.Errorf("an unused id has got %v", p)
+					}
+				}
+				s.move(c.move)
+				next := c.next(s, p)
+				s.expectOwner(c.to)
+				if next.ID == p.ID || next.Epoch < 1 || c.to == ownership.Broker && next != s.broker.producer {
+					s.t.Errorf("%v has become %v, and the broker has %v", p, next, s.broker.producer)
+				}
+			})
+		})
+	}
+}
+
 func TestThePlanOfAGiveBackNamesOwedMarkers(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.take()

@@ -52,6 +52,9 @@
 // next one waits. That changes nothing, so it is not logged. Package txn then leads the former producer to its new
 // producer id, with one abortable error.
 //
+// The new producer id never begins with epoch 0. After a restore, Flink initialises one id after the other to abort its
+// old transactions. It stops at the first id with epoch 0, because Kafka gives that epoch to an unused id.
+//
 // # The phases of a transactional id
 //
 // A move holds the id's requests, and checks again. If the id has changed in between, the move is undone.

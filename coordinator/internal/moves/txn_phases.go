@@ -28,6 +28,9 @@ const (
 // transaction. If it is even later, the fence aborts or refuses it.
 const produceDelay = 100 * time.Millisecond
 
+// firstEpoch is the lowest epoch of a producer that a move issues. Epoch 0 tells a client that the id was unused.
+const firstEpoch txn.Epoch = 1
+
 // txnData is stored with a move, as JSON.
 type txnData struct {
 	Former  txn.Former    `json:"former"`
@@ -83,7 +86,7 @@ func (m *Txns) Step(ctx context.Context, id string, logged ownership.Move) (owne
 		}
 		return nextTxnPhase(phaseAdopt, d), err
 	case phaseAdopt:
-		return lastTxnPhase(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Fresh: d.Next.ID, IsTold: d.IsDue})
+		return lastTxnPhase(ownership.Kcoord, nil), m.apply(txn.Adopt{TransactionalID: id, Former: d.Former, Timeout: d.Timeout, Next: d.Next, IsTold: d.IsDue})
 	case phaseInit:
 		d, err := m.prepareGiveBack(ctx, id, d)
 		if err != nil {
@@ -106,6 +109,7 @@ func (m *Txns) apply(req txn.Request) error {
 
 // prepareTake finds the producers that may continue after the take.
 func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData, err error) {
+	d.Next.Epoch = firstEpoch
 	if d.Next.ID, err = m.Fresh(); err != nil {
 		return d, fmt.Errorf("kcoord cannot coordinate it: %w", err)
 	}
@@ -164,6 +168,9 @@ func (m *Txns) prepareGiveBack(ctx context.Context, id string, d txnData) (txnDa
 		return d, err
 	}
 	d.Next, err = m.initAtBroker(ctx, id, state.NoProducer, f.timeout)
+	if err == nil && d.Next.Epoch < firstEpoch { // the broker has issued a new producer id
+		d.Next, err = m.initAtBroker(ctx, id, state.NoProducer, f.timeout)
+	}
 	return d, err
 }
 

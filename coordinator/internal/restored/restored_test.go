@@ -382,7 +382,7 @@ func TestTransactionalIDs(t *testing.T) {
 		inWorld(t, name, func(w *world) {
 			if c.wasTaken {
 				former := txn.Former{Producer: txn.Producer{ID: 900, Epoch: 4}, Status: state.CompleteCommit}
-				w.storedTxn(txn.Adopt{TransactionalID: "x", Former: former, Timeout: time.Minute, Fresh: 500})
+				w.storedTxn(txn.Adopt{TransactionalID: "x", Former: former, Timeout: time.Minute, Next: txn.Producer{ID: 500, Epoch: 1}})
 				w.storedTxn(txn.NoteMove{TransactionalID: "x", IsTold: c.waited})
 			}
 			p := w.initProducer()
