@@ -205,11 +205,24 @@ func TestThePlanOfAGiveBackNamesOwedMarkers(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.take()
 		s.txnOwners.mover.OwedMarkers = func(string) []string { return []string{"paid-0", "paid-1"} }
-		plan := func(n *Node, ctx context.Context, ids []string, _ bool, report func(MoveReport)) error {
-			return n.GiveBackTxns(ctx, ids, true, report)
-		}
-		s.expectMove(plan, MovePlanned, "owes markers to paid-0, paid-1")
+		s.expectMove(planOf((*Node).GiveBackTxns), MovePlanned, "owes markers to paid-0, paid-1")
 	})
+}
+
+// A savepoint names a producer id of kcoord, and the broker refuses its repeated commit.
+func TestThePlanOfAGiveBackAsksForANewSavepoint(t *testing.T) {
+	inTxnSite(t, func(s *txnSite) {
+		s.take()
+		for _, move := range []moveTxns{(*Node).GiveBackTxns, (*Node).GiveBackTxnsNow} {
+			s.expectMove(planOf(move), MovePlanned, "A Flink job needs a new savepoint")
+		}
+	})
+}
+
+func planOf(move moveTxns) moveTxns {
+	return func(n *Node, ctx context.Context, ids []string, _ bool, report func(MoveReport)) error {
+		return move(n, ctx, ids, true, report)
+	}
 }
 
 func TestTheOppositeCommandCancelsAWaitingMove(t *testing.T) {

@@ -37,6 +37,7 @@ const (
 	costOfWaiting = "no error, because the id waits until " + untilProducer
 	costOfNow     = "a running producer aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1"
 	costForGroups = ". If the producer commits offsets to groups of kcoord, give those groups back first. Otherwise its commits fail until kcoord has moved the groups"
+	costForFlink  = ". A Flink job needs a new savepoint after this move, because it cannot start from an older one without kcoord"
 	costOfMarkers = ". kcoord still owes markers to %s, which the brokers no longer list. Unless these partitions were deleted, keep kcoord running until they return"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
@@ -213,7 +214,7 @@ func (v *txnMove) cost() string {
 	if v.To == ownership.Kcoord {
 		return cost
 	}
-	cost += costForGroups
+	cost += costForGroups + costForFlink
 	if owed := v.OwedMarkers(v.id); len(owed) > 0 {
 		cost += fmt.Sprintf(costOfMarkers, strings.Join(owed, ", "))
 	}
