@@ -161,7 +161,7 @@ func TestOpenOnlyAtTheBroker(t *testing.T) {
 	})
 }
 
-// In transaction version 1, the markers of an abort have the next epoch if records may still arrive. The log contains
+// Release 0.7.0 gave the markers of an abort of version 1 the next epoch if records might still arrive. The log contains
 // the producer's own epoch. This difference must not look like a restore.
 func TestMarkersOfTheNextEpochAreNoRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestMarkersOfTheNextEpochAreNoRestore(t *testing.T) {
 		end := kmsg.NewPtrEndTxnRequest()
 		end.TransactionalID, end.ProducerID = "x", x.ProducerID
 		txnAsk[txn.Response](n, txn.End{EndTxnRequest: end, TransactionVersion: 1})
-		if got := c.sent(); !slices.Equal(got, []string{fmt.Sprintf("a-0 %d/1 commit=false", x.ProducerID)}) {
+		if got := c.sent(); !slices.Equal(got, []string{fmt.Sprintf("a-0 %d/0 commit=false", x.ProducerID)}) {
 			t.Fatalf("markers %q", got)
 		}
 		n.Close()

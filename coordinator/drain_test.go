@@ -27,7 +27,9 @@ func (c *modelClient) endWrite(isLost bool) {
 	txnAsk[txn.Result](c.w.node, txn.EndWrite{TransactionalID: c.id, Producer: *c.producer, Unanswered: isLost})
 }
 
+// abortKeepsEpoch hides the partition, so that any doubt ends the epoch.
 func (c *modelClient) abortKeepsEpoch() bool {
+	c.w.locked(func() { c.w.partitions[0].isHidden = true })
 	c.end(false)
 	return c.code == 0 && c.add(0)
 }

@@ -24,6 +24,7 @@ type modelBrokers struct {
 	clockError time.Duration // of producers and brokers
 	topicID    byte
 	surveyTime atomic.Int64 // a time.Duration
+	surveys    atomic.Int64
 }
 
 type modelPartition struct {
@@ -32,6 +33,7 @@ type modelPartition struct {
 	isOffline     bool
 	isSilent      bool // it has a leader, but does not answer a survey
 	isMissing     bool // the brokers do not list it
+	isHidden      bool // kcoord may not ask it
 }
 
 type modelProducer struct {
@@ -129,13 +131,18 @@ func (b *modelBrokers) Write(_ context.Context, partition int32, req *kmsg.Write
 	return resp, nil
 }
 
-func (b *modelBrokers) Survey(context.Context) (marker.Survey, error) {
+func (b *modelBrokers) Survey(context.Context, txn.Topics) (marker.Survey, error) {
+	b.surveys.Add(1)
 	time.Sleep(time.Duration(b.surveyTime.Load()))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := marker.Survey{Producers: map[txn.ProducerID][]marker.PartitionState{}}
 	for i, p := range b.partitions {
 		if p.isMissing {
+			continue
+		}
+		if p.isHidden {
+			s.Hidden = s.Hidden.With(txn.Topics{modelTopic(int32(i))})
 			continue
 		}
 		if p.isOffline || p.isSilent {

@@ -229,6 +229,9 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 			idle, bystander := w.client("idle", 1), w.client("bystander", 1)
 			before := idle.producer
 			idle.writeLate(0)
+			w.locked(func() { // the marker of release 0.7.0
+				w.mark(0, kmsg.WriteTxnMarkersRequestMarker{ProducerID: int64(before.ID), ProducerEpoch: int16(before.Epoch + 1), CoordinatorEpoch: w.epoch.Load()})
+			})
 			w.setVersion("3.9")
 			x := bystander.write(1)
 			reopen(w)
@@ -252,7 +255,7 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 			w.expect("the late record", late, "abort")
 		})
 	}
-	inWorld(t, "election after an abort that has raised the epoch", func(w *world) {
+	inWorld(t, "election after a late record that kcoord looks for", func(w *world) {
 		w.setVersion("3.9")
 		p, bystander := w.client("p", 1), w.client("bystander", 1)
 		late, x := p.writeLate(0), bystander.write(1)
@@ -261,7 +264,10 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 		w.elect()
 		bystander.end(true)
 		w.expect("the bystander", x, "commit")
-		w.expect("the late record", late, "")
+		w.expect("the late record", late, "abort")
+		if p.add(0) || p.code != kerr.UnknownProducerID.Code {
+			w.fatalf("its producer gets code %d", p.code)
+		}
 	})
 	inWorld(t, "election after a foreign marker", func(w *world) {
 		p, bystander := w.client("p", 1), w.client("bystander", 1)

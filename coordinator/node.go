@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/drain"
 	"github.com/kcoord/kcoord/coordinator/internal/extras/historystore"
 	"github.com/kcoord/kcoord/coordinator/internal/extras/watcher"
+	"github.com/kcoord/kcoord/coordinator/internal/laterecords"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
@@ -149,6 +150,7 @@ type Node struct {
 	workers     workers
 	retries     retryQueue
 	drainer     *drain.Drainer
+	looker      *laterecords.Looker
 	txnOwners   txnOwners
 
 	owners      *owners.Owners
@@ -229,6 +231,7 @@ func Open(o Options) (*Node, error) {
 		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch, RaiseEpochAbove: o.RaiseEpochAbove,
 		MissingOutputs: func(a txn.Attempt) []string { return n.comparison.MissingOutputs(a) },
 	})
+	n.looker = n.newLooker()
 	n.txns, n.txnTallies, n.txnCodecs = make(shards.Txns, o.TxnShards), make([]txnTally, o.TxnShards), make([]*txnstate.Codec, o.TxnShards)
 	n.drainer = drain.Open(n.ctx, drain.Options{Backend: o.Backend, Shards: n.txns, Epoch: n.markers.Epoch, Space: o.Space, Log: o.Log})
 	for i := range n.txns {
@@ -270,6 +273,7 @@ func Open(o Options) (*Node, error) {
 	n.startWatcher()
 	n.groupMover = n.newGroupMover()
 	n.owners.Start(n.withRestores(owners.Moves{Groups: n.groupMover, Txns: n.startTxnMover()}))
+	n.done.Go(n.loadDoubts)
 	n.done.Go(runMirror)
 	n.done.Go(func() { n.history.Run(n.ctx) })
 	n.done.Go(func() { n.history.FollowTopics(n.ctx, o.Catalog) })
@@ -323,6 +327,7 @@ func (n *Node) Close() {
 	n.producerIDs.close() // must come after the shards are closed: the pool may wait for a reply from one of them
 	n.owners.Wait()
 	n.drainer.Wait()
+	n.looker.Wait()
 	n.workers.close()
 	n.done.Wait()
 	n.releaseMachines()

@@ -20,6 +20,9 @@ import (
 // CONCURRENT_TRANSACTIONS and retry after 20 ms or more. For a short transaction, that is a long delay.
 const maxRetryTime = 100 * time.Millisecond
 
+// maxLookTime is how much longer a request waits while kcoord looks for late records. Some libraries hardly retry.
+const maxLookTime = 3 * time.Second
+
 // retryQueue holds requests that got CONCURRENT_TRANSACTIONS. They run again when the previous transaction may be
 // complete, or when their time is up.
 type retryQueue struct {
@@ -121,6 +124,8 @@ func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Res
 		switch {
 		case errors.Is(err, drain.ErrHeld):
 			limit = maxRetryTime
+		case err == nil && isConcurrent(resp) && n.looker.IsLooking(id):
+			limit = min(time.Until(until.Add(maxLookTime)), maxRetryTime)
 		case err == nil && isConcurrent(resp):
 			limit = min(time.Until(until), maxRetryTime)
 		}
@@ -140,6 +145,8 @@ func isConcurrent(resp txn.Response) bool {
 	switch r := resp.(type) {
 	case txn.Result:
 		code = r.Code
+	case txn.Passage:
+		return r.AwaitsLook
 	case txn.WriteVerdict:
 		code = r.Code
 	case *kmsg.AddOffsetsToTxnResponse:

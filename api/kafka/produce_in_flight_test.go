@@ -6,9 +6,11 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
 // inFlightCounter records when the transaction's shard begins to count a Produce as in flight, and when the Produce
@@ -140,62 +142,52 @@ func TestProduceEndAfterClientReset(t *testing.T) {
 	w.expect(t, true)
 }
 
-// loseRecord opens a transaction whose record may still arrive, because its connection broke.
-func loseRecord(t *testing.T) (*client, *kmsg.InitProducerIDResponse) {
-	s, w, c, p := newCountingServer(t)
-	b := s.fakeBroker(t)
-	b.stopAnswering()
-	s.client().send(11, produce(new("x"), records(p, true), to("t", [16]byte{}, 0)))
-	<-b.came
-	s.dialBroker.Store(nil) // the markers go to the embedded broker
-	b.hangUp()
-	w.expect(t, true)
-	return c, p
-}
-
-func TestUnknownLibraryKeepsItsEpoch(t *testing.T) {
-	c, p := loseRecord(t)
-	end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
-	if code := do[*kmsg.EndTxnResponse](c, 1, end).ErrorCode; code != 0 {
-		t.Errorf("EndTxn: %d", code)
-	}
-	code := int16(51)
-	for code == 51 { // until the markers are written
-		code = tryAddPartition(c, p)
-	}
-	if code != 0 {
-		t.Errorf("the next transaction: %d", code)
-	}
-}
-
-// TestAbortWithLostRecord ends the epoch of a known library. Each kind of client recovers in its own way.
+// TestAbortWithLostRecord breaks the connection of a record, and aborts its transaction. Only a record that arrives
+// afterwards ends the epoch.
 func TestAbortWithLostRecord(t *testing.T) {
 	for version := range int16(5) {
-		c, p := loseRecord(t)
-		greeted(c)
-		x := "x"
-		end := kmsg.NewPtrEndTxnRequest()
-		end.TransactionalID, end.ProducerID, end.ProducerEpoch = x, p.ProducerID, p.ProducerEpoch
-		want := int16(0)
-		if version < 2 {
-			want = 59 // UNKNOWN_PRODUCER_ID: librdkafka then asks for its next epoch
+		for _, arrives := range []bool{false, true} {
+			s, w, c, p := newCountingServer(t)
+			b := s.fakeBroker(t)
+			b.stopAnswering()
+			header := recordbatch.Header{LeaderEpoch: -1, Attributes: recordbatch.Transactional, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
+			lost := produce(new("x"), recordbatch.Encode(nil, header, make([]recordbatch.Record, 1)), to("t", [16]byte{}, 0))
+			s.client().send(11, lost)
+			<-b.came
+			s.dialBroker.Store(nil) // the markers go to the embedded broker
+			b.hangUp()
+			w.expect(t, true)
+
+			end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
+			if code := do[*kmsg.EndTxnResponse](c, version, end).ErrorCode; code != 0 {
+				t.Fatalf("EndTxn %d: %d", version, code)
+			}
+			for describe(c, "x").State != "CompleteAbort" {
+				runtime.Gosched()
+			}
+			if !arrives {
+				addPartition(c, p)
+				continue
+			}
+			direct, err := s.broker.Dial(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { direct.Close() })
+			// The embedded broker would verify a Produce before version 12.
+			if code := do[*kmsg.ProduceResponse](&client{t: t, nc: direct}, 12, lost).Topics[0].Partitions[0].ErrorCode; code != 0 {
+				t.Fatalf("the late record: %d", code)
+			}
+			if code := tryAddPartition(c, p); code != kerr.UnknownProducerID.Code {
+				t.Errorf("AddPartitionsToTxn after EndTxn %d: %d", version, code)
+			}
+			again := kmsg.NewPtrInitProducerIDRequest()
+			again.TransactionalID, again.TransactionTimeoutMillis, again.ProducerID, again.ProducerEpoch = new("x"), 60_000, p.ProducerID, p.ProducerEpoch
+			next := do[*kmsg.InitProducerIDResponse](c, 4, again)
+			if next.ErrorCode != 0 || next.ProducerID != p.ProducerID || next.ProducerEpoch != p.ProducerEpoch+1 {
+				t.Errorf("InitProducerId after EndTxn %d: %+v", version, next)
+			}
+			addPartition(c, next)
 		}
-		if got := do[*kmsg.EndTxnResponse](c, version, end).ErrorCode; got != want {
-			t.Errorf("EndTxn %d: %d, want %d", version, got, want)
-		}
-		code := int16(51)
-		for code == 51 { // until the markers are written
-			code = tryAddPartition(c, p)
-		}
-		if code != 59 { // UNKNOWN_PRODUCER_ID
-			t.Errorf("AddPartitionsToTxn after EndTxn %d: %d", version, code)
-		}
-		again := kmsg.NewPtrInitProducerIDRequest()
-		again.TransactionalID, again.TransactionTimeoutMillis, again.ProducerID, again.ProducerEpoch = &x, 60_000, p.ProducerID, p.ProducerEpoch
-		next := do[*kmsg.InitProducerIDResponse](c, 4, again)
-		if next.ErrorCode != 0 || next.ProducerID != p.ProducerID || next.ProducerEpoch != p.ProducerEpoch+1 {
-			t.Errorf("InitProducerId after EndTxn %d: %+v", version, next)
-		}
-		addPartition(c, next)
 	}
 }

@@ -53,7 +53,7 @@ func (t Term) Serve(ctx context.Context, nc net.Conn) {
 	f.handling.Wait()
 	for w, count := range f.writes {
 		for range count {
-			f.endWrite(txn.EndWrite{TransactionalID: w.id, Producer: w.producer, Unanswered: true})
+			f.endWrite(txn.EndWrite{TransactionalID: w.id, Producer: w.producer, IsPassed: w.isPassed, Unanswered: true})
 		}
 	}
 }
@@ -73,6 +73,7 @@ type follower struct {
 type writer struct {
 	id       string
 	producer txn.Producer
+	isPassed bool
 }
 
 func (f *follower) dispatch(req request) {
@@ -105,11 +106,14 @@ func (f *follower) handle(req request) response {
 		}
 		return failure(resp)
 	case req.BeginWrite != nil:
-		return f.beginWrite(*req.BeginWrite, writer{req.BeginWrite.TransactionalID, req.BeginWrite.Producer})
+		return f.beginWrite(*req.BeginWrite, writer{id: req.BeginWrite.TransactionalID, producer: req.BeginWrite.Producer})
 	case req.BeginOffsets != nil:
-		return f.beginWrite(*req.BeginOffsets, writer{req.BeginOffsets.TransactionalID, req.BeginOffsets.Producer})
+		return f.beginWrite(*req.BeginOffsets, writer{id: req.BeginOffsets.TransactionalID, producer: req.BeginOffsets.Producer})
 	case req.Pass != nil:
 		passage, ok := f.askTxn(*req.Pass).(txn.Passage)
+		if passage.Counted {
+			f.count(writer{req.Pass.TransactionalID, req.Pass.Producer, true})
+		}
 		return response{Passage: passage, Failed: !ok}
 	case req.EndWrite != nil:
 		f.endWrite(*req.EndWrite)
@@ -139,9 +143,7 @@ func (f *follower) beginWrite(req txn.Request, w writer) response {
 	switch resp := f.askTxn(req).(type) {
 	case txn.WriteVerdict:
 		if resp.Counted {
-			f.mu.Lock()
-			f.writes[w]++
-			f.mu.Unlock()
+			f.count(w)
 		}
 		return response{Verdict: resp}
 	case txn.Result:
@@ -149,6 +151,12 @@ func (f *follower) beginWrite(req txn.Request, w writer) response {
 	default:
 		return failure(resp)
 	}
+}
+
+func (f *follower) count(w writer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.writes[w]++
 }
 
 // failure returns the response for an error of the coordinator.
@@ -160,7 +168,7 @@ func failure(result any) response {
 // endWrite ends a write of this session. It does not wait for the shard's gated reply: the follower only needs to know
 // that the shard gets the request before the producer's EndTxn.
 func (f *follower) endWrite(req txn.EndWrite) {
-	w := writer{req.TransactionalID, req.Producer}
+	w := writer{req.TransactionalID, req.Producer, req.IsPassed}
 	f.mu.Lock()
 	count := f.writes[w]
 	if count > 1 {

@@ -31,6 +31,8 @@ func (c *counter) Txn(req txn.Request, reply func(txn.Response, error)) {
 			<-c.release
 		}
 		reply(txn.WriteVerdict{Counted: true, Missing: req.Topics}, nil)
+	case txn.Pass:
+		reply(txn.Passage{Counted: req.ReportsEnd}, nil)
 	case txn.EndWrite:
 		c.ended <- req
 		reply(txn.Result{}, nil)
@@ -123,6 +125,24 @@ func TestWritesOfLostFollower(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBrokersWritesOfLostFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c, nc := connect(t)
+		pass := txn.Pass{TransactionalID: end.TransactionalID, Producer: end.Producer, Action: txn.ActWrite, ReportsEnd: true}
+		answered, unanswered := end, lost
+		answered.IsPassed, unanswered.IsPassed = true, true
+		for _, req := range []txn.Request{pass, pass, answered} {
+			ask(s, req)
+		}
+		nc.Close()
+		for _, want := range []txn.EndWrite{answered, unanswered} {
+			if got := <-c.ended; got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		}
+	})
 }
 
 func TestWriteAllowedAfterSessionEnded(t *testing.T) {

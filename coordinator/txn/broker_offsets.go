@@ -1,11 +1,5 @@
 package txn
 
-import (
-	"slices"
-
-	"github.com/kcoord/kcoord/coordinator/txn/state"
-)
-
 // BrokerOffsetsTopic is the name under which a transaction stores partitions of the broker's own __consumer_offsets.
 // OffsetsTopic stands for kcoord's shards of groups. No real topic can have this name.
 const BrokerOffsetsTopic = OffsetsTopic + "@broker"
@@ -55,8 +49,4 @@ func (m *Machine) beginOffsets(e *entry, r BeginOffsets, out *output) Response {
 		code = m.add(e, "TxnOffsetCommit", r.Client, r.Producer, r.Topics(), m.hard.Txn(e.id).Version, out)
 	}
 	return e.writes.count(code)
-}
-
-func includesBrokerOffsets(t *state.Txn) bool {
-	return slices.ContainsFunc(t.Topics, func(t Topic) bool { return t.Name == BrokerOffsetsTopic })
 }

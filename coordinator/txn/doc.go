@@ -23,7 +23,7 @@
 // In transaction version 1, a late request can end the wrong transaction. So connections are numbered, and EndTxn and
 // similar requests are refused if the producer has already used a newer connection for them. The leader of a quorum does
 // not know which connections were used before its term, so it also refuses these requests on connections from an
-// earlier term. The client then reconnects and retries. writes.go deals with late records.
+// earlier term. The client then reconnects and retries. late_records.go deals with late records.
 //
 // # Order of the checks
 //
@@ -39,10 +39,9 @@
 //   - A transaction that begins before the previous one has its markers waits up to 100 ms before it gets CONCURRENT_TRANSACTIONS.
 //   - An overdue transaction can be aborted right after a restart or an election. Kafka waits for its next check.
 //   - A marker for a partition without a known leader is retried until it is written. Kafka gives it up.
-//   - An abort ends the epoch if the transaction has used Produce 12 or later and EndTxn 4 or earlier, because the next
-//     transaction could commit its late records. That is impossible if the first such Produce arrives after the abort.
-//   - If an abort ends the epoch, versions 0 and 1 of EndTxn get UNKNOWN_PRODUCER_ID themselves. At transaction.version 0,
-//     a restart or an election fences a producer that has not got its next epoch yet.
+//   - If a transaction has used Produce 12 or later and is aborted with EndTxn 4 or earlier, its partitions are in doubt. That is
+//     impossible if the first such Produce arrives after the abort.
+//   - A commit of version 1 that names the last epoch of the previous producer id gets PRODUCER_FENCED.
 //   - A repeated abort or InitProducerId at the last epoch gets PRODUCER_FENCED or the previous response. Kafka returns
 //     epoch 32767 or UNKNOWN_SERVER_ERROR.
 //   - The InitProducerId that replaced an exhausted producer id can be repeated any number of times, also after a restart.

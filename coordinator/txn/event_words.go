@@ -40,6 +40,8 @@ func (ev Event) String() string {
 		return fmt.Sprintf("%s aborted the transaction of %v while records might still arrive%s: it must continue in its next epoch", by, ev.Before, ev.times())
 	case RuleCommitEndsEpoch:
 		return fmt.Sprintf("%s committed the transaction of %v while offsets might still arrive at the broker%s: it must continue in its next epoch", by, ev.Before, ev.times())
+	case RuleLateRecord:
+		return fmt.Sprintf("%v must continue in its next epoch%s: a partition had a late record, or kcoord may not ask it for one", ev.Before, ev.times())
 	case RuleTaken:
 		return fmt.Sprintf("the id was taken from the broker: its producer %v continues as %v", ev.Before, ev.After)
 	case RuleGivenBack:

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,11 +32,12 @@ type harness struct {
 	fresh     ProducerID                 // the latest producer id that was given out
 	producers map[string]Producer        // the id and epoch that the client has received, by transactional id
 	markers   map[string]SendMarkers     // the latest effect of each transactional id
+	looks     map[string]Look            // the latest of each transactional id
 	replies   map[machine.Token]Response // replies that the test has not received yet
 }
 
 func newHarness(fail func(string, ...any)) *harness {
-	h := &harness{cfg: kafka, fresh: 999, producers: map[string]Producer{}, markers: map[string]SendMarkers{}, replies: map[machine.Token]Response{}}
+	h := &harness{cfg: kafka, fresh: 999, producers: map[string]Producer{}, markers: map[string]SendMarkers{}, looks: map[string]Look{}, replies: map[machine.Token]Response{}}
 	h.Now, h.IdleLimit, h.Fail = shardtest.Start, 1<<20, fail
 	h.Load, h.Show, h.Replied, h.Effect = h.load, record, h.replied, h.effect
 	return h
@@ -161,6 +163,9 @@ func (h *harness) effect(e Effect) {
 		h.Printf("  effect %s: markers %s v%d of %v at %v%s\n", e.TransactionalID, map[bool]string{true: "commit", false: "abort"}[e.Commit],
 			e.TransactionVersion, e.Attempt.Producer, shardtest.Elapsed(e.Attempt.Decided), topics(e.Topics))
 		h.markers[e.TransactionalID] = e
+	case Look:
+		h.Printf("  effect %s: look for %s awaited=%t\n", e.TransactionalID, doubt(e.Doubt), e.IsAwaited)
+		h.looks[e.TransactionalID] = e
 	case Check:
 		h.once(e)
 	case WantsProducerID:
@@ -179,6 +184,17 @@ func topics(ts Topics) (s string) {
 	return s
 }
 
+func doubt(d Doubt) string {
+	s := fmt.Sprintf("%v in%s", d.Producer, cmp.Or(topics(d.Topics), " no partition"))
+	if d.IsOfBroker {
+		s += " of-broker"
+	}
+	if d.IsEpochOver {
+		s += " epoch-over"
+	}
+	return s
+}
+
 // record prints a record.
 func record(r state.Record) string {
 	switch t := r.Txn; {
@@ -188,7 +204,11 @@ func record(r state.Record) string {
 		return fmt.Sprintf("history of %q: %v count=%d", key.ID, Rule(e.Txn.Rule), e.Count)
 	case r.Kind == state.KindOther:
 		id, label, _ := ownership.ParseKey(r.Key)
-		return fmt.Sprintf("record %s: %s deleted=%t", id, label, r.Tombstone)
+		s := fmt.Sprintf("record %s: %s deleted=%t", id, label, r.Tombstone)
+		for _, d := range cmp.Or(decodeHandover(r.Value), &handover{}).Doubts {
+			s += fmt.Sprintf("; doubt about %s until %s", doubt(d), shardtest.Elapsed(d.Until))
+		}
+		return s
 	case r.Tombstone:
 		return fmt.Sprintf("record %s: tombstone", r.ID)
 	case t == nil:
@@ -245,6 +265,9 @@ func answer(r Response) string {
 		}
 		return s
 	case Passage:
+		if r.ReplacesCode {
+			return "forward, and answer " + shardtest.CodeName(r.AbortCode(invalidTxnState))
+		}
 		if !r.IsAnswered {
 			return fmt.Sprintf("forward awaits-use=%t", r.AwaitsUse)
 		}

@@ -41,6 +41,7 @@ type handover struct {
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
 	Hidden   []HiddenTopic   `json:"hidden,omitempty"`
+	Doubts   []Doubt         `json:"doubts,omitempty"`
 }
 
 // waitsFor reports whether a move to an owner waits for the producer. h may be nil.
@@ -105,7 +106,7 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	case r.Action == ActAddOffsets:
 		return answered(mustInitialise(r.Version))
 	}
-	return answered(unknownProducerID) // for an abort: see endV1
+	return answered(unknownProducerID) // for an abort: see call.TxnCodeFor
 }
 
 // answerRetry repeats a lost response of the old owner.

@@ -46,12 +46,15 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 
 // applyPrivate applies an orphan if it is a private record of an id.
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
-	id, _, ok := ownership.ParseKey(rec.Key)
+	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {
 		return
 	}
 	e := m.dir.Entry(id)
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
+	if label == ownership.Handover {
+		m.applyDoubts(e, offset < m.cfg.RestoredBefore)
+	}
 	m.dir.Applied(e, offset)
 	m.resize(e)
 	m.dir.Changed(e, m.now, e.idle())

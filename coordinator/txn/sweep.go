@@ -45,6 +45,8 @@ func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	case !t.Of.InMemory:
 		s.Delegate(t, m.now)
 		out.Effect(Check{t.Of.id})
+	case t == &t.Of.looksAgain:
+		m.lookWhileIdle(t.Of, out)
 	case s == &m.aborts:
 		m.timedOut(t.Of, out)
 	default:

@@ -13,7 +13,7 @@ import (
 )
 
 // txnEffects lists the types of coordinator/txn that have the method Entity, but are not requests.
-var txnEffects = []string{"SendMarkers", "WantsProducerID"}
+var txnEffects = []string{"Look", "SendMarkers", "WantsProducerID"}
 
 // TestTxnRequestsAreDispatched reads the source, because Go does not check that a type switch is complete. Each request
 // needs a handler. A request that a Kafka API sends about one id also needs its own refusal: the default refusal is not

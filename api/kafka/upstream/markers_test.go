@@ -7,8 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
 )
 
@@ -127,6 +129,41 @@ func TestProducers(t *testing.T) {
 		f.each(func(b *broker) { b.down = true })
 		if _, err := m.Producers(t.Context()); err == nil {
 			t.Error("no broker can be reached, and that is no error")
+		}
+	})
+}
+
+// TestSurveyOfSomePartitions checks that the other partitions are not asked, and that an error does not pass for a clean partition.
+func TestSurveyOfSomePartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(1, Topic{"a", id(1), 3}, Topic{"electing", id(2), 1})
+		f.each(func(b *broker) {
+			b.odd = func(_ *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
+				for i := range resp.Topics {
+					topic := &resp.Topics[i]
+					for j := range topic.Partitions {
+						topic.Partitions[j].Leader = 1
+					}
+					if *topic.Topic == "electing" {
+						topic.ErrorCode, topic.Partitions = kerr.LeaderNotAvailable.Code, nil
+					}
+				}
+				return true
+			}
+			b.producers = map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer{"a-0": {{ProducerID: 7}}, "a-1": {{ProducerID: 8}}}
+		})
+		m := f.open(t, &deletions{}).Markers()
+		defer m.Close()
+		first := []int32{0}
+		s, err := m.Survey(t.Context(), txn.Topics{{Name: "a", Partitions: first}, {Name: "deleted", Partitions: first}, {Name: "electing", Partitions: first}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !s.StateOf(7, "a", 0).IsOpen || len(s.Producers) != 1 {
+			t.Errorf("the producers are %v", s.Producers)
+		}
+		if got := fmt.Sprint(s.Unavailable); got != "[{electing [0]}]" {
+			t.Errorf("unavailable: %s", got)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,12 +18,19 @@ import (
 const describedAtOnce = 1000
 
 // Survey implements marker.Surveyor.
-func (m *Markers) Survey(ctx context.Context) (marker.Survey, error) {
+func (m *Markers) Survey(ctx context.Context, only txn.Topics) (marker.Survey, error) {
+	var names []string
+	for _, t := range only {
+		names = append(names, txn.NameAtBroker(t.Name))
+	}
 	m.routing.Lock()
-	resp, err := m.metadata(ctx, nil)
+	resp, err := m.metadata(ctx, names)
 	m.routing.Unlock()
 	if err != nil {
 		return marker.Survey{}, err
+	}
+	if only != nil {
+		keepPartitions(resp, only)
 	}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -45,9 +53,30 @@ func (m *Markers) Survey(ctx context.Context) (marker.Survey, error) {
 	return s.result(resp), ctx.Err()
 }
 
+// keepPartitions removes all other partitions from a response. If an error hides whether a topic exists, its partitions are
+// listed without a leader.
+func keepPartitions(resp *kmsg.MetadataResponse, only txn.Topics) {
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		listed := t.Partitions
+		t.Partitions = nil
+		route, _ := routeOf(t)
+		for topic, partition := range only.All() {
+			if t.Topic == nil || *t.Topic != txn.NameAtBroker(topic) {
+				continue
+			}
+			if at := slices.IndexFunc(listed, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == partition }); at >= 0 {
+				t.Partitions = append(t.Partitions, listed[at])
+			} else if t.ErrorCode != 0 && !route.Absent {
+				t.Partitions = append(t.Partitions, kmsg.MetadataResponseTopicPartition{Partition: partition, Leader: -1})
+			}
+		}
+	}
+}
+
 // Producers implements marker.ProducerLister. It sums up a Survey.
 func (m *Markers) Producers(ctx context.Context) ([]marker.ProducerState, error) {
-	s, err := m.Survey(ctx)
+	s, err := m.Survey(ctx, nil)
 	var all []marker.ProducerState
 	for id, partitions := range s.Producers {
 		sum := marker.ProducerState{Producer: txn.Producer{ID: id, Epoch: state.NoEpoch}}
@@ -156,6 +185,9 @@ func (s *survey) result(cluster *kmsg.MetadataResponse) marker.Survey {
 			topic.Partitions = append(topic.Partitions, p.Partition)
 		}
 		all = append(all, topic)
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			s.hidden = append(s.hidden, topic)
+		}
 	}
 	answered, hidden := state.TopicsOf(s.answered...), state.TopicsOf(s.hidden...)
 	return marker.Survey{Producers: s.producers, Answered: answered, Hidden: hidden, Unavailable: state.TopicsOf(all...).Without(answered).Without(hidden)}

@@ -22,7 +22,7 @@ type Right struct {
 // The rights of kcoord's account.
 var (
 	DescribeTopics = Right{"Describe", true, "commits and transactions cannot complete"}
-	ReadTopics     = Right{"Read", true, "kcoord cannot detect a restored data folder or hanging transactions"}
+	ReadTopics     = Right{"Read", true, "kcoord cannot detect a restored data folder, hanging transactions or late records, and an abort can end its producer"}
 	WriteMarkers   = Right{"ClusterAction", false, "transactions cannot end"}
 	GetProducerIDs = Right{"IdempotentWrite", false, "new transactional producers cannot start"}
 )

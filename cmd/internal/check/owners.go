@@ -31,7 +31,7 @@ var ownerRights = []struct {
 	},
 	{
 		Scope{"transactional ids", access.TxnWrite, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationWrite}, "--transactional-id",
-		"kcoord cannot move them. Without Describe, which Write includes, it treats the broker's ids as new, and does not fence their producers",
+		"kcoord cannot move them. Without Describe, which Write includes, it treats the broker's ids as new, does not fence their producers, and misses their late records",
 		&describeTxns,
 	},
 }

@@ -12,7 +12,7 @@
 //     new producer an epoch that another one has.
 //   - At a start, a producer epoch or coordinator epoch that this log cannot have used proves a restored volume
 //     snapshot. It also retires all producer ids. An election in a running quorum is never a restore.
-//   - Late records, or any other difference, retire only that producer id.
+//   - Any other difference retires only that producer id, except a late record that package txn looks for.
 //
 // After a restore, a partition may hold a later transaction than the logged one. So an open transaction is frozen until
 // its partitions have answered.

@@ -75,7 +75,7 @@ func (c *Comparison) survey(ctx context.Context) (marker.Survey, error) {
 	if c.surveyor == nil {
 		return marker.Survey{}, nil
 	}
-	return c.surveyor.Survey(ctx)
+	return c.surveyor.Survey(ctx, nil)
 }
 
 // loggedProducers returns the producers of all shards that can be read.
@@ -166,7 +166,7 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 		c.warnOfDoubt(x.TransactionalID, unlogged)
 	case x.Frozen, x.Producer.Epoch.Fences(), e.provesRestore(), !c.o.Failover && e.suggestsRestore():
 		err = c.retireRestored(e)
-	case len(unlogged) > 0:
+	case len(unlogged.Without(x.Watched)) > 0:
 		err = c.retire(txn.Retire{TransactionalID: x.TransactionalID, ProducerID: x.Producer.ID, Topics: unlogged})
 	case e.endedEpoch():
 		_, err = c.o.Shards.Ask(txn.EndEpoch{TransactionalID: x.TransactionalID, Producer: x.Producer})

@@ -1,5 +1,5 @@
 // Package drain tells the next start or the next leader which open transactions have no records in flight. Without that
-// proof, an abort of transaction version 1 must end its epoch, and some libraries do not survive that.
+// proof, an abort of transaction version 1 puts its partitions in doubt. If kcoord may not ask them, the producer's epoch then ends.
 //
 // A drain holds back new writes, and waits for the responses to the others, including those that followers have forwarded.
 // Then it stores the proof: the coordinator epoch, and the producers whose records may still arrive.

@@ -10,8 +10,8 @@ import (
 
 // Surveyor is implemented by Brokers that can describe the producers of each partition.
 type Surveyor interface {
-	// Survey asks all partitions. An error means that the cluster cannot be reached.
-	Survey(ctx context.Context) (Survey, error)
+	// Survey asks some partitions, or all if only is nil. An error means that the cluster cannot be reached.
+	Survey(ctx context.Context, only txn.Topics) (Survey, error)
 }
 
 // Survey is the state of the transactional producers in the cluster's partitions. Topics have the names that
@@ -24,6 +24,16 @@ type Survey struct {
 	Unavailable txn.Topics
 	// Hidden are the partitions that cannot be asked, because the broker is too old or kcoord lacks the right.
 	Hidden txn.Topics
+}
+
+// StateOf returns the state of a producer id in a partition. It has no epochs if the partition does not know the producer id.
+func (s Survey) StateOf(id txn.ProducerID, topic string, partition int32) PartitionState {
+	for _, p := range s.Producers[id] {
+		if p.Topic == topic && p.Partition == partition {
+			return p
+		}
+	}
+	return PartitionState{Topic: topic, Partition: partition, Epoch: state.NoEpoch, CoordinatorEpoch: -1}
 }
 
 // PartitionState is the state of one producer id in one partition.
@@ -69,7 +79,7 @@ func SurveyorOf(b Brokers) Surveyor {
 // listedSurvey assumes that each partition has seen a marker and the producer's latest epoch.
 type listedSurvey struct{ ProducerLister }
 
-func (l listedSurvey) Survey(ctx context.Context) (Survey, error) {
+func (l listedSurvey) Survey(ctx context.Context, _ txn.Topics) (Survey, error) {
 	listed, err := l.Producers(ctx)
 	s := Survey{Producers: map[txn.ProducerID][]PartitionState{}}
 	for _, p := range listed {

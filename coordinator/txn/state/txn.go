@@ -24,14 +24,14 @@ type Txn struct {
 	Started   time.Time // zero: no transaction since the id was initialised
 	Updated   time.Time
 	// Version is the version of the transaction. In version 2, each transaction has its own epoch. For version 1, Kafka
-	// writes 0. Only kcoord writes the value 1: see EpochOver.
+	// writes 0. For the value 1, see EpochOver.
 	Version int16
 	// Tags are unknown fields of later versions. They are written back.
 	Tags txnlog.UnknownTags
 }
 
 // EpochOver is the Version of a decided transaction of version 1, if its markers have the next epoch. Its producer
-// must initialise the id before its next transaction.
+// must initialise the id before its next transaction. Only releases up to 0.7.0 have written it.
 const EpochOver = 1
 
 // New returns the state after the first InitProducerId of an id.

@@ -28,10 +28,18 @@ func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)
 		switch passage, ok = resp.(txn.Passage); {
 		case err != nil || !ok:
 			return nil, coordinator.ErrNotCoordinator
-		case !passage.IsAnswered:
-			return forward()
+		case passage.IsAnswered:
+			return nil, nil
 		}
-		return nil, nil
+		forwarded, err := forward()
+		if passage.Counted {
+			end := txn.EndWrite{TransactionalID: pass.TransactionalID, Producer: pass.Producer, IsPassed: true, Unanswered: err != nil}
+			k.Conn.Transactions().Txn(end, func(txn.Response, error) {})
+		}
+		if ended, is := forwarded.(*kmsg.EndTxnResponse); is && passage.ReplacesCode {
+			ended.ErrorCode = TxnCodeFor(kmsg.EndTxn, k.Version, passage.AbortCode(ended.ErrorCode))
+		}
+		return forwarded, err
 	})
 	passage.IsAnswered = passage.IsAnswered && p.Err == nil
 	return p, passage, isPassed

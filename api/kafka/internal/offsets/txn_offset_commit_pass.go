@@ -114,6 +114,7 @@ func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass tx
 	if k.Version > lastWithoutAdding && k.BrokerVersion() <= lastWithoutAdding {
 		return nil, kerr.UnsupportedVersion // nobody would add the partition, so the offsets would stay pending
 	}
+	pass.ReportsEnd = pass.Action == txn.ActCommitOffsets
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
 		if k.BrokerVersion() == k.Version {
 			return forwardUnchanged(k, req)
