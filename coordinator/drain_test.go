@@ -143,13 +143,12 @@ func TestMarkersThatWaitForAWriteAreReported(t *testing.T) {
 		p.write(0)
 		p.beginWrite()
 		p.end(true)
-		w.wait(time.Minute)
+		w.wait(time.Second)
 		x, _ := txnAsk[txn.Explanation](w.node, txn.Explain{TransactionalID: p.id})
-		if s := w.node.TxnStats(); s.Waiting != 1 || time.Since(s.WaitingSince) < time.Minute || !strings.HasPrefix(x.Obstacle, "t-0 lacks its marker, because a broker") {
+		if s := w.node.TxnStats(); s.Waiting != 1 || time.Since(s.WaitingSince) < time.Second || !strings.HasPrefix(x.Obstacle, "t-0 lacks its marker, because a broker") {
 			w.fatalf("%d transactions wait since %s: %q", s.Waiting, s.WaitingSince, x.Obstacle)
 		}
-		p.endWrite(true)
-		w.settle()
+		w.wait(time.Minute) // the broker stays silent
 		if s := w.node.TxnStats(); s.Waiting != 0 {
 			w.fatalf("%d transactions wait", s.Waiting)
 		}

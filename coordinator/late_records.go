@@ -16,9 +16,9 @@ import (
 func (n *Node) newLooker() *laterecords.Looker {
 	return laterecords.New(n.ctx, laterecords.Options{
 		Brokers: n.o.Brokers, Epoch: n.markers.Epoch, Report: n.reportToShard, Log: n.o.Log,
-		AtBroker: func(ctx context.Context, id string, p txn.ProducerID) (txn.Topics, error) {
+		AtBroker: func(ctx context.Context, id string, p txn.ProducerID) (txn.Epoch, txn.Topics, error) {
 			if err := n.owners.Check(); err != nil {
-				return nil, err
+				return 0, nil, err
 			}
 			return brokertxns.Partitions(ctx, n.owners.Cluster.Coordinator, id, p)
 		},

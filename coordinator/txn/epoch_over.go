@@ -6,7 +6,7 @@ import "slices"
 //
 // Libraries request their next epoch after UNKNOWN_PRODUCER_ID (KIP-360), but they differ in which request must get it. Most
 // do so if they cannot add a partition. librdkafka before 2.0 and kafka-python only abort then, and try again. So their second
-// attempt seems to succeed, and the Produce is refused. That cannot come first, because Java repeats such a Produce for minutes.
+// attempt seems to succeed, and the Produce is refused. The first attempt must fail, because Java would repeat such a Produce for minutes.
 type refusal struct {
 	of    Producer
 	stage refusalStage
@@ -46,20 +46,30 @@ func (e *entry) refuseEpoch(r Pass) Passage {
 		return answered(none)
 	case r.Action == ActAddImplicit:
 		return answered(unknownProducerID)
+	case r.Action == ActCommitOffsets && (told.stage >= ignoredAdding || e.hasDoubtfulOffsets(r.Producer)):
+		told.stage = refusedOffsets
+		return answered(unknownProducerID)
+	case told.stage == refusedNothing: // the coordinator has seen the whole transaction, so its answer is right
+	case r.Action == ActCommit && told.stage == refusedAdding: // if it succeeds, a later abort must fail
+		told.stage = refusedNothing
 	case r.Action == ActAbort && r.Version < 2 && told.stage == refusedOffsets:
 		return Passage{ReplacesCode: true, Code: unknownProducerID}
 	case r.Action == ActAbort && r.Version < 2:
 		return Passage{ReplacesCode: true}
 	case told.stage < ignoredAdding:
-	case r.Action == ActCommitOffsets:
-		told.stage = refusedOffsets
-		return answered(unknownProducerID)
 	case r.Action == ActWrite:
 		return answered(unknownProducerID)
 	case r.Action == ActCommit:
 		return answered(invalidTxnState)
 	}
 	return Passage{}
+}
+
+// hasDoubtfulOffsets reports whether the marker for a late record could also abort new offsets of a producer.
+func (e *entry) hasDoubtfulOffsets(p Producer) bool {
+	return slices.ContainsFunc(e.doubts, func(d Doubt) bool {
+		return d.Producer == p && !d.IsOfBroker && len(ExposedToLateWrites(d.Topics, true)) > 0
+	})
 }
 
 // AbortCode returns the code for the response to an abort that the coordinator has answered with a code. The coordinator

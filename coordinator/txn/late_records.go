@@ -13,11 +13,11 @@ import (
 // when its transaction ends, the transaction's partitions are in doubt. The rule is the same for both owners of an id:
 //
 //   - kcoord looks for an open record in such a partition before a transaction adds it. If there is none, the doubt ends.
-//   - It also looks at each sweep, until transaction.max.timeout.ms has passed. So a late record does not block consumers.
+//   - It also looks at each sweep, until transaction.max.timeout.ms has passed. So consumers do not wait for an idle producer.
 //   - If a record is open, or kcoord may not look, the epoch ends: see epoch_over.go. Only then does an abort marker follow.
 //
 // The marker has the record's own epoch, so a late copy of it cannot end a transaction of a later epoch. The producer must
-// not go on in the old one. That copy could abort its next transaction. And librdkafka and KafkaJS would give the late
+// not go on in the old epoch, because a late marker could abort its next transaction. And librdkafka and KafkaJS would give the late
 // record's sequence number to their next batch, which the broker would drop as a duplicate.
 
 // Doubt names the partitions in which a late record of a producer may be open. It is stored as JSON.
@@ -57,6 +57,8 @@ type Looked struct {
 	Open Topics
 	// Past partitions have seen a later epoch, so they refuse late records.
 	Past Topics
+	// EpochAtBroker is the current epoch of a producer id that the broker has issued, or 0.
+	EpochAtBroker Epoch
 }
 
 // Entity is part of Request.
@@ -77,8 +79,9 @@ type looks struct {
 
 // cleanPartitions is the result of the latest look that a request has waited for.
 type cleanPartitions struct {
-	topics Topics
-	at     time.Time
+	topics        Topics
+	at            time.Time
+	epochAtBroker Epoch
 }
 
 func (e *entry) looking() *looks {
@@ -118,7 +121,8 @@ func (d Doubt) among(p Producer, added Topics) Topics {
 		return nil
 	case added == nil:
 		return d.Topics
-	case !slices.ContainsFunc(added, isAtBroker): // all libraries repeat an AddOffsetsToTxn, but not the TxnOffsetCommit after it
+	case !slices.ContainsFunc(added, isAtBroker):
+		// An AddOffsetsToTxn waits for the look, because some libraries do not retry the TxnOffsetCommit that follows it.
 		return ExposedToLateWrites(d.Topics, true)
 	}
 	return d.Topics.Within(added)
@@ -133,11 +137,15 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 		if len(wanted) == 0 {
 			continue
 		}
-		if clean := e.looking().clean[d.Producer]; m.now.Sub(clean.at).Abs() > cleanFor || !clean.topics.Contain(wanted) {
+		switch clean := e.looking().clean[d.Producer]; {
+		case m.now.Sub(clean.at).Abs() > cleanFor || !clean.topics.Contain(wanted):
 			m.look(e, d, wanted, true, out)
 			isAdmitted = false
+		case p.Epoch < clean.epochAtBroker: // the broker refuses this zombie
+		case !d.IsOfBroker && !d.Until.IsZero() && !slices.ContainsFunc(added, isAtBroker): // the TxnOffsetCommit adds the partition
+		default:
+			doubts[i].Topics, hasChanged = d.Topics.Without(wanted), true
 		}
-		doubts[i].Topics, hasChanged = d.Topics.Without(wanted), true
 	}
 	if isAdmitted && hasChanged {
 		// An epoch that is over needs no record once its producer has a later one.
@@ -204,7 +212,7 @@ func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 		return Result{none}
 	}
 	if r.IsAwaited {
-		e.looks.clean[r.Producer] = cleanPartitions{r.Clean, m.now}
+		e.looks.clean[r.Producer] = cleanPartitions{r.Clean, m.now, r.EpochAtBroker}
 	}
 	doubts := slices.Clone(e.doubts)
 	d := &doubts[i]
@@ -223,6 +231,13 @@ func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 	}
 	m.storeDoubts(e, doubts, out)
 	return Result{none}
+}
+
+// dropDoubts ends the doubts about a retired producer id, because their partitions may hold transactions that the log lacks.
+func (m *Machine) dropDoubts(e *entry, id ProducerID, out *output) {
+	if kept := slices.DeleteFunc(slices.Clone(e.doubts), func(d Doubt) bool { return d.Producer.ID == id }); len(kept) < len(e.doubts) {
+		m.storeDoubts(e, kept, out)
+	}
 }
 
 // storeDoubts replaces the doubts of an id. They are part of the handover, because that record is valid for both owners.

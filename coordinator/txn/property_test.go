@@ -569,7 +569,7 @@ func (w *world) checkLog() {
 			w.t.Fatalf("offset %d: %s: the epoch goes back: %v after %v", at, r.ID, n, b)
 		case n.Updated.Before(b.Updated):
 			w.t.Fatalf("offset %d: %s: time goes back: %v after %v", at, r.ID, n, b)
-		case b.Status.Preparing() && !n.Status.Preparing() && len(b.Topics) > 0 && !marked(b.Producer.Epoch) && !marked(b.Producer.Epoch+1): // + 1: see endV1
+		case b.Status.Preparing() && !n.Status.Preparing() && len(b.Topics) > 0 && !marked(b.Producer.Epoch):
 			w.t.Fatalf("offset %d: %s is complete before its markers: %v after %v", at, r.ID, n, b)
 		case n.Status == state.PrepareCommit && b.Status == state.Ongoing:
 			if committed[r.ID] == nil {

@@ -58,7 +58,6 @@ const smallLines = 200
 
 // smallPackages says why each of them is not a file of its importer.
 var smallPackages = map[string]string{
-	"coordinator/internal/laterecords": "it has its own lock, and must not see the shards",
 	"api/admin/internal/inprocess":     "it is a transport for any gRPC service, and knows nothing of kcoord",
 	"api/kafka/internal/featureupdate": "like other handlers, it must not see the fields of a connection",
 	"api/kafka/internal/stacks":        "it owns coroutines, and knows nothing of connections",

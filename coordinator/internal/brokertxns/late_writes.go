@@ -22,8 +22,9 @@ const writePoll = 5 * time.Millisecond
 // writes says whether a write of an id may still reach a broker.
 type writes struct {
 	inFlight int
-	// isLost is true after a write without a response. Offsets whose group was added before the Verifier's start count too,
-	// because they may repeat such a write.
+	overdue  int // how many of the writes in flight are no longer awaited
+	// isLost is true after a write without a response. It is also true after offsets for a group that the Verifier has not
+	// seen added, because the producer may have sent them before.
 	isLost bool
 	// isUnknown is true if the Verifier may have missed writes of the transaction, or their responses.
 	isUnknown bool
@@ -42,13 +43,14 @@ func (v *Verifier) EndWrite(r txn.EndWrite) {
 	defer v.mu.Unlock()
 	if t := v.byID[maphash.String(v.seed, r.TransactionalID)]; t != nil {
 		t.inFlight, t.isLost = max(t.inFlight-1, 0), t.isLost || r.Unanswered
+		t.overdue = min(t.overdue, t.inFlight)
 	}
 }
 
 // prepareEnd waits briefly for the writes in flight. If a write may still arrive then, it puts the transaction's partitions in
 // doubt, before the broker's coordinator forgets them. It returns the code for the EndTxn.
 func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 {
-	for deadline := time.Now().Add(askTimeout); v.writesOf(id).inFlight > 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(txn.MaxWriteWait); v.awaitsWrites(id, deadline); {
 		if wait.Sleep(ctx, writePoll) != nil {
 			return kerr.NotCoordinator.Code
 		}
@@ -56,9 +58,9 @@ func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 
 	if !v.writesOf(id).mayArriveAfter(r) {
 		return 0
 	}
-	topics, err := Partitions(ctx, v.o.Coordinator, r.TransactionalID, r.Producer.ID)
+	epoch, topics, err := Partitions(ctx, v.o.Coordinator, r.TransactionalID, r.Producer.ID)
 	switch {
-	case errors.Is(err, cluster.ErrUnsupported): // such a broker never verifies writes
+	case errors.Is(err, cluster.ErrUnsupported): // a broker before Kafka 3.0, which lets late writes in without kcoord too
 		return 0
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 		v.o.Log.Warn().Str("transactionalId", r.TransactionalID).
@@ -66,8 +68,21 @@ func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 
 		return 0
 	case err != nil:
 		return kerr.NotCoordinator.Code
+	case epoch != r.Producer.Epoch: // the broker refuses this zombie
+		return 0
 	}
 	return v.noteDoubt(r, txn.ExposedToLateWrites(topics, r.Action == txn.ActCommit))
+}
+
+// awaitsWrites reports whether the end of a transaction still waits for writes. At the deadline, they become overdue.
+func (v *Verifier) awaitsWrites(id uint64, deadline time.Time) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	t := v.byID[id]
+	if t != nil && !time.Now().Before(deadline) {
+		t.overdue = t.inFlight
+	}
+	return t != nil && t.inFlight > t.overdue
 }
 
 // noteDoubt returns an error code unless the doubt is durable.
@@ -87,26 +102,26 @@ func (v *Verifier) writesOf(id uint64) writes {
 	return writes{isUnknown: true}
 }
 
-// Partitions returns the partitions in which the broker's coordinator has yet to end a transaction of a producer id.
-func Partitions(ctx context.Context, coordinator Coordinator, id string, p txn.ProducerID) (txn.Topics, error) {
+// Partitions returns the current epoch of a producer id, and the partitions in which the broker's coordinator has yet to end its transaction.
+func Partitions(ctx context.Context, coordinator Coordinator, id string, p txn.ProducerID) (txn.Epoch, txn.Topics, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	resp, err := coordinator(ctx, entity.Name{Kind: entity.Txn, ID: id}, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
 	if err != nil {
-		return nil, err
+		return state.NoEpoch, nil, err
 	}
 	all := resp.(*kmsg.DescribeTransactionsResponse).TransactionStates
 	switch {
 	case len(all) != 1:
-		return nil, errors.New("the broker's response lacks the transactional id")
+		return state.NoEpoch, nil, errors.New("the broker's response lacks the transactional id")
 	case all[0].ErrorCode == kerr.TransactionalIDNotFound.Code:
-		return nil, nil
+		return state.NoEpoch, nil, nil
 	case all[0].ErrorCode != 0 || all[0].ProducerID != int64(p):
-		return nil, kerr.ErrorForCode(all[0].ErrorCode)
+		return state.NoEpoch, nil, kerr.ErrorForCode(all[0].ErrorCode)
 	}
 	var topics []txn.Topic
 	for _, t := range all[0].Topics {
 		topics = append(topics, txn.Topic{Name: txn.NameInTxn(t.Topic), Partitions: t.Partitions})
 	}
-	return state.TopicsOf(topics...), nil
+	return txn.Epoch(all[0].ProducerEpoch), state.TopicsOf(topics...), nil
 }

@@ -75,9 +75,17 @@ func TestDoubts(t *testing.T) {
 		{steps: "init add write lost init add abort"},
 		{steps: "init add unreported abort", doubt: all},
 		{steps: "init add abort write", doubt: "[{t [0]}]"},
+		{steps: "init add write abort commit", doubt: all + offsets},
+		{steps: "init add write lost zombie-abort abort", doubt: all},
+		{steps: "init add write lost zombie-commit abort", doubt: all},
+		{steps: "init add write lost zombie-init add abort", doubt: all},
+		{steps: "init add zombie-abort write answered abort"},
 		// The transaction is older than the Verifier.
 		{steps: "abort", doubt: all},
 		{steps: "add abort", doubt: all},
+		{steps: "zombie-abort write answered"},
+		{steps: "zombie-abort abort", doubt: all},
+		{steps: "zombie-commit abort", doubt: all},
 		{steps: "init abort", doubt: all},
 		{steps: "write answered commit"},
 		{steps: "offsets answered commit", doubt: offsets},
@@ -87,13 +95,14 @@ func TestDoubts(t *testing.T) {
 		{steps: "abort", describe: cluster.ErrUnsupported},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			doubt, codes, code := "", make(chan int16, 1), int16(0)
+			doubt, codes, code, epoch := "", make(chan int16, 1), int16(0), int16(1)
 			v := New(Options{
 				OffsetsPartitions: func() (int, error) { return 50, nil },
 				NoteDoubt:         func(r txn.NoteDoubt) error { doubt += fmt.Sprint(r.Topics); return nil },
 				Coordinator: func(context.Context, entity.Name, kmsg.Request) (kmsg.Response, error) {
 					return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
-						Topics: []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: "t", Partitions: []int32{0}}, {Topic: txn.OffsetsTopic, Partitions: []int32{7}}},
+						ProducerEpoch: epoch,
+						Topics:        []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: "t", Partitions: []int32{0}}, {Topic: txn.OffsetsTopic, Partitions: []int32{7}}},
 					}}}, c.describe
 				},
 			})
@@ -112,7 +121,15 @@ func TestDoubts(t *testing.T) {
 				case "heal":
 					c.describe = nil
 				default:
-					v.Check(t.Context(), passes[step], func(code int16) { codes <- code })
+					name, isZombie := strings.CutPrefix(step, "zombie-")
+					r := passes[name]
+					if !isZombie {
+						r.Producer.Epoch = txn.Epoch(epoch)
+					}
+					if step == "init" {
+						epoch++
+					}
+					v.Check(t.Context(), r, func(code int16) { codes <- code })
 					code = <-codes
 				}
 			}

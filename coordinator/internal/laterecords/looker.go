@@ -5,12 +5,14 @@ package laterecords
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
@@ -22,14 +24,16 @@ const (
 	lookTimeout = 10 * time.Second
 	// retryPause keeps a waiting request from asking the brokers in a tight loop.
 	retryPause = 50 * time.Millisecond
+	// askedAtOnce limits the questions of one batch to the broker's coordinators.
+	askedAtOnce = 16
 )
 
 // Options are the parts of the node that a Looker uses.
 type Options struct {
 	Brokers marker.Brokers // nil: no partition has records
 	Epoch   func() int32   // the current coordinator epoch
-	// AtBroker returns the partitions in which the broker's coordinator has yet to end a transaction of a producer id.
-	AtBroker func(ctx context.Context, id string, p txn.ProducerID) (txn.Topics, error)
+	// AtBroker returns the current epoch of a producer id, and the partitions in which the broker's coordinator has yet to end its transaction.
+	AtBroker func(ctx context.Context, id string, p txn.ProducerID) (txn.Epoch, txn.Topics, error)
 	// Report sends a result to the shard, and calls reply once.
 	Report func(r txn.Request, reply func(error))
 	Log    zerolog.Logger
@@ -43,6 +47,9 @@ type Looker struct {
 
 	mu      sync.Mutex
 	running map[string]int // by transactional id
+	// queue has the looks that no request waits for. They share their surveys, because each sweep repeats all of them.
+	queue      []txn.Look
+	isSweeping bool
 }
 
 // New returns a Looker whose work ends with the context.
@@ -54,9 +61,32 @@ func New(ctx context.Context, o Options) *Looker {
 func (l *Looker) Start(look txn.Look) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ctx.Err() == nil {
-		l.running[look.TransactionalID]++
-		l.done.Go(func() { l.run(look) })
+	if l.ctx.Err() != nil {
+		return
+	}
+	l.running[look.TransactionalID]++
+	if look.IsAwaited {
+		l.done.Go(func() { l.run([]txn.Look{look}) })
+		return
+	}
+	l.queue = append(l.queue, look)
+	if !l.isSweeping {
+		l.isSweeping = true
+		l.done.Go(l.sweep)
+	}
+}
+
+// sweep runs the queued looks until there are none.
+func (l *Looker) sweep() {
+	for {
+		l.mu.Lock()
+		batch := l.queue
+		l.queue, l.isSweeping = nil, batch != nil
+		l.mu.Unlock()
+		if batch == nil {
+			return
+		}
+		l.run(batch)
 	}
 }
 
@@ -75,9 +105,58 @@ func (l *Looker) IsLooking(id string) bool {
 	return l.running[id] > 0
 }
 
-// run looks, and repeats its report until the shard takes it.
-func (l *Looker) run(look txn.Look) {
-	result := l.look(look)
+// run asks the broker's coordinators first, and then the partitions. No transaction can add these partitions in between, because they
+// are in doubt.
+func (l *Looker) run(batch []txn.Look) {
+	results, asked := make([]txn.Looked, len(batch)), make([]txn.Topics, len(batch))
+	var asking errgroup.Group
+	asking.SetLimit(askedAtOnce)
+	for i, look := range batch {
+		results[i].Look, asked[i] = look, look.Topics
+		if look.IsOfBroker {
+			asking.Go(func() error {
+				results[i].EpochAtBroker, asked[i] = l.outsideTransaction(look)
+				return nil
+			})
+		}
+	}
+	_ = asking.Wait()
+	survey := l.survey(state.TopicsOf(slices.Concat(asked...)...))
+	for i := range batch {
+		l.done.Go(func() { l.report(l.judge(results[i], asked[i], survey)) })
+	}
+}
+
+// outsideTransaction returns the broker's epoch, and the partitions in which an open record would be a late one. It returns none if
+// the coordinator does not answer.
+func (l *Looker) outsideTransaction(look txn.Look) (txn.Epoch, txn.Topics) {
+	epoch, inTxn, err := l.o.AtBroker(l.ctx, look.TransactionalID, look.Producer.ID)
+	if err != nil {
+		return 0, nil
+	}
+	return epoch, look.Topics.Without(inTxn)
+}
+
+func (l *Looker) survey(asked txn.Topics) marker.Survey {
+	if l.o.Brokers == nil || len(asked) == 0 {
+		return marker.Survey{}
+	}
+	surveyor := marker.SurveyorOf(l.o.Brokers)
+	if surveyor == nil {
+		return marker.Survey{Hidden: asked}
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
+	defer cancel()
+	survey, err := surveyor.Survey(ctx, asked)
+	if err != nil {
+		return marker.Survey{Unavailable: asked}
+	}
+	return survey
+}
+
+// report repeats a result until the shard takes it.
+func (l *Looker) report(result txn.Looked) {
+	look := result.Look
 	if result.Clean.Len()+result.Open.Len()+result.Past.Len() < look.Topics.Len() {
 		_ = wait.Sleep(l.ctx, retryPause)
 	}
@@ -94,18 +173,11 @@ func (l *Looker) run(look txn.Look) {
 	}
 }
 
-func (l *Looker) look(look txn.Look) txn.Looked {
-	result := txn.Looked{Look: look}
-	if l.o.Brokers == nil {
-		result.Clean = look.Topics
-		return result
-	}
+// judge sorts the asked partitions into the result. If the epoch is over, it aborts their open records.
+func (l *Looker) judge(result txn.Looked, asked txn.Topics, survey marker.Survey) txn.Looked {
+	look := result.Look
 	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
 	defer cancel()
-	asked, survey, err := l.survey(ctx, look)
-	if err != nil {
-		return result
-	}
 	// A marker's coordinator epoch must not be below that of the partition's latest marker. And the broker's own markers would
 	// be refused if it were above its coordinator's.
 	coordinatorEpoch := int32(0)
@@ -129,24 +201,6 @@ func (l *Looker) look(look txn.Look) txn.Looked {
 	}
 	result.Clean, result.Open, result.Past = state.TopicsOf(result.Clean...), state.TopicsOf(result.Open...), state.TopicsOf(result.Past...)
 	return result
-}
-
-// survey returns the partitions in which an open record would be a late one, and their state. It asks the coordinator first.
-// No transaction can add these partitions afterwards, because they are in doubt.
-func (l *Looker) survey(ctx context.Context, look txn.Look) (txn.Topics, marker.Survey, error) {
-	asked := look.Topics
-	if look.IsOfBroker {
-		inTxn, err := l.o.AtBroker(ctx, look.TransactionalID, look.Producer.ID)
-		if asked = asked.Without(inTxn); err != nil || len(asked) == 0 {
-			return nil, marker.Survey{}, err
-		}
-	}
-	surveyor := marker.SurveyorOf(l.o.Brokers)
-	if surveyor == nil {
-		return asked, marker.Survey{Hidden: asked}, nil
-	}
-	survey, err := surveyor.Survey(ctx, asked)
-	return asked, survey, err
 }
 
 // abort writes an abort marker, and reports whether the partition has no open record of the producer afterwards. If the partition
