@@ -1,5 +1,5 @@
 // Package apps has one application for each client library. It is a plain consumer or an exactly-once loop, and runs in
-// a process of its own. The test's package must be directly below the folder test.
+// a process of its own. The test's package must be directly below the folder test. [Steps] describes a third kind, with other rules.
 //
 // The applications keep their library's default timeouts and retries. They handle errors as its documentation says, and no
 // better: none creates a new client or limits the time of a call, unless its Settings say so. Such workarounds would
@@ -48,7 +48,7 @@ const Copy = "copy"
 // App describes an application.
 type App struct {
 	// Library is java, librdkafka, aiokafka, kafka-python, kafkajs, franz-go, sarama or kafka-go. kafka-go has only the kind Copy.
-	// There is also librdkafka-1.9, which has only the kind "classic", and no login.
+	// There is also librdkafka-1.9, which has only the kinds "classic" and Steps, and no login.
 	Library, Kind string
 	Bootstrap     []string
 	Name          string // its client id, group and transactional id
@@ -71,10 +71,10 @@ func (a App) Command(t rig.T) *exec.Cmd {
 		self, err := os.Executable()
 		rig.Check(t, err)
 		return exec.Command(self, append([]string{a.Library}, args...)...)
+	case a.Kind == Steps:
+		return a.stepsCommand(t, args)
 	case a.Library == "librdkafka-1.9":
-		file, err := rig.Librdkafka("1.9.2")
-		rig.Check(t, err)
-		return exec.Command("env", append([]string{"LIBRDKAFKA=" + file, "python3", "-u", testdata + a.Library + "_app.py"}, args...)...)
+		return withoutBinding(t, oldLibrdkafka, a.Library+"_app.py", args)
 	case a.Library == "java":
 		if a.ClassPath == "" {
 			a.ClassPath = rig.Jars(t, rig.KafkaVersion)
@@ -82,6 +82,35 @@ func (a App) Command(t rig.T) *exec.Cmd {
 		return rig.Java(context.Background(), a.ClassPath, append([]string{testdata + "App.java"}, args...)...)
 	}
 	return Script(t, a.Library, testdata+a.Library+"_app", args...)
+}
+
+func (a App) stepsCommand(t rig.T, args []string) *exec.Cmd {
+	switch a.Library {
+	case "librdkafka-1.9":
+		return withoutBinding(t, oldLibrdkafka, "librdkafka_steps.py", args)
+	case "librdkafka":
+		_, version, _ := strings.Cut(rig.ConfluentKafka, "==")
+		return withoutBinding(t, version, "librdkafka_steps.py", args)
+	case "java":
+		if a.ClassPath == "" {
+			a.ClassPath = rig.Jars(t, rig.KafkaVersion)
+		}
+		return rig.Java(context.Background(), a.ClassPath, append([]string{testdata + "Steps.java"}, args...)...)
+	case "kafka-streams":
+		classPath, err := rig.JavaClient(rig.KafkaVersion, a.Library)
+		rig.Check(t, err)
+		return rig.Java(context.Background(), classPath, append([]string{"-Djava.io.tmpdir=" + t.TempDir(), testdata + "StreamsSteps.java"}, args...)...)
+	}
+	return Script(t, a.Library, testdata+a.Library+"_steps", args...)
+}
+
+const oldLibrdkafka = "1.9.2"
+
+// withoutBinding returns the command of a script that calls a release of librdkafka itself.
+func withoutBinding(t rig.T, version, script string, args []string) *exec.Cmd {
+	file, err := rig.Librdkafka(version)
+	rig.Check(t, err)
+	return exec.Command("env", append([]string{"LIBRDKAFKA=" + file, "python3", "-u", testdata + script}, args...)...)
 }
 
 var pythonPackages = map[string]string{"librdkafka": rig.ConfluentKafka, "aiokafka": "aiokafka==0.14.0", "kafka-python": "kafka-python==3.0.13"}

@@ -14,6 +14,9 @@ import (
 )
 
 func runFranz(ctx context.Context, a App) error {
+	if a.Kind == Steps {
+		return franzSteps(ctx, a)
+	}
 	options := []kgo.Opt{
 		kgo.SeedBrokers(a.Bootstrap...), kgo.ClientID(a.Name), kgo.ConsumerGroup(a.Name), kgo.ConsumeTopics(a.Input),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),

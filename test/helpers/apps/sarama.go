@@ -10,6 +10,9 @@ import (
 )
 
 func runSarama(ctx context.Context, a App) error {
+	if a.Kind == Steps {
+		return saramaSteps(a)
+	}
 	c := sarama.NewConfig()
 	c.Version, c.ClientID = sarama.MaxVersion, a.Name
 	c.Net.SASL.Enable, c.Net.SASL.User, c.Net.SASL.Password = a.User != "", a.User, a.User

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -118,6 +119,14 @@ func (b *Broker) Committed(topic string) (values []string) {
 		return err
 	})
 	return values
+}
+
+// Contains reports whether a topic has an uncompressed record with a text, whatever the state of its transaction.
+func (b *Broker) Contains(topic, text string) bool {
+	b.t.Helper()
+	batches, err := b.Direct.fetch(topic)
+	Check(b.t, err)
+	return bytes.Contains(batches, []byte(text))
 }
 
 func committedValues(batches []byte) (committed []string, err error) {
