@@ -31,7 +31,7 @@ async def main():
         if command == "abort":
             await producer.abort_transaction()
         is_open = command == "send"
-        print("answer:", answer)
+        print(f"answer: {answer}")
 
 
 asyncio.run(main())

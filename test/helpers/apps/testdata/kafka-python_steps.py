@@ -30,4 +30,4 @@ for line in sys.stdin:
     if command == "abort":
         producer.abort_transaction()
     is_open = command == "send"
-    print("answer:", answer)
+    print(f"answer: {answer}")

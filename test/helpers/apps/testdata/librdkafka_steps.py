@@ -71,5 +71,5 @@ print("answer: ok")
 for line in sys.stdin:
     if not is_open:
         check(begin(producer))
-    print("answer:", run(*line.split()))
+    print(f"answer: {run(*line.split())}")
     is_open = not line.startswith(("commit", "abort"))
