@@ -5,8 +5,6 @@ package exactlyonce
 import (
 	"fmt"
 	"maps"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,11 +18,10 @@ import (
 
 func init() {
 	maps.Copy(probes, map[string]func(*probe){
-		"late-marker-v1":       func(p *probe) { p.lateMarker(p.backs[0].Hold, func() {}, kgo.MaxVersions(kversion.V3_7_0())) },
-		"late-marker-restart":  func(p *probe) { p.lateMarker(p.backs[0].HoldSilently, p.restart) },
-		"slow-marker":          func(p *probe) { p.lateMarker(p.backs[0].HoldSilently, func() {}) }, // kcoord times out
-		"late-produce":         func(p *probe) { p.lateProduce(p.backs[0].HoldSilently, p.restart) },
-		"late-produce-rdkafka": (*probe).lateProduceOfLibrdkafka,
+		"late-marker-v1":      func(p *probe) { p.lateMarker(p.backs[0].Hold, func() {}, kgo.MaxVersions(kversion.V3_7_0())) },
+		"late-marker-restart": func(p *probe) { p.lateMarker(p.backs[0].HoldSilently, p.restart) },
+		"slow-marker":         func(p *probe) { p.lateMarker(p.backs[0].HoldSilently, func() {}) }, // kcoord times out
+		"late-produce":        func(p *probe) { p.lateProduce(p.backs[0].HoldSilently, p.restart) },
 	})
 }
 
@@ -33,37 +30,6 @@ func TestGatewayProbes(t *testing.T) { runProbes(t, 3, gateways(1)) }
 func (p *probe) restart() {
 	p.Kcoord.Kill()
 	p.Kcoord.Start()
-}
-
-// python returns a command that runs a script with librdkafka.
-func python(t *testing.T, args ...string) *exec.Cmd {
-	interpreter, err := rig.Python(rig.ConfluentKafka)
-	rig.Check(t, err)
-	return exec.Command(interpreter, args...)
-}
-
-// lateProduceOfLibrdkafka is like lateProduce, with a real client that aborts without waiting for its records.
-func (p *probe) lateProduceOfLibrdkafka() {
-	cmd := python(p.t, "testdata/abort_in_flight.py", string(p.front()), p.topic.Name)
-	input, err := cmd.StdinPipe()
-	rig.Check(p.t, err)
-	script := rig.Background(p.t, "librdkafka", cmd)
-	step := func(name string) {
-		fmt.Fprintln(input)
-		rig.Await(p.t, "librdkafka's step "+name, func() bool { return strings.Contains(script.Log(), "done: "+name) })
-	}
-	step("write")
-	record := p.backs[0].Hold(kmsg.Produce.Int16())
-	step("send")
-	record.Held()
-	// If the connection breaks during the abort, librdkafka queues the record again, never sends it, and waits for its timeout.
-	rig.Await(p.t, "librdkafka to notice the broken connection", func() bool { return strings.Contains(script.Log(), "Disconnected") })
-	step("abort")
-	p.expectCommitted()
-	record.Arrive()
-	p.expectCommitted()
-	step("commit")
-	p.expectCommitted("committed")
 }
 
 // TestBrokerWithoutController runs a gateway while the broker that it asks first has lost the controller.

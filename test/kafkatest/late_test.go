@@ -59,6 +59,7 @@ func TestLateRecord(t *testing.T) {
 				t.Fatal("the record is acknowledged")
 			}
 			p.Abort()
+			expectCommitted(t, topic) // waits for the marker
 			record.Arrive()
 			var err error
 			rig.Await(t, "the end of the abort", func() bool {

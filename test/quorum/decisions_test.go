@@ -107,7 +107,7 @@ func awaitEndOfEpoch(t *testing.T, p *rig.Producer, through *rig.Node, topic str
 // transaction must not commit that record.
 func TestLateRecordOfMixedVersions(t *testing.T) {
 	b := rig.Kafka(t)
-	c := rig.StartQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "60000"}) // an election would end the epoch, too
+	c := rig.StartQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "60000"}) // an election would put the partition in doubt, too
 	abortBeforeRecord := func(name string, through *rig.Node) {
 		topic, p := b.NewTopic(), c.NewProducer(name, rig.Mixed)
 		c.Do("the first record", func(*rig.Node) error { return p.WriteOnce(through.Address, topic, "aborted") })
