@@ -42,6 +42,13 @@
 // The tests TestWaitFor* let plain consumers wait for a held group and for a stopped broker. Each must then read from its
 // committed offset, without a restart. They take about seven minutes, and add librdkafka 1.9.
 //
+// # Aborts
+//
+// TestAbortAfterCrash lets ten libraries abort a transaction during which kcoord has crashed, with an id of each owner. Each
+// must then commit its next transaction at once. In a second trial, a record of the aborted transaction reaches the broker after
+// the abort. That record must never be committed, and afterLateRecord lists what the application must do to go on.
+// These applications have long timeouts and many retries, and the test takes about two minutes.
+//
 // # Duplicates
 //
 // TestDuplicates runs a busy producer of librdkafka without idempotence while gateways stop and return. In the control,
