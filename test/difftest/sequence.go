@@ -262,7 +262,7 @@ func (s *sequence) compare(i int, ops []op) string {
 			s.endedAsIntended = true
 			return inconclusive
 		}
-		if shown[0] != shown[1] && (s.sequenceUnchecked(n) || s.idUnchecked(n) || s.epochRefusedEarly(n) || s.abortEndedEpoch(n) || s.tooLong() || s.assignedByChance()) {
+		if shown[0] != shown[1] && (s.sequenceUnchecked(n) || s.idUnchecked(n) || s.epochRefusedEarly(n) || s.tooLong() || s.assignedByChance()) {
 			return inconclusive
 		}
 		if shown[0] != shown[1] && !s.fencedAfterAbort(n) && !s.markerRefused(n) {
@@ -305,29 +305,6 @@ func (s *sequence) fencedAfterAbort(n int) bool {
 	kafka, is := s.got[0][n].resp.(*kmsg.EndTxnResponse)
 	kcoord, _ := s.got[1][n].resp.(*kmsg.EndTxnResponse)
 	return is && kcoord != nil && kafka.ErrorCode == kerr.InvalidTxnState.Code && kcoord.ErrorCode == kerr.ProducerFenced.Code
-}
-
-// abortEndedEpoch reports whether a producer has sent Produce 12 or later and then aborted with EndTxn 4 or earlier.
-// It looks at the ops up to n. kcoord ends the epoch at such an abort, and Kafka does not.
-func (s *sequence) abortEndedEpoch(n int) bool {
-	hasWritten := map[string]bool{}
-	for i := range n + 1 {
-		switch r := s.got[0][i].req.(type) {
-		case *kmsg.ProduceRequest:
-			if r.Version >= 12 && r.TransactionID != nil {
-				hasWritten[*r.TransactionID] = true
-			}
-		case *kmsg.EndTxnRequest:
-			if resp, _ := s.got[0][i].resp.(*kmsg.EndTxnResponse); resp == nil || resp.ErrorCode != 0 {
-				continue
-			}
-			if r.Version < 5 && !r.Commit && hasWritten[r.TransactionalID] {
-				return true
-			}
-			delete(hasWritten, r.TransactionalID)
-		}
-	}
-	return false
 }
 
 // markerRefused reports whether only Kafka refused a marker. Kafka remembers the last epoch and the last coordinator of
