@@ -49,7 +49,8 @@ func payAndFailOver(t *testing.T, b *rig.Broker, c *rig.Cluster, payer *rig.Prod
 	expectOffset(t, c, payments, 42)
 }
 
-// An abort after an election leaves a higher epoch at the broker. After a downgrade, it must not look like a restore.
+// An abort after an election puts its partition in doubt. After a downgrade, it must not look like a restore, and the
+// producer keeps its epoch.
 func TestFalseRestore(t *testing.T) {
 	b := rig.Kafka(t)
 	topic, c := b.NewTopic(), rig.StartQuorum(b, offsetsWithoutMember)
@@ -64,7 +65,9 @@ func TestFalseRestore(t *testing.T) {
 	payAndFailOver(t, b, c, c.NewProducer("payer", rig.V1))
 	bystander.Write(topic, "not fenced")
 	bystander.Commit()
-	expectCommitted(t, b, topic, "not fenced")
+	idle.Write(topic, "same epoch")
+	idle.Commit()
+	expectCommitted(t, b, topic, "not fenced", "same epoch")
 }
 
 // At transaction.version 0, a record arrives after an election and its abort. The producer's next transaction must commit
@@ -156,7 +159,7 @@ func TestRestoreDecided(t *testing.T) {
 // The next transaction begins while the operator reads the plan. In version 1, it has the same epoch.
 func TestAbortNext(t *testing.T) {
 	b := rig.Kafka(t)
-	topic, c := b.NewTopic(), rig.StartQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "60000"}) // an election would raise the epoch
+	topic, c := b.NewTopic(), rig.StartQuorum(b, rig.Settings{"quorum.fetch.timeout.ms": "60000"}) // the command needs the same leader until its end
 	app := c.NewProducer("app", rig.V1)
 	app.Write(topic, "aborted")
 	markers := b.Proxy.Stall(kmsg.WriteTxnMarkers.Int16())

@@ -140,7 +140,7 @@ func (p *Producer) SendOffsetOnce(a Address, m Member, topic string, offset int6
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// askAsLibrary is like Ask, under the name of a library that gets the guards against late requests and records.
+// askAsLibrary is like Ask, under the name of a library that gets the guard against late requests.
 func askAsLibrary[T kmsg.Response](a Address, req kmsg.Request) (T, error) {
 	resp := req.ResponseKind().(T)
 	conn, err := rawclient.Dial(string(a))
