@@ -428,6 +428,7 @@ func init() {
 
 	// apache/kafka#22096: a producer with an exhausted epoch gets a new producer id, and a retry must get the same
 	// one. Kafka 4.4.0 fences the retry after a restart. The transcript is from a Kafka that did not restart.
+	// One code is edited: Kafka answers the commit with INVALID_PRODUCER_ID_MAPPING, which Flink does not survive.
 	add("better/crash/last-epoch-asked-for-again", func(r *Run) {
 		x := r.ID("x")
 		r.awaitProducerIDs(x)
