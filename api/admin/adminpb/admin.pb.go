@@ -507,7 +507,9 @@ type PathFault struct {
 	// One sentence.
 	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	// Clients need this step now. Otherwise they need it only if the node leads.
-	Severe        bool `protobuf:"varint,2,opt,name=severe,proto3" json:"severe,omitempty"`
+	Severe bool `protobuf:"varint,2,opt,name=severe,proto3" json:"severe,omitempty"`
+	// The address leads directly to a broker. That is expected while sidecars are introduced or removed.
+	Bypass        bool `protobuf:"varint,3,opt,name=bypass,proto3" json:"bypass,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,6 +554,13 @@ func (x *PathFault) GetText() string {
 func (x *PathFault) GetSevere() bool {
 	if x != nil {
 		return x.Severe
+	}
+	return false
+}
+
+func (x *PathFault) GetBypass() bool {
+	if x != nil {
+		return x.Bypass
 	}
 	return false
 }
@@ -3704,10 +3713,11 @@ const file_admin_proto_rawDesc = "" +
 	"\rcheck_command\x18\f \x01(\tR\fcheckCommand\x12!\n" +
 	"\fpath_unknown\x18\r \x01(\tR\vpathUnknownB\n" +
 	"\n" +
-	"\b_node_id\"7\n" +
+	"\b_node_id\"O\n" +
 	"\tPathFault\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
-	"\x06severe\x18\x02 \x01(\bR\x06severe\"\xce\x01\n" +
+	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x16\n" +
+	"\x06bypass\x18\x03 \x01(\bR\x06bypass\"\xce\x01\n" +
 	"\x11ListGroupsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12\x14\n" +
 	"\x05types\x18\x02 \x03(\tR\x05types\x12\x18\n" +

@@ -40,6 +40,7 @@ type Fault struct {
 	Text         string // a sentence without its period
 	IsSevere     bool   // clients need the step now, and not only if this node leads
 	IsUnanswered bool   // a connection has got no answer at all
+	IsBypass     bool   // the address leads directly to a broker
 }
 
 // Result is the result of a round.
@@ -227,7 +228,7 @@ func (r *Result) addFault(s step) {
 	if s.isBypass {
 		text = "Clients bypass kcoord: " + s.failure
 	}
-	r.Faults = append(r.Faults, Fault{Text: text, IsSevere: s.isNeeded, IsUnanswered: s.isUnanswered})
+	r.Faults = append(r.Faults, Fault{Text: text, IsSevere: s.isNeeded, IsUnanswered: s.isUnanswered, IsBypass: s.isBypass})
 }
 
 func (r *Result) addNotVerified(s step) {

@@ -69,7 +69,7 @@ func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 	result := s.clientPath.Await(ctx)
 	c.NotVerified, c.PathUnknown = slices.Clone(result.NotVerified), result.Unknown
 	for _, f := range result.Faults {
-		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere})
+		c.PathFaults = append(c.PathFaults, &adminpb.PathFault{Text: f.Text, Severe: f.IsSevere, Bypass: f.IsBypass})
 	}
 	if slices.ContainsFunc(result.Faults, func(f clientpath.Fault) bool { return f.IsUnanswered }) {
 		nameConnectionLimits(c, s.brokerSettings.Latest())

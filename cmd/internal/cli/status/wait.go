@@ -43,7 +43,7 @@ func (*WaitCommand) Help() string {
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
-		"Unlike kcoord status, it ignores the problems of groups."
+		"Unlike kcoord status, it ignores the problems of groups, and clients that bypass kcoord."
 }
 
 // Run prints each new reason to wait on stderr.
@@ -141,8 +141,10 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	if reason := cmp.Or(c.GetBrokersUnknown(), c.GetProblem(), c.GetPathUnknown()); reason != "" {
 		return reason, nil
 	}
-	if faults := c.GetPathFaults(); len(faults) > 0 {
-		return strings.Replace(faults[0].GetText(), "Clients", "clients", 1), nil
+	for _, f := range c.GetPathFaults() {
+		if !f.GetBypass() { // that lasts until the last broker has restarted
+			return strings.Replace(f.GetText(), "Clients", "clients", 1), nil
+		}
 	}
 	if c != nil && c.NodeId != nil {
 		quorum, err := api.DescribeQuorum(ctx, &adminpb.DescribeQuorumRequest{})

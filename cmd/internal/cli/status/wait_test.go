@@ -81,6 +81,7 @@ func TestWaitEnds(t *testing.T) {
 	}{
 		"all is well":          {recoveredServer(), "<nil> after 5s"},
 		"alone":                {recoveredServer().with("DescribeNode", `condition {} replicas {restart_risks {}}`).with("DescribeQuorum", "old"), "<nil> after 5s"},
+		"a bypass":             {recoveredServer().with("DescribeNode", `condition {path_faults {bypass: true}} replicas {restart_risks {}}`), "<nil> after 5s"},
 		"a busy leader":        {recoveredServer().with("DescribeQuorum", busy...), "<nil> after 5s"},
 		"a fault that is late": {recoveredServer().with("DescribeQuorum", recoveredQuorum, `leader_id: -1`, recoveredQuorum), "Waiting: the quorum has no leader.\n<nil> after 7s"},
 		"unknown risks":        {recoveredServer().with("DescribeNode", `condition {} replicas {}`), "this server cannot tell whether the next restart stops a partition: upgrade it, and restart it after 0s"},
