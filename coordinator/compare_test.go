@@ -114,10 +114,8 @@ func TestRestoredSnapshot(t *testing.T) {
 				t.Errorf("%s: its new producer has the id of the old one", id)
 			}
 		}
-		got := c.sent()
-		slices.Sort(got)
-		if want := []string{fmt.Sprintf("a-0 %d/32767 commit=false", open.ProducerID), fmt.Sprintf("b-0 %d/32767 commit=false", busy.ProducerID)}; !slices.Equal(got, want) {
-			t.Errorf("markers %q, not %q", got, want)
+		if sent, doubts := c.sent(), n.Doubts().InDoubt(); len(sent) > 0 || len(doubts) != 2 {
+			t.Errorf("markers %q, in doubt %+v", sent, doubts)
 		}
 		n.Close()
 
@@ -158,6 +156,29 @@ func TestOpenOnlyAtTheBroker(t *testing.T) {
 		n.Close()
 		after.Close()
 		b.Close()
+	})
+}
+
+// Release 0.7.0 did not store all transactions that it left in doubt. Without a declared restore, only the start finds them.
+func TestOpenRecordsOfARetiredProducerAreInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
+		b := memlog.New(Index)
+		defer b.Close()
+		n := openTxns(t, b, c)
+		x := begun(t, n, "x")
+		for _, topic := range []string{"retires the producer", "left"} {
+			c.sent()
+			n.Close()
+			c.set([]marker.ProducerState{wrote(x, 0, 1, txn.Topic{Name: topic, Partitions: []int32{0}})}, nil)
+			b = b.Crash()
+			defer b.Close()
+			n = openTxns(t, b, c)
+		}
+		defer n.Close()
+		if sent, doubts := c.sent(), n.Doubts().InDoubt(); len(sent) > 0 || len(doubts) != 1 || !doubts[0].Topics.Has("left", 0) {
+			t.Errorf("markers %q, in doubt %+v", sent, doubts)
+		}
 	})
 }
 

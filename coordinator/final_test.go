@@ -25,8 +25,7 @@ func TestDecisionsAreFinal(t *testing.T) {
 func playDecisions(t *rapid.T, folder string) {
 	w := newWorld(t.Fatalf, folder)
 	defer w.close()
-	w.keepUndecided = rapid.Bool().Draw(t, "keepUndecided")
-	mayRestore, wasRestored := rapid.Bool().Draw(t, "mayRestore"), false
+	mayRestore, wasRestored, wereIDsDeleted := rapid.Bool().Draw(t, "mayRestore"), false, false
 	clients := []*modelClient{w.client("v1", 1), w.client("v2", 2)}
 	client := func() *modelClient { return clients[rapid.IntRange(0, 1).Draw(t, "client")] }
 	partition := func() int32 { return rapid.Int32Range(0, 2).Draw(t, "partition") }
@@ -46,7 +45,9 @@ func playDecisions(t *rapid.T, folder string) {
 		"elect":   func(*rapid.T) { w.elect() },
 		"restart": func(*rapid.T) { w.restart() },
 		"version": func(*rapid.T) {
-			w.setVersion(rapid.SampledFrom([]string{"3.9", "4.4", "2.8", "0.10.2"}).Draw(t, "version"))
+			version := rapid.SampledFrom([]string{"3.9", "4.4", "2.8", "0.10.2"}).Draw(t, "version")
+			wereIDsDeleted = wereIDsDeleted || version == "0.10.2"
+			w.setVersion(version)
 		},
 		"": func(*rapid.T) { synctest.Wait(); checkDecisions(t, w) },
 	}
@@ -75,12 +76,24 @@ func playDecisions(t *rapid.T, folder string) {
 			t.Fatalf("a commit of %s stays open: %s", x.id, w.outcomes(x))
 		}
 	}
+	// The operator can end all that is left, except the hanging transactions of a forced downgrade.
+	for _, c := range clients {
+		c.init()
+	}
+	w.settle()
+	w.decideAll(true)
+	w.settle()
+	for _, x := range w.all {
+		if got := w.outcomes(x); strings.Contains(got, "open") && !wereIDsDeleted || x.isCommitted && strings.Contains(got, "abort") {
+			t.Fatalf("a transaction of %s after the operator's commits: %s", x.id, got)
+		}
+	}
 }
 
 func checkDecisions(t *rapid.T, w *world) {
 	for _, x := range w.all {
 		switch got := w.outcomes(x); {
-		case strings.Contains(got, "abort") && (w.logged[x] || x.isCommitted && w.keepUndecided):
+		case strings.Contains(got, "abort") && x.isCommitted:
 			t.Fatalf("an acknowledged commit of %s was aborted: %s", x.id, got)
 		case strings.Contains(got, "commit") && !x.isCommitted:
 			t.Fatalf("%s did not commit a transaction, but its records are: %s", x.id, got)
@@ -115,10 +128,10 @@ func TestRestoredCommit(t *testing.T) {
 		at             string
 		pending, later string
 	}{
-		{2, "4.4", "commit commit", "abort abort"},
-		{2, "3.9", "commit commit", "open abort"},
-		{1, "4.4", "open commit", "open abort"},
-		{1, "3.9", "open commit", "open abort"},
+		{2, "4.4", "commit commit", "open open"},
+		{2, "3.9", "commit commit", "open open"},
+		{1, "4.4", "open commit", "open open"},
+		{1, "3.9", "open commit", "open open"},
 	} {
 		begin := func(w *world) (*modelClient, *modelTxn) {
 			p := w.client("p", c.version)
@@ -168,16 +181,15 @@ func TestRestoredCommit(t *testing.T) {
 func TestRestoredOngoing(t *testing.T) {
 	for _, version := range []int16{1, 2} {
 		for _, c := range []struct {
-			name          string
-			commits, keep bool
-			want          string
-		}{{"undecided", false, false, "abort abort"}, {"kept", false, true, "open open"}, {"partly committed", true, false, "commit open"}} {
+			name    string
+			commits bool
+			want    string
+		}{{"undecided", false, "open open"}, {"partly committed", true, "commit open"}} {
 			inWorld(t, fmt.Sprint(c.name, " ", version), func(w *world) {
 				p := w.client("p", version)
 				x := p.write(0, 1)
 				w.save()
 				w.takeOffline(1)
-				w.keepUndecided = c.keep
 				if c.commits {
 					p.end(true)
 				}

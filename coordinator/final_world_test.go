@@ -23,9 +23,8 @@ import (
 // world is a coordinator with model brokers and producers, in fake time.
 type world struct {
 	modelBrokers
-	fatalf        func(format string, args ...any)
-	folder        string
-	keepUndecided bool
+	fatalf func(format string, args ...any)
+	folder string
 
 	node     *Node
 	store    *notedBackend
@@ -71,7 +70,7 @@ func (w *world) open(o Options) {
 	o.RaiseEpochAbove = func(seen int32) (int32, error) { return w.epoch.Add(max(seen-w.epoch.Load(), 0) + 1), nil }
 	o.Group = group.Config{Retention: 1000 * time.Hour, RetentionCheckInterval: time.Hour}
 	o.Txn = txn.Config{
-		MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: 1000 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2, KeepUndecided: w.keepUndecided,
+		MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: 1000 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2,
 	}
 	var err error
 	if w.node, err = Open(o); err != nil {

@@ -223,7 +223,7 @@ func TestRestoreWhileBrokersListNoTopics(t *testing.T) {
 		want string
 	}{
 		"committed":        {func(w *world, p *modelClient) { p.end(true); w.save() }, "commit commit"},
-		"ongoing":          {func(w *world, p *modelClient) { w.save() }, "abort abort"},
+		"ongoing":          {func(w *world, p *modelClient) { w.save() }, "open open"},
 		"partly committed": {func(w *world, p *modelClient) { w.save(); p.end(true) }, "commit open"},
 	} {
 		for _, version := range []int16{1, 2} {
@@ -335,7 +335,9 @@ func TestEpochRisesAboveTheBrokers(t *testing.T) {
 			if epoch := w.epoch.Load(); !isMissed && epoch != later+2 {
 				w.fatalf("the stored epoch is %d", epoch)
 			}
-			w.expect("the open transaction", x, "abort")
+			w.expect("the open transaction", x, "open")
+			w.decideAll(false)
+			w.expect("the aborted transaction", x, "abort")
 		})
 	}
 	inWorld(t, "a tool has written the highest epoch", func(w *world) {

@@ -240,7 +240,7 @@ func Open(o Options) (*Node, error) {
 	n.history = historystore.New(o.History, n.groups, n.txns, n.calendar, o.Space, o.Log)
 	n.comparison = compare.New(compare.Options{
 		Shards: n.txns, Versions: versions, Brokers: o.Brokers, Log: o.Log, Config: n.txnConfig.Load, Until: n.calendar.Until,
-		Markers: n.markers, PreviousEpoch: o.PreviousEpoch, Failover: o.Failover, KeepUndecided: o.Txn.KeepUndecided,
+		Markers: n.markers, PreviousEpoch: o.PreviousEpoch, Failover: o.Failover,
 	})
 	if err := n.comparison.Open(n.ctx, o.Backend); err != nil {
 		n.Close()

@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
+	"github.com/kcoord/kcoord/coordinator/internal/compare"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/restored"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
@@ -33,6 +35,23 @@ func (n *Node) handleRestore() error {
 // RetireProducers retires all producer ids that are in the logs now. This is necessary if the logs do not match the
 // brokers' partitions, for example after a restore from a backup. reason is logged.
 func (n *Node) RetireProducers(reason string) error { return n.comparison.RetireProducers(reason) }
+
+// InDoubt is an open transaction whose decision may have been lost in a restore.
+type InDoubt = compare.InDoubt
+
+// DoubtSearch is what the brokers show after a restore.
+type DoubtSearch = compare.Search
+
+// Doubts finds and ends the transactions in doubt. Package compare describes its methods.
+type Doubts interface {
+	InDoubt() []InDoubt
+	SearchDoubts(context.Context) (DoubtSearch, error)
+	ConfirmDoubts(confirmed []InDoubt, isComplete bool) error
+	Decide(x InDoubt, commit bool) (isDecided bool, err error)
+}
+
+// Doubts returns the part of the node that knows the transactions in doubt.
+func (n *Node) Doubts() Doubts { return n.comparison }
 
 // beginAfterRestore makes sure that nothing in a restored log is taken for current. It runs before the shards open, and may
 // be repeated after a crash.

@@ -130,6 +130,21 @@ func TestMisspeltKeyOfBrokerCausesWarning(t *testing.T) {
 	}
 }
 
+func TestRemovedKeyCausesWarning(t *testing.T) {
+	const key = "transaction.restore.keep.open"
+	dir := t.TempDir()
+	for _, sources := range []Sources{
+		{YAML: write(t, dir, "flat.yaml", key+": true")},
+		{YAML: write(t, dir, "nested.yaml", "transaction: {restore: {keep: {open: false}}}")},
+		{Properties: write(t, dir, "own.properties", "upstream=b:1\n"+key+"=false")},
+		{Env: []string{envPrefix + "TRANSACTION_RESTORE_KEEP_OPEN=true"}},
+	} {
+		if c := load(t, sources); len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "ignoring "+key) {
+			t.Errorf("%+v: warnings %q", sources, c.Warnings)
+		}
+	}
+}
+
 func TestUnknownVariables(t *testing.T) {
 	for name := range strings.FieldsSeq("VERSION HOME PATH BIN LOG_DIR OPTS IMAGE_TAG PORT PORT_9092_TCP_ADDR SERVICE_HOST ADMIN_SERVICE_PORT_GRPC") {
 		if c := load(t, Sources{Env: []string{envPrefix + name + "=x"}}); len(c.Warnings) != 1 || !strings.HasSuffix(c.Warnings[0], name) {

@@ -165,9 +165,6 @@ func ownKeys() []Key {
 			"Keeps a delayed request from ending the wrong transaction. kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. This applies only to Java, librdkafka, franz-go, sarama and aiokafka if they report their default names. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
 				"producer ends the transaction of another, such as Flink, may have to reconnect once; false avoids this."),
-		boolean("transaction.restore.keep.open", false, func(c *Config) *bool { return &c.Txn.KeepUndecided },
-			"Decides what happens to open transactions after a restore. They may have been committed after the backup was saved. By default, kcoord aborts an open transaction if neither the log nor the brokers show a decision. "+
-				"With true, the transaction stays open and blocks read_committed consumers until you end it; see `kcoord txns find-hanging`."),
 		choice("features.scope", func(c *Config) *FeaturesScope { return &c.FeaturesScope },
 			"What `kafka-features` shows and changes through kcoord. With `cluster`, the tool works on the Kafka cluster, and kcoord guards downgrades. "+
 				"With `kcoord`, it works only on kcoord's own records. The value `auto` means `cluster`, unless a release without this setting has written the data. `kcoord dev` ignores it.",

@@ -65,6 +65,8 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 				return nil, fmt.Errorf("config: %s %s: the listeners in a properties file are the broker's: move kcoord's listeners to a YAML file (--config)", s.Key, s.Source)
 			}
 			o.ignored = append(o.ignored, s.Key)
+		case s.Key == "transaction.restore.keep.open":
+			o.warnings = append(o.warnings, fmt.Sprintf("ignoring %s %s, because a restore always keeps undecided transactions open: remove it", s.Key, s.Source))
 		case k != nil:
 			known = append(known, s)
 		case s.variable() != "" && (serviceLink.MatchString(s.variable()) || nearest(s.Key) == "" && advice(s.Key) == ""):

@@ -30,8 +30,8 @@ type Options struct {
 	// Until returns the rest of a retention time, not counting jumps of the clock.
 	Until func(end time.Time, retention time.Duration) time.Duration
 
-	PreviousEpoch           int32
-	Failover, KeepUndecided bool
+	PreviousEpoch int32
+	Failover      bool
 }
 
 // Comparison holds back transactions until their logs are compared with the brokers. It is safe for concurrent use.
@@ -43,6 +43,9 @@ type Comparison struct {
 	proof    string          // kept for the next attempt, because retiring an id removes the proof
 	froze    chan struct{}   // gets a signal after RetireProducers
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
+
+	hasSearched atomic.Bool // all transactions in doubt are stored: see SearchDoubts
+	deciding    sync.Mutex  // held by ConfirmDoubts and Decide
 
 	debts        debtLog
 	debtsChanged chan struct{} // gets a signal if a debt may be due
@@ -59,6 +62,7 @@ func New(o Options) *Comparison {
 	c := &Comparison{o: o, restored: make([]atomic.Int64, len(o.Shards)), froze: make(chan struct{}, 1), surveyor: marker.SurveyorOf(o.Brokers)}
 	c.debtsChanged, c.sent.byName = make(chan struct{}, 1), map[string]*sentDebt{}
 	c.known.Store(c.surveyor == nil)
+	c.hasSearched.Store(len(o.Versions.Restored()) == 0)
 	for id, end := range o.Versions.Restored() {
 		if i := int(id - shards.FirstTxn); i >= 0 && i < len(o.Shards) {
 			c.restored[i].Store(int64(end))
@@ -144,6 +148,7 @@ func (c *Comparison) RetireProducers(reason string) error {
 		return err
 	}
 	c.noted.Store(true)
+	c.hasSearched.Store(false)
 	if !c.hasRestore() {
 		c.o.Log.Info().Str("audit", "restore").Str("found", reason).Msg("the restored log has no transactional ids")
 		return nil

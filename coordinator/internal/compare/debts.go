@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -62,6 +63,12 @@ func debtOf(x txn.Explanation, kind debtKind, topics txn.Topics) debt {
 func (d debt) as(kind debtKind, topics txn.Topics) debt {
 	d.Kind, d.Topics = kind, topics
 	return d
+}
+
+// fencing returns a due debt whose markers have the highest epoch, as those of a retired producer id.
+func (d debt) fencing(topics txn.Topics) debt {
+	d.Latest, d.Version = math.MaxInt16, 0
+	return d.as(debtDue, topics)
 }
 
 func (d debt) isCommit() bool { return d.Status == state.PrepareCommit.String() }

@@ -20,9 +20,13 @@
 // # Which partition gets which marker
 //
 // A marker ends the transaction that is open in a partition, whichever one that is. If the log is complete, it is the
-// logged transaction. After a restore it may be a later one. So a logged commit goes only to partitions that provably
-// hold its records, and an abort goes to no partition that may hold them. Other partitions are in doubt: they get no
-// marker, and an operator decides.
+// logged transaction. After a restore it may be a later one. So a logged decision goes only to partitions that provably
+// hold its records. All other open records are in doubt, because their commit may have been acknowledged.
+//
+// No timeout and no new producer ends a transaction in doubt: its producer id is retired, and the transactional id goes on with
+// another one. An operator decides. A producer has one transaction at a time, so the decision covers all its partitions in doubt.
+// It is stored as a debt before the first marker is sent. Pending offsets in kcoord's groups are discarded at once,
+// because they may belong to an earlier, aborted transaction. That repeats records, and skips none.
 //
 // Only epochs count. Timestamps come from other clocks, so they decide nothing. A snapshot without a note or a proof looks
 // like a crash, and its log counts as complete.

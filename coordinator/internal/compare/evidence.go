@@ -16,10 +16,8 @@ type evidence struct {
 	unseen txn.Topics
 	// missing are the partitions of the logged transaction that the brokers did not list.
 	missing txn.Topics
-	// isAnyOffline also covers the partitions that the log does not name.
-	isAnyOffline bool
-	// owed and doubtful are partitions with debts of earlier transactions. Only an operator ends those in doubtful.
-	owed, doubtful txn.Topics
+	// owed are the partitions that still get the marker of an earlier transaction.
+	owed txn.Topics
 }
 
 func (e *evidence) status() state.Status {

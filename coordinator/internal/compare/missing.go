@@ -3,7 +3,6 @@ package compare
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -105,13 +104,6 @@ func (c *Comparison) AwaitsMarker(id txn.ProducerID, topics txn.Topics) bool {
 		wait.Signal(c.debtsChanged)
 	}
 	return awaits
-}
-
-// MayHoldCommit reports whether one of the partitions is in doubt, although the log had a commit of the producer for it.
-func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
-	return slices.ContainsFunc(c.debts.of(id), func(d debt) bool {
-		return d.Kind == debtInDoubt && d.isCommit() && len(d.Topics.Within(topics)) > 0
-	})
 }
 
 // followMissing writes the markers of partitions that return, until the context ends. Only this goroutine settles due debts,
@@ -226,7 +218,7 @@ func (c *Comparison) sendMarkers(d debt, survey marker.Survey, routes map[string
 	}
 	if due := d.Topics.Without(replaced).Without(survey.Unavailable); len(due) > 0 {
 		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Strs("partitions", partitionNames(due)).
-			Msg("missing partitions have returned, and get their transaction markers")
+			Msg("partitions that were missing or in doubt get their transaction markers")
 		c.o.Markers.Send(txn.SendMarkers{
 			TransactionalID: c.sent.add(d.as(debtDue, due)), Attempt: txn.Attempt{Producer: txn.Producer{ID: d.Producer.ID, Epoch: d.Latest}},
 			Commit: d.isCommit(), Topics: due, TransactionVersion: d.Version,
@@ -247,37 +239,18 @@ func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
 	if silent := d.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
 		return nil // they may have the only marker of a commit, so the next lookup asks again
 	}
-	for _, other := range c.debts.of(d.Producer.ID) {
-		if other.Status == d.Status { // parts in doubt count too, so that the operator decides the whole transaction
-			e.missing = e.missing.With(other.Topics.Without(d.Topics))
-		}
-	}
-	r := e.afterRestore(c.o.KeepUndecided)
 	known, open := partitionsOf(e.seen)
-	doubtful, aborted := d.Topics.Within(state.TopicsOf(r.InDoubt...)), d.Topics.Within(state.TopicsOf(r.Topics...))
-	marked := d.Topics.Within(open).With(e.unseen).Without(doubtful).Without(aborted)
+	doubtful := d.Topics.Within(state.TopicsOf(e.afterRestore().InDoubt...))
+	marked := d.Topics.Within(open).Without(doubtful)
 	ended := d.Topics.Within(known).With(d.Topics.Within(survey.Answered)).Without(open)
-
-	retired := d
-	retired.Latest, retired.Version = math.MaxInt16, 0
-	abort := retired.as(debtDue, aborted)
-	abort.Status = state.PrepareAbort.String()
-	if err := c.debts.put(retired.as(debtDue, marked), abort, d.as(debtInDoubt, doubtful), d.as(debtSettled, ended)); err != nil {
+	if err := c.debts.put(d.fencing(marked), d.as(debtInDoubt, doubtful), d.as(debtSettled, ended)); err != nil {
 		return err
 	}
 	c.warnOfDoubt(d.TransactionalID, doubtful)
-	if len(marked)+len(aborted) > 0 {
+	if len(marked) > 0 {
 		wait.Signal(c.debtsChanged)
 	}
 	return nil
-}
-
-// forgetEnded settles the debts in doubt whose transactions an operator has ended.
-func (c *Comparison) forgetEnded(survey marker.Survey) {
-	for _, d := range c.debts.all(debtInDoubt) {
-		_, open := partitionsOf(survey.Producers[d.Producer.ID])
-		_ = c.debts.put(d.as(debtSettled, d.Topics.Within(survey.Answered).Without(open))) // the next start tries again
-	}
 }
 
 // TakeReport handles a report of the marker.Sender about returned partitions. It returns false for any other report.

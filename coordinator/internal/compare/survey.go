@@ -110,10 +110,7 @@ func (c *Comparison) explain(id string) (txn.Explanation, error) {
 
 func (c *Comparison) evidenceOf(x txn.Explanation, survey marker.Survey) *evidence {
 	id, logged := x.Producer.ID, atBrokers(x.Topics)
-	e := &evidence{
-		logged: x, seen: survey.Producers[id], unseen: logged, isAnyOffline: len(survey.Unavailable) > 0,
-		owed: c.debts.topicsOf(id, debtDue, debtRestored).Without(logged), doubtful: c.debts.topicsOf(id, debtInDoubt),
-	}
+	e := &evidence{logged: x, seen: survey.Producers[id], unseen: logged, owed: c.debts.topicsOf(id, debtDue, debtRestored).Without(logged)}
 	if c.surveyor != nil {
 		known, _ := partitionsOf(e.seen)
 		e.unseen = logged.Within(survey.Unavailable).With(logged.Within(survey.Hidden))
@@ -163,7 +160,9 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 	case x.Frozen && len(e.unseen.Within(survey.Unavailable)) > 0:
 		return true, nil
 	case !x.Frozen && e.wasExamined():
-		c.warnOfDoubt(x.TransactionalID, unlogged)
+		left := InDoubt{TransactionalID: x.TransactionalID, Producer: x.Producer, Topics: unlogged.Without(x.Watched)}
+		err = c.ConfirmDoubts([]InDoubt{left}, false)
+		c.warnOfDoubt(x.TransactionalID, left.Topics)
 	case x.Frozen, x.Producer.Epoch.Fences(), e.provesRestore(), !c.o.Failover && e.suggestsRestore():
 		err = c.retireRestored(e)
 	case len(unlogged.Without(x.Watched)) > 0:
@@ -176,13 +175,16 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 
 // retireRestored first stores the partitions that get no marker now, because the id's record forgets them.
 func (c *Comparison) retireRestored(e *evidence) error {
-	r := e.afterRestore(c.o.KeepUndecided)
-	doubtful := e.logged.Topics.Within(txnstate.TopicsOf(r.InDoubt...))
+	r := e.afterRestore()
+	doubtful := txnstate.TopicsOf(r.InDoubt...)
+	logged := debtOf(e.logged, debtInDoubt, doubtful.Within(e.logged.Topics))
+	later := logged.as(debtInDoubt, doubtful.Without(logged.Topics).Without(c.debts.topicsOf(r.ProducerID, debtInDoubt)))
+	later.Status = txnstate.Ongoing.String() // the logged decision is about other partitions
 	missing, err := c.holdingOffsets(debtOf(e.logged, debtRestored, e.missing))
 	if err != nil {
 		return err
 	}
-	if err := c.debts.put(missing, debtOf(e.logged, debtInDoubt, doubtful)); err != nil {
+	if err := c.debts.put(missing, logged, later); err != nil {
 		return err
 	}
 	defer wait.Signal(c.debtsChanged)
@@ -204,7 +206,7 @@ func (c *Comparison) retire(r txn.Retire) error {
 func (c *Comparison) warnOfDoubt(id string, topics []txn.Topic) {
 	if len(topics) > 0 {
 		c.o.Log.Error().Str("transactionalId", id).Strs("partitions", partitionNames(topics)).
-			Msg("a transaction is in doubt: it may have been committed. It blocks read_committed consumers until you end it; run `kcoord txns find-hanging`")
+			Msg("a transaction is in doubt: it may have been committed. It blocks read_committed consumers until you end it; run `kcoord txns in-doubt`")
 	}
 }
 
@@ -220,10 +222,10 @@ func (c *Comparison) warnOfUnknown(logged []txn.LoggedProducer, survey marker.Su
 		delete(unknown, l.ID)
 	}
 	if len(unknown) > 0 {
-		c.o.Log.Error().Int("producers", len(unknown)).Msg("brokers have open transactions of producers that are not in the restored log; run `kcoord txns find-hanging` to see whether they hang")
+		c.o.Log.Error().Int("producers", len(unknown)).Msg("brokers have open transactions of producers that are not in the restored log; run `kcoord txns in-doubt` to see whether they need your decision")
 	}
 	if len(survey.Unavailable) > 0 {
-		c.o.Log.Warn().Int("partitions", survey.Unavailable.Len()).Msg("some partitions are unavailable, so restored transactions without a known decision stay open; run `kcoord txns find-hanging` when the partitions are back")
+		c.o.Log.Warn().Int("partitions", survey.Unavailable.Len()).Msg("some partitions are unavailable, and may have transactions in doubt; run `kcoord txns in-doubt` when the partitions are back")
 	}
 }
 

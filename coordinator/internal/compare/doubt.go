@@ -1,0 +1,134 @@
+package compare
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/txn/marker"
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// InDoubt is an open transaction whose decision may have been lost in a restore.
+type InDoubt struct {
+	TransactionalID string // empty if the log lacks the producer id
+	Producer        txn.Producer
+	Topics          txn.Topics
+	// MayBeCommit is true if the log had a commit for one of the partitions. The open records are that one's or later ones.
+	MayBeCommit bool
+}
+
+// Search is what the brokers show after a restore.
+type Search struct {
+	// Suspects has the open transactions of producer ids that kcoord does not serve, unless they have debts. A suspect is in doubt if
+	// no coordinator knows it, for example because its id was created after the backup.
+	Suspects map[txn.ProducerID]txn.Topics
+	// Unavailable are the partitions that may have further suspects.
+	Unavailable txn.Topics
+}
+
+// InDoubt returns the stored transactions in doubt, sorted by producer id. It asks no broker.
+func (c *Comparison) InDoubt() (all []InDoubt) {
+	byProducer := map[txn.ProducerID]InDoubt{}
+	for _, d := range c.debts.all(debtInDoubt) {
+		x := byProducer[d.Producer.ID]
+		byProducer[d.Producer.ID] = InDoubt{cmp.Or(x.TransactionalID, d.TransactionalID), d.Producer, x.Topics.With(d.Topics), x.MayBeCommit || d.isCommit()}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byProducer)) {
+		all = append(all, byProducer[id])
+	}
+	return all
+}
+
+// SearchDoubts forgets the transactions in doubt that were ended with other tools. It also returns the suspects of a restored log,
+// from each start until ConfirmDoubts ends the search. If there is nothing to do, it asks no broker.
+func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
+	if c.hasSearched.Load() && len(c.debts.all(debtInDoubt)) == 0 {
+		return Search{}, nil
+	}
+	if _, err := wait.Reply(ctx, func(reply func(struct{}, error)) { c.After(func(err error) { reply(struct{}{}, err) }) }); err != nil {
+		return Search{}, err
+	}
+	survey, err := c.survey(ctx)
+	if err != nil {
+		return Search{}, err
+	}
+	c.forgetEnded(survey)
+	if c.hasSearched.Load() {
+		return Search{}, nil
+	}
+	return Search{c.suspects(survey), survey.Unavailable}, nil
+}
+
+func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]txn.Topics {
+	isServed := map[txn.ProducerID]bool{}
+	logged, _ := c.loggedProducers() // an unreadable shard only adds suspects
+	for _, l := range logged {
+		isServed[l.ID] = !l.Epoch.Fences()
+	}
+	suspects := map[txn.ProducerID]txn.Topics{}
+	for id, seen := range survey.Producers {
+		_, open := partitionsOf(seen)
+		if open = open.Without(c.debts.topicsOf(id, debtDue, debtRestored, debtInDoubt)); len(open) > 0 && !isServed[id] {
+			suspects[id] = open
+		}
+	}
+	return suspects
+}
+
+// ConfirmDoubts stores the suspects that no coordinator knows. isComplete ends the search: all partitions have answered, and
+// a coordinator knows each other suspect.
+func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
+	c.deciding.Lock()
+	defer c.deciding.Unlock()
+	for _, x := range confirmed {
+		topics := x.Topics.Without(c.debts.topicsOf(x.Producer.ID, debtDue, debtRestored, debtInDoubt)) // another caller may have been faster
+		if err := c.debts.put(x.debt(state.Ongoing).as(debtInDoubt, topics)); err != nil {
+			return err
+		}
+	}
+	if isComplete {
+		c.hasSearched.Store(true)
+	}
+	return nil
+}
+
+// Decide stores an operator's decision. The markers are written later, also after a restart. Decide returns false and changes
+// nothing unless exactly these partitions of the producer id are in doubt.
+func (c *Comparison) Decide(x InDoubt, commit bool) (isDecided bool, err error) {
+	c.deciding.Lock()
+	defer c.deciding.Unlock()
+	topics := c.debts.topicsOf(x.Producer.ID, debtInDoubt)
+	if len(topics) == 0 || !topics.Contain(x.Topics) || !x.Topics.Contain(topics) {
+		return false, nil
+	}
+	decision := state.PrepareAbort
+	if commit {
+		decision = state.PrepareCommit
+	}
+	defer wait.Signal(c.debtsChanged)
+	return true, c.debts.put(x.debt(decision).fencing(topics))
+}
+
+func (x InDoubt) debt(s state.Status) debt {
+	return debt{TransactionalID: x.TransactionalID, Producer: x.Producer, Latest: x.Producer.Epoch, Status: s.String(), Since: time.Now()}
+}
+
+// MayHoldCommit reports whether one of the partitions is in doubt, although the log had a commit of the producer for it.
+func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
+	return slices.ContainsFunc(c.debts.of(id), func(d debt) bool {
+		return d.Kind == debtInDoubt && d.isCommit() && len(d.Topics.Within(topics)) > 0
+	})
+}
+
+// forgetEnded settles the debts in doubt whose partitions have got a marker in another way.
+func (c *Comparison) forgetEnded(survey marker.Survey) {
+	for _, d := range c.debts.all(debtInDoubt) {
+		_, open := partitionsOf(survey.Producers[d.Producer.ID])
+		_ = c.debts.put(d.as(debtSettled, d.Topics.Within(survey.Answered).Without(open))) // the next survey tries again
+	}
+}

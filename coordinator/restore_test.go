@@ -1,0 +1,112 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// inDoubt confirms all suspects, because the model's brokers have no transactions of their own.
+func (w *world) inDoubt() []InDoubt {
+	found, err := w.node.Doubts().SearchDoubts(context.Background())
+	var confirmed []InDoubt
+	for id, topics := range found.Suspects {
+		confirmed = append(confirmed, InDoubt{Producer: txn.Producer{ID: id}, Topics: topics})
+	}
+	if err = cmp.Or(err, w.node.Doubts().ConfirmDoubts(confirmed, len(found.Unavailable) == 0)); err != nil {
+		w.fatalf("%v", err)
+	}
+	return w.node.Doubts().InDoubt()
+}
+
+func (w *world) decide(x InDoubt, commit bool) bool {
+	isDecided, err := w.node.Doubts().Decide(x, commit)
+	if err != nil {
+		w.fatalf("%v", err)
+	}
+	return isDecided
+}
+
+func (w *world) decideAll(commit bool) {
+	for _, x := range w.inDoubt() {
+		w.decide(x, commit)
+	}
+}
+
+// A commit is acknowledged, and the disk is lost before the markers. Only the operator ends that transaction.
+func TestRestoreAbortsNoCommit(t *testing.T) {
+	for _, version := range []int16{1, 2} {
+		for _, saved := range []string{"before the id", "before the transaction", "during the transaction"} {
+			for commit, want := range map[bool]string{true: "commit commit", false: "abort abort"} {
+				inWorld(t, fmt.Sprint(version, " ", saved, " ", commit), func(w *world) {
+					saveIf := func(now string) {
+						if saved == now {
+							w.save()
+						}
+					}
+					saveIf("before the id")
+					p := w.client("p", version)
+					p.commit(2)
+					saveIf("before the transaction")
+					p.write(0)
+					saveIf("during the transaction")
+					x := p.write(1)
+					w.takeOffline(0)
+					w.takeOffline(1)
+					p.end(true)
+					w.node.Close()
+					w.heal()
+					w.restore(true)
+
+					w.wait(time.Hour) // longer than the timeout
+					next := w.client("p", version).commit(2)
+					w.restart()
+					w.elect()
+					w.expect("the next producer's transaction", next, "commit")
+					all := w.inDoubt()
+					if got := w.outcomes(x); got != "open open" || len(all) != 1 || all[0].Topics.Len() != 2 {
+						w.fatalf("the records are %q, and in doubt are %+v", got, all)
+					}
+					if isLogged := saved != "before the id"; isLogged != (all[0].TransactionalID == "p") {
+						w.fatalf("the transactional id is %q", all[0].TransactionalID)
+					}
+
+					// The decision outlasts a crash between its markers.
+					w.takeOffline(1)
+					part := InDoubt{Producer: all[0].Producer, Topics: partitionOfT(0)}
+					if w.decide(part, commit) || !w.decide(all[0], commit) || w.decide(all[0], !commit) {
+						w.fatalf("only the first decision about all partitions may count")
+					}
+					w.wait(time.Second)
+					w.restart()
+					w.expect("the decided transaction", x, want)
+					if left := w.inDoubt(); len(left) > 0 {
+						w.fatalf("still in doubt: %+v", left)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestPartitionThatWasOfflineIsSearchedLater(t *testing.T) {
+	inWorld(t, "version 2", func(w *world) {
+		p := w.client("p", 2)
+		w.save()
+		x := p.write(0)
+		w.takeOffline(0)
+		p.end(true)
+		w.restore(true)
+		w.client("p", 2)
+		if all := w.inDoubt(); len(all) > 0 {
+			w.fatalf("in doubt: %+v", all)
+		}
+		w.settle()
+		w.decideAll(true)
+		w.expect("the commit", x, "commit")
+	})
+}
