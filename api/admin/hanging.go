@@ -9,7 +9,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/hanging"
-	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/shell"
@@ -53,27 +52,16 @@ func (t *transactions) planHanging(ctx context.Context, req *adminpb.PlanAbortRe
 
 // CommitHanging commits the hanging transaction of a plan.
 func (t *transactions) CommitHanging(ctx context.Context, req *adminpb.CommitHangingRequest) (*adminpb.CommitHangingResponse, error) {
-	plan := req.GetPlan()
-	if plan.GetTransactionalId() != "" {
-		return nil, status.Error(codes.InvalidArgument, "only its producer can commit the transaction of a transactional id")
+	if req.GetPlan().GetTransactionalId() != "" {
+		return nil, status.Error(codes.InvalidArgument, "the plan names a transactional id: use PlanCommit and ApplyCommit")
 	}
-	if err := t.endHanging(ctx, plan, true); err != nil {
-		return nil, err
-	}
-	where := plan.GetPartitions()[0]
-	audit.Line(t.log, "transactions").Str("topic", where.GetTopic()).Int32("partition", where.GetPartitions()[0]).
-		Int64("producerId", plan.GetProducerId()).Int32("producerEpoch", plan.GetProducerEpoch()).EmbedObject(auditCaller(ctx)).
-		Str("undo", "not possible: consumers may have read the records").Msg("committed a hanging transaction")
-	return &adminpb.CommitHangingResponse{}, nil
+	return &adminpb.CommitHangingResponse{}, t.applyEnd(ctx, req.GetPlan(), true)
 }
 
 func (t *transactions) endHanging(ctx context.Context, plan *adminpb.AbortPlan, commit bool) error {
 	where := selectionOf(plan.GetPartitions())
-	switch {
-	case len(where) != 1 || len(where[0].Partitions) != 1:
+	if len(where) != 1 || len(where[0].Partitions) != 1 {
 		return status.Error(codes.InvalidArgument, "a plan without a transactional id needs exactly one partition")
-	case !isEpoch(plan.GetProducerEpoch()):
-		return status.Errorf(codes.InvalidArgument, "%d is not a producer epoch", plan.GetProducerEpoch())
 	}
 	return t.hanging.End(ctx, hanging.Plan{
 		Partition: entity.PartitionOf(where[0].Topic, where[0].Partitions[0]),

@@ -3,6 +3,7 @@ package admin
 import (
 	"crypto/rand"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ type harness struct {
 	cluster   *kfake.Cluster
 	kadm      *kadm.Client
 	apiBroker *Broker
+
+	listsForeign atomic.Bool // the broker lists the transaction of writeForeign
 }
 
 // recordsFrom is the time of the first record of each partition. Each further record is one second later than the

@@ -235,17 +235,19 @@ func (t *transactions) described(ctx context.Context, x txn.Explanation) (*admin
 			d.Partitions = append(d.Partitions, &adminpb.TopicPartitions{Topic: topic.Name, Partitions: slices.Clone(topic.Partitions)})
 		}
 	}
-	var err error
-	if d.Groups, err = t.groups(ctx, x); err != nil {
+	groups, err := t.groupsByShard(ctx, x)
+	if err != nil {
 		return nil, err
 	}
-	d.Pending = waitsFor(x)
+	d.Groups = slices.Concat(groups...)
+	slices.Sort(d.Groups)
+	d.Pending = cmp.Or(waitsFor(x), t.waitsForOperator(x.TransactionalID))
 	return d, nil
 }
 
-// groups returns the groups with pending offsets in a transaction. The record of a transaction does not name its
+// groupsByShard returns the groups with pending offsets in a transaction. The record of a transaction does not name its
 // groups, only partitions of __consumer_offsets. So all shards are asked.
-func (t *transactions) groups(ctx context.Context, x txn.Explanation) ([]string, error) {
+func (t *transactions) groupsByShard(ctx context.Context, x txn.Explanation) ([][]string, error) {
 	if !slices.ContainsFunc(x.Topics, func(t txn.Topic) bool { return t.Name == txn.OffsetsTopic }) {
 		return nil, nil
 	}
@@ -255,11 +257,10 @@ func (t *transactions) groups(ctx context.Context, x txn.Explanation) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	var all []string
+	var all [][]string
 	for _, s := range shards {
-		all = append(all, s.([]string)...)
+		all = append(all, s.([]string))
 	}
-	slices.Sort(all)
 	return all, nil
 }
 

@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/grpc/codes"
 
+	"github.com/kcoord/kcoord/api/admin/internal/hanging"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
@@ -248,9 +250,16 @@ func TestHangingTransaction(t *testing.T) {
 // writeForeign writes a record in a transaction that neither kcoord nor the broker lists. It stays open.
 func (w *harness) writeForeign(topic string, partition int32) txn.Producer {
 	w.t.Helper()
+	p, _ := w.beginForeign(topic, partition)
+	return p
+}
+
+// beginForeign is like writeForeign, and also returns the client.
+func (w *harness) beginForeign(topic string, partition int32) (txn.Producer, *kgo.Client) {
+	w.t.Helper()
 	w.cluster.ControlKey(kmsg.ListTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		w.cluster.KeepControl()
-		return r.ResponseKind(), nil, true
+		return r.ResponseKind(), nil, !w.listsForeign.Load()
 	})
 	client, err := kgo.NewClient(kgo.SeedBrokers(w.cluster.ListenAddrs()...), kgo.TransactionalID("foreign"), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -268,7 +277,7 @@ func (w *harness) writeForeign(topic string, partition int32) txn.Producer {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return txn.Producer{ID: txn.ProducerID(id), Epoch: txn.Epoch(epoch)}
+	return txn.Producer{ID: txn.ProducerID(id), Epoch: txn.Epoch(epoch)}, client
 }
 
 // TestKnownTransactionDoesNotHang uses the same producer id at the fake cluster and at kcoord. The transaction may be
@@ -437,6 +446,92 @@ func TestProducersOverview(t *testing.T) {
 	for _, method := range []string{"Producers/ListFences", "Producers/ListOpenTransactions"} {
 		if st, _ := w.mustFail(method, `{"limit":-1}`); st.Code() != codes.InvalidArgument {
 			t.Errorf("%s: %v", method, st)
+		}
+	}
+}
+
+func TestCommitRefusesAChangedTransaction(t *testing.T) {
+	for name, change := range map[string]func(w *harness, p txn.Producer, producer *kgo.Client){
+		"nothing":         func(*harness, txn.Producer, *kgo.Client) {},
+		"a new partition": func(w *harness, p txn.Producer, _ *kgo.Client) { w.write("job", p, 1) },
+		"a new record": func(w *harness, _ txn.Producer, producer *kgo.Client) {
+			if err := producer.ProduceSync(w.t.Context(), &kgo.Record{}).FirstErr(); err != nil {
+				w.t.Fatal(err)
+			}
+		},
+		"an abort": func(w *harness, p txn.Producer, _ *kgo.Client) { w.end("job", p, false) },
+		"a fence":  func(w *harness, _ txn.Producer, _ *kgo.Client) { w.txn(txn.ForceEnd{TransactionalID: "job"}) },
+		"refused offsets": func(w *harness, _ txn.Producer, _ *kgo.Client) {
+			w.txn(txn.OffsetsRefused{TransactionalID: "job", Member: txn.RefusedMember{Group: "g", Code: kerr.IllegalGeneration.Code}})
+		},
+		"announced offsets": func(w *harness, p txn.Producer, _ *kgo.Client) {
+			w.txn(txn.AddOffsets{AddOffsetsToTxnRequest: &kmsg.AddOffsetsToTxnRequest{TransactionalID: "job", ProducerID: int64(p.ID), Group: "g"}})
+		},
+	} {
+		w := newHarness(t)
+		foreign, producer := w.beginForeign("orders", 0)
+		p := w.initTxnAs("job", &foreign.ID)
+		w.write("job", p, 0)
+		plan := w.call("Transactions/PlanCommit", `{"transactional_id":"job"}`)
+		if !strings.Contains(plan, `"records":[{"topic":"orders","start_offset":"10"`) {
+			t.Errorf("%s: the plan is %s", name, plan)
+		}
+		change(w, p, producer)
+		if name == "nothing" {
+			w.call("Transactions/ApplyCommit", plan)
+		} else if st, _ := w.mustFail("Transactions/ApplyCommit", plan); st.Code() != codes.FailedPrecondition {
+			t.Errorf("%s: %v", name, st)
+		}
+		if x := w.txn(txn.Explain{TransactionalID: "job"}).(txn.Explanation); (x.Status == "PrepareCommit") != (name == "nothing") {
+			t.Errorf("%s: the transaction is %s", name, x.Status)
+		}
+	}
+}
+
+// A group of the broker has refused the offsets, so its partition has no records of the transaction.
+func TestCommitNeedsTheOffsetsAtTheBroker(t *testing.T) {
+	w := newHarness(t)
+	if _, err := w.kadm.CreateTopic(t.Context(), 1, 1, nil, txn.OffsetsTopic); err != nil {
+		t.Fatal(err)
+	}
+	p := w.initTxn("job")
+	w.txn(txn.AddImplicit{TransactionalID: "job", Producer: p, Topics: []txn.Topic{{Name: txn.BrokerOffsetsTopic, Partitions: []int32{0}}}})
+	if st, _ := w.mustFail("Transactions/PlanCommit", `{"transactional_id":"job"}`); !strings.Contains(st.Message(), "the broker has refused its offsets") {
+		t.Error(st)
+	}
+}
+
+// fakeDoubts has suspects, and records the confirmed ones.
+type fakeDoubts struct {
+	coordinator.Doubts
+	suspects  map[txn.ProducerID]txn.Topics
+	confirmed []coordinator.InDoubt
+}
+
+func (f *fakeDoubts) SearchDoubts(context.Context) (coordinator.DoubtSearch, error) {
+	return coordinator.DoubtSearch{Suspects: f.suspects}, nil
+}
+
+func (f *fakeDoubts) ConfirmDoubts(confirmed []coordinator.InDoubt, _ bool) error {
+	f.confirmed = confirmed
+	return nil
+}
+
+// A decision fences a producer id forever. So no producer of the broker is in doubt, even if its transaction hangs.
+func TestProducerOfTheBrokerIsNotInDoubt(t *testing.T) {
+	for _, brokerHas := range []string{"nothing", "the producer", "the transaction"} {
+		w := newHarness(t)
+		p, topics := w.writeForeign("orders", 0), txn.Topics{{Name: "orders", Partitions: []int32{0}}}
+		w.listsForeign.Store(brokerHas != "nothing")
+		w.cluster.ControlKey(kmsg.DescribeTransactions.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			resp := r.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+			resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: "foreign", State: "Empty", ProducerID: int64(p.ID)}}
+			return resp, nil, brokerHas == "the producer"
+		})
+		doubts := &fakeDoubts{suspects: map[txn.ProducerID]txn.Topics{p.ID: topics}}
+		finder := hanging.Finder{Inspector: inspect.Of(w.node), Broker: w.apiBroker.info}
+		if err := finder.SearchDoubts(t.Context(), doubts); err != nil || (len(doubts.confirmed) == 1) != (brokerHas == "nothing") {
+			t.Errorf("the broker has %s: %+v are in doubt: %v", brokerHas, doubts.confirmed, err)
 		}
 	}
 }

@@ -65,6 +65,7 @@ type DescribeStatusResponse struct {
 	Attention []*Problem      `protobuf:"bytes,1,rep,name=attention,proto3" json:"attention,omitempty"`
 	Unknown   []*UnknownParts `protobuf:"bytes,2,rep,name=unknown,proto3" json:"unknown,omitempty"`
 	// One entry for each step of a client's way that kcoord cannot try from where it runs. Clients may still succeed.
+	// During an upgrade, an entry can also name a check that the quorum's leader lacks.
 	NotVerified []string `protobuf:"bytes,3,rep,name=not_verified,json=notVerified,proto3" json:"not_verified,omitempty"`
 	// The node that was called, with its condition.
 	Node *DescribeNodeResponse `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
@@ -235,8 +236,8 @@ func (x *DescribeStatusResponse) GetFindingsAgeMs() int64 {
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "client-path", "brokers", "readiness", "no-leader", "silent-voter", "node-warning", "quarantine", "low-feature",
-	// "downgrade", "member-check", "old-clients", "bypass", "move", "waiting-markers", "long-transaction", "shared-accident",
-	// or the kind of "finding". Later releases may add kinds.
+	// "downgrade", "member-check", "old-clients", "bypass", "move", "in-doubt", "waiting-markers", "long-transaction",
+	// "shared-accident", or the kind of "finding". Later releases may add kinds.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// What is wrong. It ends with a period.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`

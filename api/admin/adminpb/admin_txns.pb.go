@@ -773,7 +773,7 @@ type PlanAbortRequest struct {
 	Topic     string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition int32  `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The producer. Required for a hanging transaction. Optional for a transactional id, and then the request fails if
-	// another producer uses the id.
+	// another producer uses the id. A producer id alone names a transaction in doubt.
 	ProducerId    *int64 `protobuf:"varint,4,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
 	ProducerEpoch *int32 `protobuf:"varint,5,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -845,31 +845,102 @@ func (x *PlanAbortRequest) GetProducerEpoch() int32 {
 	return 0
 }
 
-// A plan can be stored and reviewed before it is applied.
+// The fields are those of PlanAbortRequest.
+type PlanCommitRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	ProducerId      *int64                 `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
+	ProducerEpoch   *int32                 `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *PlanCommitRequest) Reset() {
+	*x = PlanCommitRequest{}
+	mi := &file_admin_txns_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanCommitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanCommitRequest) ProtoMessage() {}
+
+func (x *PlanCommitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanCommitRequest.ProtoReflect.Descriptor instead.
+func (*PlanCommitRequest) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *PlanCommitRequest) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *PlanCommitRequest) GetProducerId() int64 {
+	if x != nil && x.ProducerId != nil {
+		return *x.ProducerId
+	}
+	return 0
+}
+
+func (x *PlanCommitRequest) GetProducerEpoch() int32 {
+	if x != nil && x.ProducerEpoch != nil {
+		return *x.ProducerEpoch
+	}
+	return 0
+}
+
+// A plan can be stored and reviewed before it is applied. Commits use this message too.
 type AbortPlan struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	ProducerId      int64                  `protobuf:"varint,2,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	ProducerEpoch   int32                  `protobuf:"varint,3,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
-	// The state when the plan was made. ApplyAbort compares the producer, and started_ms if it is set.
+	// The state when the plan was made, or "Hanging", or "InDoubt". ApplyAbort compares the producer, and started_ms if it
+	// is set. ApplyCommit also compares the partitions, the groups and the records. For "InDoubt", both compare the
+	// producer id and the partitions.
 	State     string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	StartedMs *int64 `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3,oneof" json:"started_ms,omitempty"`
-	// The partitions that get abort markers.
+	// The partitions that get markers.
 	Partitions []*TopicPartitions `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// The groups whose pending offsets are discarded.
+	// The groups whose pending offsets are discarded or committed.
 	Groups []string `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`
 	// For a hanging transaction: the coordinator epoch that the partition knows, and the first offset of the transaction.
 	CoordinatorEpoch int32 `protobuf:"varint,8,opt,name=coordinator_epoch,json=coordinatorEpoch,proto3" json:"coordinator_epoch,omitempty"`
 	StartOffset      int64 `protobuf:"varint,9,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
-	// What the abort does, as text.
-	Note          string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
+	// What the abort or the commit does, as text.
+	Note string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
+	// The partitions in which a broker has shown records of the transaction. Empty for "Hanging".
+	Records []*OpenRecords `protobuf:"bytes,11,rep,name=records,proto3" json:"records,omitempty"`
+	// Why "records" may be incomplete. Empty: it is complete.
+	RecordsUnknown string `protobuf:"bytes,12,opt,name=records_unknown,json=recordsUnknown,proto3" json:"records_unknown,omitempty"`
+	// When this is the right decision, as text.
+	Advice string `protobuf:"bytes,13,opt,name=advice,proto3" json:"advice,omitempty"`
+	// For "InDoubt": the restored data has a commit of this producer. The records are that one's, or later ones.
+	MayBeCommit   bool `protobuf:"varint,14,opt,name=may_be_commit,json=mayBeCommit,proto3" json:"may_be_commit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AbortPlan) Reset() {
 	*x = AbortPlan{}
-	mi := &file_admin_txns_proto_msgTypes[10]
+	mi := &file_admin_txns_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +952,7 @@ func (x *AbortPlan) String() string {
 func (*AbortPlan) ProtoMessage() {}
 
 func (x *AbortPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[10]
+	mi := &file_admin_txns_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +965,7 @@ func (x *AbortPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortPlan.ProtoReflect.Descriptor instead.
 func (*AbortPlan) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{10}
+	return file_admin_txns_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AbortPlan) GetTransactionalId() string {
@@ -967,6 +1038,105 @@ func (x *AbortPlan) GetNote() string {
 	return ""
 }
 
+func (x *AbortPlan) GetRecords() []*OpenRecords {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *AbortPlan) GetRecordsUnknown() string {
+	if x != nil {
+		return x.RecordsUnknown
+	}
+	return ""
+}
+
+func (x *AbortPlan) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+func (x *AbortPlan) GetMayBeCommit() bool {
+	if x != nil {
+		return x.MayBeCommit
+	}
+	return false
+}
+
+// The records that a transaction has in one partition.
+type OpenRecords struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The offset of the first one. Later offsets may belong to other producers.
+	StartOffset int64 `protobuf:"varint,3,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
+	// The sequence number of the last one. It changes when the producer writes.
+	LastSequence  int32 `protobuf:"varint,4,opt,name=last_sequence,json=lastSequence,proto3" json:"last_sequence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenRecords) Reset() {
+	*x = OpenRecords{}
+	mi := &file_admin_txns_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenRecords) ProtoMessage() {}
+
+func (x *OpenRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenRecords.ProtoReflect.Descriptor instead.
+func (*OpenRecords) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *OpenRecords) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *OpenRecords) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *OpenRecords) GetStartOffset() int64 {
+	if x != nil {
+		return x.StartOffset
+	}
+	return 0
+}
+
+func (x *OpenRecords) GetLastSequence() int32 {
+	if x != nil {
+		return x.LastSequence
+	}
+	return 0
+}
+
 type ApplyAbortResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -975,7 +1145,7 @@ type ApplyAbortResponse struct {
 
 func (x *ApplyAbortResponse) Reset() {
 	*x = ApplyAbortResponse{}
-	mi := &file_admin_txns_proto_msgTypes[11]
+	mi := &file_admin_txns_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1157,7 @@ func (x *ApplyAbortResponse) String() string {
 func (*ApplyAbortResponse) ProtoMessage() {}
 
 func (x *ApplyAbortResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[11]
+	mi := &file_admin_txns_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1170,134 @@ func (x *ApplyAbortResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyAbortResponse.ProtoReflect.Descriptor instead.
 func (*ApplyAbortResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{11}
+	return file_admin_txns_proto_rawDescGZIP(), []int{13}
+}
+
+type ApplyCommitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyCommitResponse) Reset() {
+	*x = ApplyCommitResponse{}
+	mi := &file_admin_txns_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyCommitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyCommitResponse) ProtoMessage() {}
+
+func (x *ApplyCommitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyCommitResponse.ProtoReflect.Descriptor instead.
+func (*ApplyCommitResponse) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{14}
+}
+
+type ListInDoubtRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListInDoubtRequest) Reset() {
+	*x = ListInDoubtRequest{}
+	mi := &file_admin_txns_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListInDoubtRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListInDoubtRequest) ProtoMessage() {}
+
+func (x *ListInDoubtRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListInDoubtRequest.ProtoReflect.Descriptor instead.
+func (*ListInDoubtRequest) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{15}
+}
+
+type ListInDoubtResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A plan for ApplyAbort for each transaction, sorted by producer id. Its transactional id is empty if the restored data
+	// lacks the producer.
+	Transactions []*AbortPlan `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	// Why there may be more. Empty: the list is complete.
+	Incomplete    string `protobuf:"bytes,2,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListInDoubtResponse) Reset() {
+	*x = ListInDoubtResponse{}
+	mi := &file_admin_txns_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListInDoubtResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListInDoubtResponse) ProtoMessage() {}
+
+func (x *ListInDoubtResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListInDoubtResponse.ProtoReflect.Descriptor instead.
+func (*ListInDoubtResponse) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ListInDoubtResponse) GetTransactions() []*AbortPlan {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+func (x *ListInDoubtResponse) GetIncomplete() string {
+	if x != nil {
+		return x.Incomplete
+	}
+	return ""
 }
 
 type CommitHangingRequest struct {
@@ -1013,7 +1310,7 @@ type CommitHangingRequest struct {
 
 func (x *CommitHangingRequest) Reset() {
 	*x = CommitHangingRequest{}
-	mi := &file_admin_txns_proto_msgTypes[12]
+	mi := &file_admin_txns_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1322,7 @@ func (x *CommitHangingRequest) String() string {
 func (*CommitHangingRequest) ProtoMessage() {}
 
 func (x *CommitHangingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[12]
+	mi := &file_admin_txns_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1335,7 @@ func (x *CommitHangingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitHangingRequest.ProtoReflect.Descriptor instead.
 func (*CommitHangingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{12}
+	return file_admin_txns_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CommitHangingRequest) GetPlan() *AbortPlan {
@@ -1056,7 +1353,7 @@ type CommitHangingResponse struct {
 
 func (x *CommitHangingResponse) Reset() {
 	*x = CommitHangingResponse{}
-	mi := &file_admin_txns_proto_msgTypes[13]
+	mi := &file_admin_txns_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1365,7 @@ func (x *CommitHangingResponse) String() string {
 func (*CommitHangingResponse) ProtoMessage() {}
 
 func (x *CommitHangingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[13]
+	mi := &file_admin_txns_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1378,7 @@ func (x *CommitHangingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitHangingResponse.ProtoReflect.Descriptor instead.
 func (*CommitHangingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{13}
+	return file_admin_txns_proto_rawDescGZIP(), []int{18}
 }
 
 type FindHangingRequest struct {
@@ -1094,7 +1391,7 @@ type FindHangingRequest struct {
 
 func (x *FindHangingRequest) Reset() {
 	*x = FindHangingRequest{}
-	mi := &file_admin_txns_proto_msgTypes[14]
+	mi := &file_admin_txns_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1403,7 @@ func (x *FindHangingRequest) String() string {
 func (*FindHangingRequest) ProtoMessage() {}
 
 func (x *FindHangingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[14]
+	mi := &file_admin_txns_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1416,7 @@ func (x *FindHangingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHangingRequest.ProtoReflect.Descriptor instead.
 func (*FindHangingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{14}
+	return file_admin_txns_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FindHangingRequest) GetPartitions() []*TopicPartitions {
@@ -1140,7 +1437,7 @@ type FindHangingResponse struct {
 
 func (x *FindHangingResponse) Reset() {
 	*x = FindHangingResponse{}
-	mi := &file_admin_txns_proto_msgTypes[15]
+	mi := &file_admin_txns_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1449,7 @@ func (x *FindHangingResponse) String() string {
 func (*FindHangingResponse) ProtoMessage() {}
 
 func (x *FindHangingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[15]
+	mi := &file_admin_txns_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1462,7 @@ func (x *FindHangingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHangingResponse.ProtoReflect.Descriptor instead.
 func (*FindHangingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{15}
+	return file_admin_txns_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FindHangingResponse) GetHanging() []*HangingTransaction {
@@ -1203,7 +1500,7 @@ type HangingTransaction struct {
 
 func (x *HangingTransaction) Reset() {
 	*x = HangingTransaction{}
-	mi := &file_admin_txns_proto_msgTypes[16]
+	mi := &file_admin_txns_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1512,7 @@ func (x *HangingTransaction) String() string {
 func (*HangingTransaction) ProtoMessage() {}
 
 func (x *HangingTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[16]
+	mi := &file_admin_txns_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1525,7 @@ func (x *HangingTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HangingTransaction.ProtoReflect.Descriptor instead.
 func (*HangingTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{16}
+	return file_admin_txns_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *HangingTransaction) GetTopic() string {
@@ -1303,7 +1600,7 @@ type ExplainTransactionRequest struct {
 
 func (x *ExplainTransactionRequest) Reset() {
 	*x = ExplainTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[17]
+	mi := &file_admin_txns_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1612,7 @@ func (x *ExplainTransactionRequest) String() string {
 func (*ExplainTransactionRequest) ProtoMessage() {}
 
 func (x *ExplainTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[17]
+	mi := &file_admin_txns_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1625,7 @@ func (x *ExplainTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{17}
+	return file_admin_txns_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExplainTransactionRequest) GetTransactionalId() string {
@@ -1351,7 +1648,7 @@ type ExplainTransactionResponse struct {
 
 func (x *ExplainTransactionResponse) Reset() {
 	*x = ExplainTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[18]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1660,7 @@ func (x *ExplainTransactionResponse) String() string {
 func (*ExplainTransactionResponse) ProtoMessage() {}
 
 func (x *ExplainTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[18]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1673,7 @@ func (x *ExplainTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{18}
+	return file_admin_txns_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExplainTransactionResponse) GetTransaction() *DescribedTransaction {
@@ -1412,7 +1709,7 @@ type ListFencesRequest struct {
 
 func (x *ListFencesRequest) Reset() {
 	*x = ListFencesRequest{}
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1721,7 @@ func (x *ListFencesRequest) String() string {
 func (*ListFencesRequest) ProtoMessage() {}
 
 func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1734,7 @@ func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFencesRequest.ProtoReflect.Descriptor instead.
 func (*ListFencesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{19}
+	return file_admin_txns_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListFencesRequest) GetLimit() int32 {
@@ -1456,7 +1753,7 @@ func (x *ListFencesRequest) GetWithoutRestarts() bool {
 
 type ListFencesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Events with the rules init-aborts, timeout, admin, refused, stale, retired and offsets-refused, and with the rule
+	// Events with the rules init-aborts, timeout, admin, admin-commit, refused, stale, retired and offsets-refused, and with the rule
 	// init unless the id is new. Each id has at most ten.
 	Events []*TransactionEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// kcoord records no history now, so a restart clears the events.
@@ -1467,7 +1764,7 @@ type ListFencesResponse struct {
 
 func (x *ListFencesResponse) Reset() {
 	*x = ListFencesResponse{}
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1776,7 @@ func (x *ListFencesResponse) String() string {
 func (*ListFencesResponse) ProtoMessage() {}
 
 func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1789,7 @@ func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFencesResponse.ProtoReflect.Descriptor instead.
 func (*ListFencesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{20}
+	return file_admin_txns_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListFencesResponse) GetEvents() []*TransactionEvent {
@@ -1521,7 +1818,7 @@ type ListOpenTransactionsRequest struct {
 
 func (x *ListOpenTransactionsRequest) Reset() {
 	*x = ListOpenTransactionsRequest{}
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1830,7 @@ func (x *ListOpenTransactionsRequest) String() string {
 func (*ListOpenTransactionsRequest) ProtoMessage() {}
 
 func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1843,7 @@ func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListOpenTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{21}
+	return file_admin_txns_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListOpenTransactionsRequest) GetLimit() int32 {
@@ -1581,7 +1878,7 @@ type ListOpenTransactionsResponse struct {
 
 func (x *ListOpenTransactionsResponse) Reset() {
 	*x = ListOpenTransactionsResponse{}
-	mi := &file_admin_txns_proto_msgTypes[22]
+	mi := &file_admin_txns_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1890,7 @@ func (x *ListOpenTransactionsResponse) String() string {
 func (*ListOpenTransactionsResponse) ProtoMessage() {}
 
 func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[22]
+	mi := &file_admin_txns_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1903,7 @@ func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListOpenTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{22}
+	return file_admin_txns_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListOpenTransactionsResponse) GetTransactions() []*DescribedTransaction {
@@ -1648,7 +1945,7 @@ type TransactionEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// init, init-aborts, timeout, admin, rotated, refused, stale, epoch-over, retired, gone, offsets-refused,
-	// commit-ends-epoch, taken, given-back or expired.
+	// commit-ends-epoch, taken, given-back, expired, admin-commit, in-doubt-commit or in-doubt-abort.
 	Rule       string `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	ClientId   string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	ClientHost string `protobuf:"bytes,4,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
@@ -1671,7 +1968,7 @@ type TransactionEvent struct {
 	OtherPrincipal  string `protobuf:"bytes,14,opt,name=other_principal,json=otherPrincipal,proto3" json:"other_principal,omitempty"`
 	OtherClientId   string `protobuf:"bytes,15,opt,name=other_client_id,json=otherClientId,proto3" json:"other_client_id,omitempty"`
 	OtherClientHost string `protobuf:"bytes,16,opt,name=other_client_host,json=otherClientHost,proto3" json:"other_client_host,omitempty"`
-	// For the rule admin: the name that kcoord's own commands send. It is not verified.
+	// For an operator's decision: the name that kcoord's own commands send. It is not verified.
 	User          string `protobuf:"bytes,17,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1679,7 +1976,7 @@ type TransactionEvent struct {
 
 func (x *TransactionEvent) Reset() {
 	*x = TransactionEvent{}
-	mi := &file_admin_txns_proto_msgTypes[23]
+	mi := &file_admin_txns_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1988,7 @@ func (x *TransactionEvent) String() string {
 func (*TransactionEvent) ProtoMessage() {}
 
 func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[23]
+	mi := &file_admin_txns_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +2001,7 @@ func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionEvent.ProtoReflect.Descriptor instead.
 func (*TransactionEvent) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{23}
+	return file_admin_txns_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TransactionEvent) GetAtMs() int64 {
@@ -1839,7 +2136,7 @@ type SendOffsetsToTransactionRequest struct {
 
 func (x *SendOffsetsToTransactionRequest) Reset() {
 	*x = SendOffsetsToTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[24]
+	mi := &file_admin_txns_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +2148,7 @@ func (x *SendOffsetsToTransactionRequest) String() string {
 func (*SendOffsetsToTransactionRequest) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[24]
+	mi := &file_admin_txns_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2161,7 @@ func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{24}
+	return file_admin_txns_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SendOffsetsToTransactionRequest) GetTransactionalId() string {
@@ -1918,7 +2215,7 @@ type ConsumerGroupMetadata struct {
 
 func (x *ConsumerGroupMetadata) Reset() {
 	*x = ConsumerGroupMetadata{}
-	mi := &file_admin_txns_proto_msgTypes[25]
+	mi := &file_admin_txns_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2227,7 @@ func (x *ConsumerGroupMetadata) String() string {
 func (*ConsumerGroupMetadata) ProtoMessage() {}
 
 func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[25]
+	mi := &file_admin_txns_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2240,7 @@ func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupMetadata.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupMetadata) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{25}
+	return file_admin_txns_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ConsumerGroupMetadata) GetGroup() string {
@@ -1982,7 +2279,7 @@ type SendOffsetsToTransactionResponse struct {
 
 func (x *SendOffsetsToTransactionResponse) Reset() {
 	*x = SendOffsetsToTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[26]
+	mi := &file_admin_txns_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2291,7 @@ func (x *SendOffsetsToTransactionResponse) String() string {
 func (*SendOffsetsToTransactionResponse) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[26]
+	mi := &file_admin_txns_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2304,7 @@ func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{26}
+	return file_admin_txns_proto_rawDescGZIP(), []int{31}
 }
 
 // A detail of FAILED_PRECONDITION: the refused commit, with Kafka's error code and the name of the error.
@@ -2023,7 +2320,7 @@ type OffsetsRefused struct {
 
 func (x *OffsetsRefused) Reset() {
 	*x = OffsetsRefused{}
-	mi := &file_admin_txns_proto_msgTypes[27]
+	mi := &file_admin_txns_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2332,7 @@ func (x *OffsetsRefused) String() string {
 func (*OffsetsRefused) ProtoMessage() {}
 
 func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[27]
+	mi := &file_admin_txns_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2345,7 @@ func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsRefused.ProtoReflect.Descriptor instead.
 func (*OffsetsRefused) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{27}
+	return file_admin_txns_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OffsetsRefused) GetGroup() string {
@@ -2167,7 +2464,14 @@ const file_admin_txns_proto_rawDesc = "" +
 	"producerId\x88\x01\x01\x12*\n" +
 	"\x0eproducer_epoch\x18\x05 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01B\x0e\n" +
 	"\f_producer_idB\x11\n" +
-	"\x0f_producer_epoch\"\x85\x03\n" +
+	"\x0f_producer_epoch\"\xb3\x01\n" +
+	"\x11PlanCommitRequest\x12)\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12$\n" +
+	"\vproducer_id\x18\x02 \x01(\x03H\x00R\n" +
+	"producerId\x88\x01\x01\x12*\n" +
+	"\x0eproducer_epoch\x18\x03 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01B\x0e\n" +
+	"\f_producer_idB\x11\n" +
+	"\x0f_producer_epoch\"\xa2\x04\n" +
 	"\tAbortPlan\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -2183,9 +2487,25 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x11coordinator_epoch\x18\b \x01(\x05R\x10coordinatorEpoch\x12!\n" +
 	"\fstart_offset\x18\t \x01(\x03R\vstartOffset\x12\x12\n" +
 	"\x04note\x18\n" +
-	" \x01(\tR\x04noteB\r\n" +
-	"\v_started_ms\"\x14\n" +
-	"\x12ApplyAbortResponse\"F\n" +
+	" \x01(\tR\x04note\x126\n" +
+	"\arecords\x18\v \x03(\v2\x1c.kcoord.admin.v1.OpenRecordsR\arecords\x12'\n" +
+	"\x0frecords_unknown\x18\f \x01(\tR\x0erecordsUnknown\x12\x16\n" +
+	"\x06advice\x18\r \x01(\tR\x06advice\x12\"\n" +
+	"\rmay_be_commit\x18\x0e \x01(\bR\vmayBeCommitB\r\n" +
+	"\v_started_ms\"\x89\x01\n" +
+	"\vOpenRecords\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
+	"\fstart_offset\x18\x03 \x01(\x03R\vstartOffset\x12#\n" +
+	"\rlast_sequence\x18\x04 \x01(\x05R\flastSequence\"\x14\n" +
+	"\x12ApplyAbortResponse\"\x15\n" +
+	"\x13ApplyCommitResponse\"\x14\n" +
+	"\x12ListInDoubtRequest\"u\n" +
+	"\x13ListInDoubtResponse\x12>\n" +
+	"\ftransactions\x18\x01 \x03(\v2\x1a.kcoord.admin.v1.AbortPlanR\ftransactions\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x02 \x01(\tR\n" +
+	"incomplete\"F\n" +
 	"\x14CommitHangingRequest\x12.\n" +
 	"\x04plan\x18\x01 \x01(\v2\x1a.kcoord.admin.v1.AbortPlanR\x04plan\"\x17\n" +
 	"\x15CommitHangingResponse\"V\n" +
@@ -2275,13 +2595,17 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x10transactional_id\x18\x02 \x01(\tR\x0ftransactionalId\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x03 \x01(\x05R\terrorCode\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\xbc\a\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error2\xb5\t\n" +
 	"\fTransactions\x12g\n" +
 	"\x10ListTransactions\x12(.kcoord.admin.v1.ListTransactionsRequest\x1a).kcoord.admin.v1.ListTransactionsResponse\x12s\n" +
 	"\x14DescribeTransactions\x12,.kcoord.admin.v1.DescribeTransactionsRequest\x1a-.kcoord.admin.v1.DescribeTransactionsResponse\x12J\n" +
 	"\tPlanAbort\x12!.kcoord.admin.v1.PlanAbortRequest\x1a\x1a.kcoord.admin.v1.AbortPlan\x12M\n" +
 	"\n" +
-	"ApplyAbort\x12\x1a.kcoord.admin.v1.AbortPlan\x1a#.kcoord.admin.v1.ApplyAbortResponse\x12^\n" +
+	"ApplyAbort\x12\x1a.kcoord.admin.v1.AbortPlan\x1a#.kcoord.admin.v1.ApplyAbortResponse\x12L\n" +
+	"\n" +
+	"PlanCommit\x12\".kcoord.admin.v1.PlanCommitRequest\x1a\x1a.kcoord.admin.v1.AbortPlan\x12O\n" +
+	"\vApplyCommit\x12\x1a.kcoord.admin.v1.AbortPlan\x1a$.kcoord.admin.v1.ApplyCommitResponse\x12X\n" +
+	"\vListInDoubt\x12#.kcoord.admin.v1.ListInDoubtRequest\x1a$.kcoord.admin.v1.ListInDoubtResponse\x12^\n" +
 	"\rCommitHanging\x12%.kcoord.admin.v1.CommitHangingRequest\x1a&.kcoord.admin.v1.CommitHangingResponse\x12X\n" +
 	"\vFindHanging\x12#.kcoord.admin.v1.FindHangingRequest\x1a$.kcoord.admin.v1.FindHangingResponse\x12m\n" +
 	"\x12ExplainTransaction\x12*.kcoord.admin.v1.ExplainTransactionRequest\x1a+.kcoord.admin.v1.ExplainTransactionResponse\x12\x88\x01\n" +
@@ -2304,7 +2628,7 @@ func file_admin_txns_proto_rawDescGZIP() []byte {
 	return file_admin_txns_proto_rawDescData
 }
 
-var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_admin_txns_proto_goTypes = []any{
 	(*ListQuarantinedTransactionsRequest)(nil),  // 0: kcoord.admin.v1.ListQuarantinedTransactionsRequest
 	(*ListQuarantinedTransactionsResponse)(nil), // 1: kcoord.admin.v1.ListQuarantinedTransactionsResponse
@@ -2316,73 +2640,86 @@ var file_admin_txns_proto_goTypes = []any{
 	(*DescribeTransactionsResponse)(nil),        // 7: kcoord.admin.v1.DescribeTransactionsResponse
 	(*DescribedTransaction)(nil),                // 8: kcoord.admin.v1.DescribedTransaction
 	(*PlanAbortRequest)(nil),                    // 9: kcoord.admin.v1.PlanAbortRequest
-	(*AbortPlan)(nil),                           // 10: kcoord.admin.v1.AbortPlan
-	(*ApplyAbortResponse)(nil),                  // 11: kcoord.admin.v1.ApplyAbortResponse
-	(*CommitHangingRequest)(nil),                // 12: kcoord.admin.v1.CommitHangingRequest
-	(*CommitHangingResponse)(nil),               // 13: kcoord.admin.v1.CommitHangingResponse
-	(*FindHangingRequest)(nil),                  // 14: kcoord.admin.v1.FindHangingRequest
-	(*FindHangingResponse)(nil),                 // 15: kcoord.admin.v1.FindHangingResponse
-	(*HangingTransaction)(nil),                  // 16: kcoord.admin.v1.HangingTransaction
-	(*ExplainTransactionRequest)(nil),           // 17: kcoord.admin.v1.ExplainTransactionRequest
-	(*ExplainTransactionResponse)(nil),          // 18: kcoord.admin.v1.ExplainTransactionResponse
-	(*ListFencesRequest)(nil),                   // 19: kcoord.admin.v1.ListFencesRequest
-	(*ListFencesResponse)(nil),                  // 20: kcoord.admin.v1.ListFencesResponse
-	(*ListOpenTransactionsRequest)(nil),         // 21: kcoord.admin.v1.ListOpenTransactionsRequest
-	(*ListOpenTransactionsResponse)(nil),        // 22: kcoord.admin.v1.ListOpenTransactionsResponse
-	(*TransactionEvent)(nil),                    // 23: kcoord.admin.v1.TransactionEvent
-	(*SendOffsetsToTransactionRequest)(nil),     // 24: kcoord.admin.v1.SendOffsetsToTransactionRequest
-	(*ConsumerGroupMetadata)(nil),               // 25: kcoord.admin.v1.ConsumerGroupMetadata
-	(*SendOffsetsToTransactionResponse)(nil),    // 26: kcoord.admin.v1.SendOffsetsToTransactionResponse
-	(*OffsetsRefused)(nil),                      // 27: kcoord.admin.v1.OffsetsRefused
-	(*UnreadableRecord)(nil),                    // 28: kcoord.admin.v1.UnreadableRecord
-	(*TopicPartitions)(nil),                     // 29: kcoord.admin.v1.TopicPartitions
-	(*OffsetToSet)(nil),                         // 30: kcoord.admin.v1.OffsetToSet
+	(*PlanCommitRequest)(nil),                   // 10: kcoord.admin.v1.PlanCommitRequest
+	(*AbortPlan)(nil),                           // 11: kcoord.admin.v1.AbortPlan
+	(*OpenRecords)(nil),                         // 12: kcoord.admin.v1.OpenRecords
+	(*ApplyAbortResponse)(nil),                  // 13: kcoord.admin.v1.ApplyAbortResponse
+	(*ApplyCommitResponse)(nil),                 // 14: kcoord.admin.v1.ApplyCommitResponse
+	(*ListInDoubtRequest)(nil),                  // 15: kcoord.admin.v1.ListInDoubtRequest
+	(*ListInDoubtResponse)(nil),                 // 16: kcoord.admin.v1.ListInDoubtResponse
+	(*CommitHangingRequest)(nil),                // 17: kcoord.admin.v1.CommitHangingRequest
+	(*CommitHangingResponse)(nil),               // 18: kcoord.admin.v1.CommitHangingResponse
+	(*FindHangingRequest)(nil),                  // 19: kcoord.admin.v1.FindHangingRequest
+	(*FindHangingResponse)(nil),                 // 20: kcoord.admin.v1.FindHangingResponse
+	(*HangingTransaction)(nil),                  // 21: kcoord.admin.v1.HangingTransaction
+	(*ExplainTransactionRequest)(nil),           // 22: kcoord.admin.v1.ExplainTransactionRequest
+	(*ExplainTransactionResponse)(nil),          // 23: kcoord.admin.v1.ExplainTransactionResponse
+	(*ListFencesRequest)(nil),                   // 24: kcoord.admin.v1.ListFencesRequest
+	(*ListFencesResponse)(nil),                  // 25: kcoord.admin.v1.ListFencesResponse
+	(*ListOpenTransactionsRequest)(nil),         // 26: kcoord.admin.v1.ListOpenTransactionsRequest
+	(*ListOpenTransactionsResponse)(nil),        // 27: kcoord.admin.v1.ListOpenTransactionsResponse
+	(*TransactionEvent)(nil),                    // 28: kcoord.admin.v1.TransactionEvent
+	(*SendOffsetsToTransactionRequest)(nil),     // 29: kcoord.admin.v1.SendOffsetsToTransactionRequest
+	(*ConsumerGroupMetadata)(nil),               // 30: kcoord.admin.v1.ConsumerGroupMetadata
+	(*SendOffsetsToTransactionResponse)(nil),    // 31: kcoord.admin.v1.SendOffsetsToTransactionResponse
+	(*OffsetsRefused)(nil),                      // 32: kcoord.admin.v1.OffsetsRefused
+	(*UnreadableRecord)(nil),                    // 33: kcoord.admin.v1.UnreadableRecord
+	(*TopicPartitions)(nil),                     // 34: kcoord.admin.v1.TopicPartitions
+	(*OffsetToSet)(nil),                         // 35: kcoord.admin.v1.OffsetToSet
 }
 var file_admin_txns_proto_depIdxs = []int32{
 	2,  // 0: kcoord.admin.v1.ListQuarantinedTransactionsResponse.transactions:type_name -> kcoord.admin.v1.QuarantinedTransaction
-	28, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
+	33, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	5,  // 3: kcoord.admin.v1.ListTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	8,  // 4: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	29, // 5: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	29, // 6: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	10, // 7: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
-	29, // 8: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 9: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
-	8,  // 10: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	23, // 11: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	23, // 12: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	8,  // 13: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	8,  // 14: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	25, // 15: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	30, // 16: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 17: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	6,  // 18: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	9,  // 19: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	10, // 20: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	12, // 21: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	14, // 22: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	17, // 23: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 24: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	24, // 25: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	19, // 26: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
-	21, // 27: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
-	4,  // 28: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	7,  // 29: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	10, // 30: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	11, // 31: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	13, // 32: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	15, // 33: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	18, // 34: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 35: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	26, // 36: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	20, // 37: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
-	22, // 38: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
-	28, // [28:39] is the sub-list for method output_type
-	17, // [17:28] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	34, // 5: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	34, // 6: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	12, // 7: kcoord.admin.v1.AbortPlan.records:type_name -> kcoord.admin.v1.OpenRecords
+	11, // 8: kcoord.admin.v1.ListInDoubtResponse.transactions:type_name -> kcoord.admin.v1.AbortPlan
+	11, // 9: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
+	34, // 10: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	21, // 11: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
+	8,  // 12: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
+	28, // 13: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	28, // 14: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	8,  // 15: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	8,  // 16: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	30, // 17: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	35, // 18: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 19: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	6,  // 20: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	9,  // 21: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	11, // 22: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	10, // 23: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
+	11, // 24: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
+	15, // 25: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
+	17, // 26: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	19, // 27: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	22, // 28: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 29: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	29, // 30: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	24, // 31: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
+	26, // 32: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
+	4,  // 33: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	7,  // 34: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	11, // 35: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	13, // 36: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	11, // 37: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
+	14, // 38: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
+	16, // 39: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
+	18, // 40: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	20, // 41: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	23, // 42: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 43: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	31, // 44: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	25, // 45: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
+	27, // 46: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
+	33, // [33:47] is the sub-list for method output_type
+	19, // [19:33] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }
@@ -2395,15 +2732,16 @@ func file_admin_txns_proto_init() {
 	file_admin_txns_proto_msgTypes[8].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[9].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[10].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[24].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[25].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[11].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[29].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[30].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_txns_proto_rawDesc), len(file_admin_txns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

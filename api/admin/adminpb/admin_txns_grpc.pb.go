@@ -23,6 +23,9 @@ const (
 	Transactions_DescribeTransactions_FullMethodName        = "/kcoord.admin.v1.Transactions/DescribeTransactions"
 	Transactions_PlanAbort_FullMethodName                   = "/kcoord.admin.v1.Transactions/PlanAbort"
 	Transactions_ApplyAbort_FullMethodName                  = "/kcoord.admin.v1.Transactions/ApplyAbort"
+	Transactions_PlanCommit_FullMethodName                  = "/kcoord.admin.v1.Transactions/PlanCommit"
+	Transactions_ApplyCommit_FullMethodName                 = "/kcoord.admin.v1.Transactions/ApplyCommit"
+	Transactions_ListInDoubt_FullMethodName                 = "/kcoord.admin.v1.Transactions/ListInDoubt"
 	Transactions_CommitHanging_FullMethodName               = "/kcoord.admin.v1.Transactions/CommitHanging"
 	Transactions_FindHanging_FullMethodName                 = "/kcoord.admin.v1.Transactions/FindHanging"
 	Transactions_ExplainTransaction_FullMethodName          = "/kcoord.admin.v1.Transactions/ExplainTransaction"
@@ -34,7 +37,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Transactions shows and aborts the transactions that kcoord coordinates, finds hanging ones, and adds offsets to open
+// Transactions shows and ends the transactions that kcoord coordinates, finds hanging ones, and adds offsets to open
 // ones.
 type TransactionsClient interface {
 	// ListTransactions lists transactional ids, sorted by id.
@@ -49,8 +52,19 @@ type TransactionsClient interface {
 	// ApplyAbort aborts the transaction of a plan. FAILED_PRECONDITION: another producer or epoch uses the id now, or the
 	// transaction has ended.
 	ApplyAbort(ctx context.Context, in *AbortPlan, opts ...grpc.CallOption) (*ApplyAbortResponse, error)
-	// CommitHanging commits a hanging transaction in one partition. It is meant for transactions that a restore has left
-	// in doubt. FAILED_PRECONDITION: the producer has another open transaction there now.
+	// PlanCommit returns what a commit in place of the producer would do, without doing it. Errors:
+	//
+	//	NOT_FOUND            the id does not exist, or the producer has no transaction in doubt
+	//	FAILED_PRECONDITION  no transaction is ongoing, or its offsets were refused or are missing
+	PlanCommit(ctx context.Context, in *PlanCommitRequest, opts ...grpc.CallOption) (*AbortPlan, error)
+	// ApplyCommit commits the transaction of a plan from PlanCommit, and fences its producer. Do that only if the producer
+	// has promised the commit, as Flink does in a checkpoint. FAILED_PRECONDITION: the transaction has changed or ended.
+	ApplyCommit(ctx context.Context, in *AbortPlan, opts ...grpc.CallOption) (*ApplyCommitResponse, error)
+	// ListInDoubt lists the open transactions whose decision may have been lost in a restore. They never end by themselves,
+	// and read_committed consumers cannot read past them.
+	ListInDoubt(ctx context.Context, in *ListInDoubtRequest, opts ...grpc.CallOption) (*ListInDoubtResponse, error)
+	// CommitHanging commits a hanging transaction in one partition.
+	// FAILED_PRECONDITION: the producer has another open transaction there now.
 	CommitHanging(ctx context.Context, in *CommitHangingRequest, opts ...grpc.CallOption) (*CommitHangingResponse, error)
 	// FindHanging finds transactions that are open in a partition but at no coordinator. They never end by themselves, and
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
@@ -119,6 +133,36 @@ func (c *transactionsClient) ApplyAbort(ctx context.Context, in *AbortPlan, opts
 	return out, nil
 }
 
+func (c *transactionsClient) PlanCommit(ctx context.Context, in *PlanCommitRequest, opts ...grpc.CallOption) (*AbortPlan, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AbortPlan)
+	err := c.cc.Invoke(ctx, Transactions_PlanCommit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) ApplyCommit(ctx context.Context, in *AbortPlan, opts ...grpc.CallOption) (*ApplyCommitResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ApplyCommitResponse)
+	err := c.cc.Invoke(ctx, Transactions_ApplyCommit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) ListInDoubt(ctx context.Context, in *ListInDoubtRequest, opts ...grpc.CallOption) (*ListInDoubtResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListInDoubtResponse)
+	err := c.cc.Invoke(ctx, Transactions_ListInDoubt_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *transactionsClient) CommitHanging(ctx context.Context, in *CommitHangingRequest, opts ...grpc.CallOption) (*CommitHangingResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CommitHangingResponse)
@@ -173,7 +217,7 @@ func (c *transactionsClient) SendOffsetsToTransaction(ctx context.Context, in *S
 // All implementations must embed UnimplementedTransactionsServer
 // for forward compatibility.
 //
-// Transactions shows and aborts the transactions that kcoord coordinates, finds hanging ones, and adds offsets to open
+// Transactions shows and ends the transactions that kcoord coordinates, finds hanging ones, and adds offsets to open
 // ones.
 type TransactionsServer interface {
 	// ListTransactions lists transactional ids, sorted by id.
@@ -188,8 +232,19 @@ type TransactionsServer interface {
 	// ApplyAbort aborts the transaction of a plan. FAILED_PRECONDITION: another producer or epoch uses the id now, or the
 	// transaction has ended.
 	ApplyAbort(context.Context, *AbortPlan) (*ApplyAbortResponse, error)
-	// CommitHanging commits a hanging transaction in one partition. It is meant for transactions that a restore has left
-	// in doubt. FAILED_PRECONDITION: the producer has another open transaction there now.
+	// PlanCommit returns what a commit in place of the producer would do, without doing it. Errors:
+	//
+	//	NOT_FOUND            the id does not exist, or the producer has no transaction in doubt
+	//	FAILED_PRECONDITION  no transaction is ongoing, or its offsets were refused or are missing
+	PlanCommit(context.Context, *PlanCommitRequest) (*AbortPlan, error)
+	// ApplyCommit commits the transaction of a plan from PlanCommit, and fences its producer. Do that only if the producer
+	// has promised the commit, as Flink does in a checkpoint. FAILED_PRECONDITION: the transaction has changed or ended.
+	ApplyCommit(context.Context, *AbortPlan) (*ApplyCommitResponse, error)
+	// ListInDoubt lists the open transactions whose decision may have been lost in a restore. They never end by themselves,
+	// and read_committed consumers cannot read past them.
+	ListInDoubt(context.Context, *ListInDoubtRequest) (*ListInDoubtResponse, error)
+	// CommitHanging commits a hanging transaction in one partition.
+	// FAILED_PRECONDITION: the producer has another open transaction there now.
 	CommitHanging(context.Context, *CommitHangingRequest) (*CommitHangingResponse, error)
 	// FindHanging finds transactions that are open in a partition but at no coordinator. They never end by themselves, and
 	// read_committed consumers cannot read past them. UNAVAILABLE: no broker answers.
@@ -229,6 +284,15 @@ func (UnimplementedTransactionsServer) PlanAbort(context.Context, *PlanAbortRequ
 }
 func (UnimplementedTransactionsServer) ApplyAbort(context.Context, *AbortPlan) (*ApplyAbortResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyAbort not implemented")
+}
+func (UnimplementedTransactionsServer) PlanCommit(context.Context, *PlanCommitRequest) (*AbortPlan, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlanCommit not implemented")
+}
+func (UnimplementedTransactionsServer) ApplyCommit(context.Context, *AbortPlan) (*ApplyCommitResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyCommit not implemented")
+}
+func (UnimplementedTransactionsServer) ListInDoubt(context.Context, *ListInDoubtRequest) (*ListInDoubtResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListInDoubt not implemented")
 }
 func (UnimplementedTransactionsServer) CommitHanging(context.Context, *CommitHangingRequest) (*CommitHangingResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CommitHanging not implemented")
@@ -334,6 +398,60 @@ func _Transactions_ApplyAbort_Handler(srv interface{}, ctx context.Context, dec 
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TransactionsServer).ApplyAbort(ctx, req.(*AbortPlan))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_PlanCommit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlanCommitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).PlanCommit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_PlanCommit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).PlanCommit(ctx, req.(*PlanCommitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_ApplyCommit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AbortPlan)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ApplyCommit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ApplyCommit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ApplyCommit(ctx, req.(*AbortPlan))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_ListInDoubt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListInDoubtRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ListInDoubt(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ListInDoubt_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ListInDoubt(ctx, req.(*ListInDoubtRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -450,6 +568,18 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyAbort",
 			Handler:    _Transactions_ApplyAbort_Handler,
+		},
+		{
+			MethodName: "PlanCommit",
+			Handler:    _Transactions_PlanCommit_Handler,
+		},
+		{
+			MethodName: "ApplyCommit",
+			Handler:    _Transactions_ApplyCommit_Handler,
+		},
+		{
+			MethodName: "ListInDoubt",
+			Handler:    _Transactions_ListInDoubt_Handler,
 		},
 		{
 			MethodName: "CommitHanging",

@@ -33,6 +33,8 @@ type Txn struct {
 	TransactionalID string // empty if kcoord does not know the producer
 	// MayBeCommit is true if a restored log had a commit for this partition. The open records are that one's or later ones.
 	MayBeCommit bool
+	// IsAtBroker is true if one of the broker's transactional ids has the producer id.
+	IsAtBroker bool
 }
 
 // Find returns the hanging transactions, and the partitions that could not be searched.
@@ -53,8 +55,9 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 	}
 	ids, err := f.removeKnown(ctx, open)
 	mayBeCommit := f.removeDue(open) // afterwards, because a marker becomes due before its transaction completes
+	var isAtBroker map[int64]bool
 	if err == nil && len(open) > 0 {
-		err = f.removeBrokers(ctx, open)
+		isAtBroker, err = f.removeBrokers(ctx, open)
 	}
 	if err == nil && len(open) > 0 {
 		failed = append(failed, f.removeHidden(ctx, open, ids)...)
@@ -78,7 +81,7 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 	var found []Txn
 	for o := range open {
 		if d, ok := stillOpen[o]; ok {
-			found = append(found, Txn{d, ids[o.Producer], mayBeCommit[o]})
+			found = append(found, Txn{d, ids[o.Producer], mayBeCommit[o], isAtBroker[o.Producer]})
 		}
 	}
 	slices.SortFunc(found, func(a, b Txn) int {
@@ -171,20 +174,22 @@ func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) ma
 }
 
 // removeBrokers deletes from the map open the transactions that the broker's coordinator will end. The owner of their id
-// does not matter: a producer that bypasses kcoord can commit, too.
-func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) error {
+// does not matter: a producer that bypasses kcoord can commit, too. It returns the broker's producer ids.
+func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) (map[int64]bool, error) {
 	described, err := f.Broker.DescribeTxns(ctx)
 	if err != nil {
-		return status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", err)
+		return nil, status.Errorf(codes.Unavailable, "the broker's own transactions cannot be listed: %v", err)
 	}
+	producers := map[int64]bool{}
 	for _, d := range described {
+		producers[d.ProducerID] = true
 		for o := range open {
 			if o.Producer == d.ProducerID && d.Topics.Lookup(o.Topic, o.Number) {
 				delete(open, o)
 			}
 		}
 	}
-	return nil
+	return producers, nil
 }
 
 // removeHidden deletes from the map open the transactions that the broker's coordinator has, but does not list. If it

@@ -1,0 +1,141 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/txn"
+)
+
+// stateInDoubt is the state in the plan for a transaction whose decision may have been lost in a restore.
+const stateInDoubt = "InDoubt"
+
+const (
+	doubtAbortAdvice = "Abort no transaction whose commit has succeeded, or is in a checkpoint of Flink. " +
+		"Its application never writes these records again."
+	doubtCommitAdvice = "Commit only if the commit has succeeded, or is in a checkpoint of Flink. " +
+		"Its offsets for kcoord's groups are lost, so its input may be processed again."
+)
+
+// ListInDoubt lists the transactions in doubt.
+func (t *transactions) ListInDoubt(ctx context.Context, _ *adminpb.ListInDoubtRequest) (*adminpb.ListInDoubtResponse, error) {
+	node := t.inspector.Node()
+	if node == nil {
+		return nil, inspect.Status(coordinator.ErrNotCoordinator)
+	}
+	incomplete := t.searchDoubts(ctx, node.Doubts())
+	return &adminpb.ListInDoubtResponse{Transactions: t.doubtPlans(ctx, node.Doubts().InDoubt(), false), Incomplete: errorText(incomplete)}, nil
+}
+
+// searchDoubts uses at most half of the caller's time, so that a slow broker cannot hide the stored transactions in doubt.
+func (t *transactions) searchDoubts(ctx context.Context, doubts coordinator.Doubts) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	err := t.hanging.SearchDoubts(ctx, doubts)
+	if err != nil && ctx.Err() != nil {
+		return errors.New("the brokers have not answered in time")
+	}
+	return err
+}
+
+// storedDoubts returns the transactions in doubt of a transactional id and a producer id. Both are optional.
+func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.InDoubt {
+	node := t.inspector.Node()
+	if node == nil {
+		return nil
+	}
+	return slices.DeleteFunc(node.Doubts().InDoubt(), func(x coordinator.InDoubt) bool {
+		return id != "" && id != x.TransactionalID || producer != nil && *producer != int64(x.Producer.ID)
+	})
+}
+
+// selectDoubts returns at most one transaction in doubt. It fails if the arguments could also mean another transaction.
+// Without a transactional id, it also fails if there is none.
+func (t *transactions) selectDoubts(ctx context.Context, id string, producer *int64) ([]coordinator.InDoubt, error) {
+	if id != "" && len(t.storedDoubts(id, producer)) == 0 {
+		return nil, nil
+	}
+	var incomplete error
+	if node := t.inspector.Node(); node != nil {
+		incomplete = t.searchDoubts(ctx, node.Doubts())
+	}
+	doubts := t.storedDoubts(id, producer)
+	switch {
+	case len(doubts) == 0 && id == "" && incomplete != nil:
+		return nil, status.Errorf(codes.Unavailable, "kcoord cannot tell whether producer id %d has a transaction in doubt: %v", *producer, incomplete)
+	case len(doubts) == 0 && id == "":
+		return nil, status.Errorf(codes.NotFound, "producer id %d has no transaction in doubt", *producer)
+	case len(doubts) == 0, producer != nil:
+		return doubts, nil
+	case len(doubts) > 1:
+		return nil, status.Errorf(codes.FailedPrecondition, "transactional id %q has several transactions in doubt: add a --producer-id from kcoord txns in-doubt", id)
+	}
+	if _, x, _ := t.describe(ctx, id); x.Status == "Ongoing" && x.Producer.ID != doubts[0].Producer.ID {
+		return nil, status.Errorf(codes.FailedPrecondition,
+			"transactional id %q has two open transactions: add --producer-id %d for the one in doubt, or --producer-id %d --producer-epoch %d for the ongoing one",
+			id, doubts[0].Producer.ID, x.Producer.ID, x.Producer.Epoch)
+	}
+	return doubts, nil
+}
+
+func (t *transactions) doubtPlans(ctx context.Context, doubts []coordinator.InDoubt, commit bool) (plans []*adminpb.AbortPlan) {
+	for _, x := range doubts {
+		p := &adminpb.AbortPlan{
+			TransactionalId: validText(x.TransactionalID), ProducerId: int64(x.Producer.ID), ProducerEpoch: int32(x.Producer.Epoch), State: stateInDoubt,
+			MayBeCommit: x.MayBeCommit, Note: "its records are discarded", Advice: doubtAbortAdvice,
+		}
+		if commit {
+			p.Note, p.Advice = "read_committed consumers get its records", doubtCommitAdvice
+		}
+		for _, topic := range x.Topics {
+			p.Partitions = append(p.Partitions, &adminpb.TopicPartitions{Topic: topic.Name, Partitions: slices.Clone(topic.Partitions)})
+		}
+		plans = append(plans, p)
+	}
+	t.addRecords(ctx, plans...)
+	return plans
+}
+
+func (t *transactions) endDoubt(ctx context.Context, plan *adminpb.AbortPlan, commit bool) (err error) {
+	node := t.inspector.Node()
+	if node == nil {
+		return inspect.Status(coordinator.ErrNotCoordinator)
+	}
+	var x coordinator.InDoubt
+	isDecided := false
+	if doubts := t.storedDoubts("", &plan.ProducerId); len(doubts) > 0 {
+		x = doubts[0]
+		x.Topics = topicsOfPlan(plan)
+		if isDecided, err = node.Doubts().Decide(x, commit); err != nil {
+			return inspect.Status(err)
+		}
+	}
+	if !isDecided {
+		return status.Errorf(codes.FailedPrecondition, "the transaction of producer id %d was not %s, because it has changed or ended since the plan: see kcoord txns in-doubt",
+			plan.GetProducerId(), outcome(commit))
+	}
+	if x.TransactionalID != "" { // the decision counts even without its event
+		_, _ = inspect.AskTxn[txn.Result](ctx, t.coordinator,
+			txn.DoubtEnded{Client: caller(ctx), User: header(ctx, UserKey), TransactionalID: x.TransactionalID, Producer: x.Producer, Commit: commit})
+	}
+	return nil
+}
+
+// waitsForOperator describes an id whose record has forgotten its transaction in doubt. Otherwise it returns "".
+func (t *transactions) waitsForOperator(id string) string {
+	if len(t.storedDoubts(id, nil)) == 0 {
+		return ""
+	}
+	return "your decision about a transaction in doubt (kcoord txns in-doubt)"
+}

@@ -1,0 +1,54 @@
+package hanging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/entity"
+)
+
+// SearchDoubts brings the stored transactions in doubt up to date. It adds the hanging transactions of producers that a restored
+// log has lost. An error means that there may be more.
+func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) error {
+	search, err := doubts.SearchDoubts(ctx)
+	if err != nil {
+		return err
+	}
+	var partitions inspect.Selection
+	for _, topics := range search.Suspects {
+		for _, t := range topics {
+			partitions = append(partitions, entity.TopicPartitions{Topic: txn.NameAtBroker(t.Name), Partitions: t.Partitions})
+		}
+	}
+	var found []Txn
+	var failed []string
+	if len(partitions) > 0 {
+		if found, failed, err = f.Find(ctx, partitions); err != nil {
+			return errors.New(status.Convert(err).Message())
+		}
+	}
+	for topic, partition := range search.Unavailable.All() {
+		failed = append(failed, fmt.Sprintf("%s-%d has not answered", txn.NameAtBroker(topic), partition))
+		break
+	}
+	confirmed := map[txn.ProducerID]coordinator.InDoubt{}
+	for _, h := range found {
+		// A producer of the broker may still run, and the markers of a decision would fence it forever.
+		if p := (txn.Producer{ID: txn.ProducerID(h.ProducerID), Epoch: txn.Epoch(h.ProducerEpoch)}); search.Suspects[p.ID] != nil && !h.IsAtBroker {
+			topics := confirmed[p.ID].Topics.With(txn.Topics{{Name: txn.NameInTxn(h.Topic), Partitions: []int32{h.Partition}}})
+			confirmed[p.ID] = coordinator.InDoubt{TransactionalID: h.TransactionalID, Producer: p, Topics: topics}
+		}
+	}
+	if err := doubts.ConfirmDoubts(slices.Collect(maps.Values(confirmed)), len(failed) == 0); err != nil || len(failed) == 0 {
+		return err
+	}
+	return errors.New(failed[0])
+}
