@@ -33,6 +33,8 @@ var examples = map[string][]string{
 	"offsets restore": {"kcoord offsets restore billing --at 2h"},
 
 	"txns list":     {"kcoord txns list --state Ongoing"},
+	"txns abort":    {"kcoord txns abort billing-1", "kcoord txns abort --in-doubt"},
+	"txns commit":   {"kcoord txns commit billing-1"},
 	"txns describe": {"kcoord txns describe billing-1"},
 	"txns explain":  {"kcoord txns explain billing-1"},
 

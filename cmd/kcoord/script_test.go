@@ -88,7 +88,7 @@ func TestScripts(t *testing.T) {
 			"start": start, "shutdown": shutdown, "hangup": hangup, "await-log": awaitLog, "await-ready": awaitReady, "get": get,
 			"systemd": listenSystemd, "await-systemd": awaitSystemd, "lock": lockFolder, "damage": damageGroup, "damage-txn": damageTxn,
 			"topic": createTopic, "produce": produce, "offsets": commitOffsets, "member": joinGroup, "leave": leaveGroup, "broker": startBroker,
-			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "eventually-get": eventuallyGet, "many-groups": createGroups, "terminal": runOnTerminal, "docs": runDocumented,
+			"begin": beginTxn, "pending": pendingOffset, "takeover": takeOver, "embedded-broker": startEmbeddedBroker, "eventually-get": eventuallyGet, "many-groups": createGroups, "terminal": runOnTerminal, "docs": runDocumented,
 			"docs-settings": saveDocumentedSettings, "docs-grpcurl": listDocumentedGroups,
 			"docs-shell": openShell, "docs-example": buildExample, "free-address": setFreeAddresses,
 			"request": sendRequest, "eventually": eventually, "consumer": joinConsumerGroup, "heartbeat": sendHeartbeats,

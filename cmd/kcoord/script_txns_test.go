@@ -9,6 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/embedded"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 // Commands of scripts for transactions:
@@ -17,6 +20,7 @@ import (
 //	pending ID GROUP TOPIC  begin a transaction, add an offset of the group, and leave the transaction open
 //	! pending …             the same, but the offset must be refused
 //	takeover ID             initialize another producer with the same transactional id
+//	embedded-broker         start a broker at $BROKER that advertises $FRONT, and describes the producers of kcoord
 
 func beginTxn(ts *testscript.TestScript, _ bool, args []string) {
 	c := scriptClient(ts, kgo.TransactionalID(unescape(ts, args[0])), kgo.ClientID("payer"))
@@ -71,4 +75,17 @@ func unescape(ts *testscript.TestScript, s string) string {
 		ts.Check(err)
 	}
 	return out
+}
+
+// startEmbeddedBroker is like the command broker. Its broker also reports kcoord's transactions as open.
+func startEmbeddedBroker(ts *testscript.TestScript, _ bool, _ []string) {
+	front := freeport.Address()
+	b, err := embedded.Start(embedded.Options{Advertised: front, AutoCreateTopics: true})
+	ts.Check(err)
+	ts.Defer(b.Close)
+	conn, err := b.Dial(context.Background())
+	ts.Check(err)
+	ts.Check(conn.Close())
+	ts.Setenv("FRONT", front)
+	ts.Setenv("BROKER", conn.RemoteAddr().String())
 }

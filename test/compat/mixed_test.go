@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -64,6 +65,13 @@ func TestMixedQuorum(t *testing.T) {
 		for _, n := range c.Nodes {
 			inTransactions(func() { c.TransferTo(n) })
 			expectRewinds(c, upgraded, topic, rewinds)
+			c.Do("a status without unknown parts", func(*rig.Node) error {
+				out, err := upgraded.Admin("status", "-o", "wide")
+				if err == nil && strings.Contains(out, "Unknown (") {
+					return errors.New(out)
+				}
+				return err
+			})
 		}
 	}
 	if got := b.Committed(topic); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(written))) {

@@ -52,7 +52,7 @@ func NewQuorumOf(m *datafolder.Membership) *NewQuorum {
 }
 
 // AfterStart says what follows the first start with a restored folder.
-const AfterStart = "Then restart transactional producers that are still running, and run kcoord txns find-hanging.\n" +
+const AfterStart = "Then restart transactional producers that are still running, and run kcoord txns in-doubt.\n" +
 	"Consumers may keep running. They continue from the broker's offsets if those are newer.\n"
 
 // NextSteps says how to put a restored folder into service. m is nil for a single kcoord.

@@ -61,6 +61,7 @@ type answers struct {
 	survey          answer[adminpb.SurveyGroupsResponse]
 	txns            answer[adminpb.ListTransactionsResponse]
 	open            answer[adminpb.ListOpenTransactionsResponse]
+	inDoubt         answer[adminpb.ListInDoubtResponse]
 	quarantined     answer[adminpb.ListQuarantinedResponse]
 	quarantinedTxns answer[adminpb.ListQuarantinedTransactionsResponse]
 	memberChecks    answer[adminpb.ListMemberChecksResponse]
@@ -90,7 +91,7 @@ func (a *answers) conditions() []*adminpb.NodeCondition {
 
 // spansElection reports whether the quorum had a leader, but lost it during some of the calls.
 func (a *answers) spansElection() bool {
-	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
+	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.inDoubt.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
 	if a.quorum.resp.GetLeaderId() < 0 {
 		return a.node.GetCondition().GetProblem() == "" // the node had a leader just before
 	}
@@ -131,6 +132,7 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 		return
 	}
 	calls.Go(func() { a.versions.set(api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})) })
+	calls.Go(func() { a.inDoubt.set(api.ListInDoubt(ctx, &adminpb.ListInDoubtRequest{})) })
 	calls.Go(func() { a.quarantined.set(api.ListQuarantined(ctx, &adminpb.ListQuarantinedRequest{})) })
 	calls.Go(func() {
 		a.quarantinedTxns.set(api.ListQuarantinedTransactions(ctx, &adminpb.ListQuarantinedTransactionsRequest{}))

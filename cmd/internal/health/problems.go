@@ -44,7 +44,8 @@ func severe(p *adminpb.Problem) *adminpb.Problem {
 func problemsOf(a *answers, now time.Time) []*adminpb.Problem {
 	return slices.Concat(
 		pathProblems(a), ownProblems(a.node.GetCondition()), othersProblems(a), quorumProblems(a.quorum.resp),
-		recordProblems(a), refusalProblems(a), txnIDProblems(a.txns.resp), waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
+		recordProblems(a), doubtProblems(a.inDoubt.resp), refusalProblems(a), txnIDProblems(a.txns.resp),
+		waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
 		sharedAccidents(a.survey.resp), groupProblems(a.survey.resp))
 }
 
@@ -63,6 +64,15 @@ func recordProblems(a *answers) (all []*adminpb.Problem) {
 		all = append(all, newProblem("downgrade", "kcoord downgrade status", "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem()))
 	}
 	return all
+}
+
+func doubtProblems(list *adminpb.ListInDoubtResponse) []*adminpb.Problem {
+	n := len(list.GetTransactions())
+	if n == 0 {
+		return nil
+	}
+	return []*adminpb.Problem{severe(newProblem("in-doubt", "kcoord txns in-doubt",
+		"A restore has left %s in doubt. Consumers with read_committed wait until you run kcoord txns commit or kcoord txns abort --in-doubt", count(n, "transaction")))}
 }
 
 // refusalProblems leaves refused groups to their findings, if each has one.

@@ -33,6 +33,7 @@ func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
 	s.addRefusals(a)
 	s.addFindings(a)
 	s.noteUnknown("open transactions", cmp.Or(a.open.failure(), a.brokersUnknown(), a.open.resp.GetBrokerUnknown()))
+	s.addDoubts(a)
 	s.noteUnknown("quarantine", cmp.Or(a.quarantined.failure(), a.quarantinedTxns.failure()))
 	return s.DescribeStatusResponse
 }
@@ -48,6 +49,15 @@ func (s summary) noteUnknown(part, reason string) {
 		return
 	}
 	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})
+}
+
+// addDoubts keeps a quorum healthy during an upgrade from 0.7.0, whose leader lacks the call.
+func (s summary) addDoubts(a *answers) {
+	if admin.IsOldLeader(a.inDoubt.err) {
+		s.NotVerified = append(s.NotVerified, "Transactions in doubt are not listed, because "+a.inDoubt.failure()+".")
+		return
+	}
+	s.noteUnknown("transactions in doubt", cmp.Or(a.inDoubt.failure(), a.inDoubt.resp.GetIncomplete()))
 }
 
 func (s summary) addQuorum(a *answers) {

@@ -38,6 +38,15 @@ groups:
           summary: "A transaction on {{ $labels.instance }} ended {{ $value | humanizeDuration }} ago, and its markers are not all written."
           description: read_committed consumers of its partitions wait. `kcoord status` names a partition and the reason. `kcoord txns list --state PrepareCommit,PrepareAbort` lists the transactions.
 
+      - alert: KcoordTransactionsInDoubt
+        expr: kcoord_needs_attention{kind="in-doubt"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A restore has left transactions in doubt on {{ $labels.instance }}."
+          description: read_committed consumers of their partitions wait until you end them. `kcoord txns in-doubt` lists them and the commands. See https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#end-the-transactions-in-doubt
+
       - alert: KcoordGroupBypassed
         expr: kcoord_mirror_bypassed_groups > 0
         for: 1m

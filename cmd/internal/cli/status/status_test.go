@@ -35,7 +35,7 @@ func healthyServer() server {
 		"DescribeVersions": {`metadata_version: "4.1-IV1"`},
 
 		"ListTransactions": {""}, "ListOpenTransactions": {""}, "ListQuarantined": {""}, "ListQuarantinedTransactions": {""},
-		"ListMemberChecks": {""}, "ListOldClients": {""},
+		"ListMemberChecks": {""}, "ListOldClients": {""}, "ListInDoubt": {""},
 	}}
 }
 
@@ -46,7 +46,10 @@ func (s server) with(method string, responses ...string) server {
 
 func (s server) Invoke(ctx context.Context, method string, _, resp any, _ ...grpc.CallOption) error {
 	left := s.responses[path.Base(method)]
-	if left == nil { // DescribeStatus
+	if left == nil && method != adminpb.Status_DescribeStatus_FullMethodName {
+		panic("no response for " + method)
+	}
+	if left == nil {
 		status, err := health.Reader{API: cli.NewAPI(s), AwaitsFindings: true}.Read(ctx)
 		proto.Merge(resp.(proto.Message), status)
 		return err
@@ -133,6 +136,8 @@ func TestEachFaultShows(t *testing.T) {
 		{"ListTransactions", `broker_transactions {move_problem: "no"}`, "1 transactional id could not move"},
 		{"ListOpenTransactions", `transactions {transactional_id: "a b" started_ms: 1}`, "kcoord txns describe 'a b'"},
 		{"ListOpenTransactions", fmt.Sprintf(`transactions {started_ms: %d} transactions {state: "PrepareCommit" updated_ms: %d pending: "t-0"}`, now-30_000, now-20_000), "t-0."},
+		{"ListInDoubt", `transactions {}`, "kcoord txns in-doubt"},
+		{"ListInDoubt", `incomplete: "offline"`, "Unknown (transactions in doubt): offline"},
 		{"ListQuarantined", `groups {}`, "kcoord groups quarantined"},
 		{"ListQuarantinedTransactions", `transactions {}`, "kcoord txns quarantined"},
 		{"ListMemberChecks", `checks {group: "g"}`, `without a member in group "g"`},

@@ -8,32 +8,49 @@ import (
 )
 
 type commitCommand struct {
-	Topic         string `required:"" placeholder:"TOPIC" help:"Topic of the hanging transaction, as printed by kcoord txns find-hanging."`
-	Partition     int32  `required:"" placeholder:"P" help:"Partition of the hanging transaction."`
-	ProducerID    int64  `required:"" placeholder:"ID" help:"Producer id of the transaction."`
-	ProducerEpoch int32  `required:"" placeholder:"EPOCH" help:"Producer epoch of the transaction."`
+	target
 	cli.ChangeFlags
 }
 
-// Run shows a hanging transaction and commits exactly this one.
+// Run shows a transaction and commits exactly this one.
 func (c *commitCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	plan, err := planAbort(ctx, a, &adminpb.PlanAbortRequest{Topic: c.Topic, Partition: c.Partition, ProducerId: &c.ProducerID, ProducerEpoch: &c.ProducerEpoch})
+	if err := c.check(); err != nil {
+		return err
+	}
+	plan, err := c.planCommit(ctx, a)
 	if err != nil {
 		return err
 	}
-	plan.Note = "read_committed consumers get its records in this partition; other partitions and offsets do not change"
 	if err := printTxnPlan(a, plan, "commit"); err != nil {
 		return err
 	}
 	if ok, err := c.Confirm(ctx, a, "commit the transaction"); !ok {
 		return err
 	}
-	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		_, err := api.CommitHanging(ctx, &adminpb.CommitHangingRequest{Plan: plan})
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		if c.Topic != "" {
+			_, err = api.CommitHanging(ctx, &adminpb.CommitHangingRequest{Plan: plan})
+		} else {
+			_, err = api.ApplyCommit(ctx, plan)
+		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	return a.PrintNote("Committed.")
+}
+
+func (t *target) planCommit(ctx context.Context, a *cli.AdminFlags) (plan *adminpb.AbortPlan, err error) {
+	if t.Topic != "" {
+		if plan, err = t.planAbort(ctx, a); err == nil {
+			plan.Note = "read_committed consumers get its records in this partition; other partitions and offsets do not change"
+		}
+		return plan, err
+	}
+	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
+		plan, err = api.PlanCommit(ctx, &adminpb.PlanCommitRequest{TransactionalId: t.ID, ProducerId: t.ProducerID, ProducerEpoch: t.ProducerEpoch})
+		return err
+	})
+	return plan, err
 }

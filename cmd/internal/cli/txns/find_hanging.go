@@ -70,7 +70,8 @@ func hangingAdvice(hanging []*adminpb.HangingTransaction) (text string) {
 			"Otherwise replace \"commit\" with \"abort\".\n" + doubts.String()
 	}
 	if aborts.Len() > 0 {
-		text += "\nAfter a restore, their producers may have committed them. In that case, replace \"abort\" with \"commit\".\n" +
+		text += "\nIf a commit has succeeded, or is in a checkpoint of Flink, replace \"abort\" with \"commit\".\n" +
+			"After a restore, first follow the steps that kcoord txns in-doubt prints.\n" +
 			"To abort them, run these commands:\n" + aborts.String()
 	}
 	return text

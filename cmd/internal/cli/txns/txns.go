@@ -24,8 +24,9 @@ type Command struct {
 	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
 	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord. Each id moves when its producer restarts, or earlier if that is safe."`
 	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker. Each id moves when its producer restarts, or earlier if that is safe."`
-	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction."`
-	Commit      commitCommand      `cmd:"" help:"Commit a hanging transaction whose outcome is unknown after a restore."`
+	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction, or all that a restore has left in doubt."`
+	Commit      commitCommand      `cmd:"" help:"Commit an open or hanging transaction whose producer has promised the commit, as Flink does in a checkpoint."`
+	InDoubt     inDoubtCommand     `cmd:"" help:"List the open transactions whose decision a restore has lost."`
 	FindHanging findHangingCommand `cmd:"" help:"Find hanging transactions: they are open in a partition, but no coordinator will end them."`
 	Quarantined quarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
 	Explain     explainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`

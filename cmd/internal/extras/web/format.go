@@ -141,10 +141,11 @@ func tone(word string) string {
 	switch word {
 	case "CompleteCommit":
 		return "good"
-	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "rebalanced", "gap", "PrepareCommit", "PrepareAbort", "init", "timeout":
+	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "rebalanced", "gap", "PrepareCommit", "PrepareAbort", "init", "timeout",
+		"admin-commit", "in-doubt-commit":
 		return "warn"
 	case "Dead", "reset", "rewind", "jump", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "commit-refused",
-		"init-aborts", "admin", "refused", "stale", "retired", "offsets-refused":
+		"init-aborts", "admin", "in-doubt-abort", "refused", "stale", "retired", "offsets-refused":
 		return "bad"
 	case "Ongoing", "taken", "given-back", "restored":
 		return "info"

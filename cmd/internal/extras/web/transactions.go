@@ -217,7 +217,7 @@ func fenceHeadline(e *adminpb.TransactionEvent) string {
 	switch rule := e.GetRule(); {
 	case other == "":
 		return ""
-	case rule == "init" || rule == "init-aborts" || rule == "admin":
+	case rule == "init" || rule == "init-aborts" || rule == "admin" || rule == "admin-commit":
 		return cmp.Or(who, "A client") + " fenced " + other + "."
 	case rule == "timeout":
 		return "kcoord fenced " + other + "."
