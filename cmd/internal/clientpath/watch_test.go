@@ -107,23 +107,23 @@ func TestFaultsFromTheStart(t *testing.T) {
 			w.found.Host, w.responders["localhost"] = "localhost", node(1)
 		},
 		healthy: func(w *world) { w.brokers[12], w.found.Host = "old", "old" },
-		"{[{Clients bypass kcoord: broker 11 advertises kafka:1, which leads directly to a broker true false}] [] lost}":                  func(w *world) { w.brokers[11] = "kafka" },
-		"{[{Clients bypass kcoord: broker 12 advertises kafka:1, which leads directly to a broker true false}] [] found}":                 func(w *world) { w.brokers[12] = "kafka" },
-		"{[{Clients cannot reach node 1: broker 11 advertises b:1, which leads to node 2 false false}] [] lost}":                          func(w *world) { w.brokers[11] = "b" },
-		"{[{Clients cannot reach node 1: broker 11 advertises old:1, which leads to another node true false}] [] lost}":                   func(w *world) { w.brokers[11], w.view.HasDataBrokers = "old", true },
-		"{[{Clients cannot reach node 1: no running broker advertises its address false false}] [] lost}":                                 func(w *world) { w.view.Broker = None },
-		"{[{Clients cannot reach node 2: it advertises alone:1, which leads to another kcoord with its own groups true false}] [] found}": func(w *world) { w.found.Host = "alone" },
-		"{[{Clients cannot reach the coordinator: node 1 answers FindCoordinator with COORDINATOR_NOT_AVAILABLE true false}] [] found}": func(w *world) {
+		"{[{Clients bypass kcoord: broker 11 advertises kafka:1, which leads directly to a broker true false true}] [] lost}":                   func(w *world) { w.brokers[11] = "kafka" },
+		"{[{Clients bypass kcoord: broker 12 advertises kafka:1, which leads directly to a broker true false true}] [] found}":                  func(w *world) { w.brokers[12] = "kafka" },
+		"{[{Clients cannot reach node 1: broker 11 advertises b:1, which leads to node 2 false false false}] [] lost}":                          func(w *world) { w.brokers[11] = "b" },
+		"{[{Clients cannot reach node 1: broker 11 advertises old:1, which leads to another node true false false}] [] lost}":                   func(w *world) { w.brokers[11], w.view.HasDataBrokers = "old", true },
+		"{[{Clients cannot reach node 1: no running broker advertises its address false false false}] [] lost}":                                 func(w *world) { w.view.Broker = None },
+		"{[{Clients cannot reach node 2: it advertises alone:1, which leads to another kcoord with its own groups true false false}] [] found}": func(w *world) { w.found.Host = "alone" },
+		"{[{Clients cannot reach the coordinator: node 1 answers FindCoordinator with COORDINATOR_NOT_AVAILABLE true false false}] [] found}": func(w *world) {
 			w.found.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		},
-		"{[{Clients cannot reach the coordinator: node 1 names broker 12 as the coordinator, but its Metadata lacks that broker true false}] [] found}": func(w *world) {
+		"{[{Clients cannot reach the coordinator: node 1 names broker 12 as the coordinator, but its Metadata lacks that broker true false false}] [] found}": func(w *world) {
 			delete(w.brokers, 12)
 		},
 		"{[] [The path of clients to node 1 is not verified: broker 11 advertises c:1, where kcoord gets no answer (refused). If clients fail, check this first] unverified}": func(w *world) {
 			w.brokers[11] = "c"
 		},
 		"{[] [The path of clients to node 1 is not verified: a connection with kcoord's account gets no answer there (no). If clients fail, check this first] found}": func(w *world) { w.refusal = errors.New("no") },
-		"{[{Clients cannot reach node 1: it advertises a:1, whose certificate has expired false false}] [] lost}": func(w *world) {
+		"{[{Clients cannot reach node 1: it advertises a:1, whose certificate has expired false false false}] [] lost}": func(w *world) {
 			w.view.Leader, w.certificate = None, &x509.Certificate{DNSNames: names}
 		},
 		"{[] [The path of clients to node 1 is not verified: it advertises a:1, whose certificate does not name that host. If clients fail, check this first] unverified}": func(w *world) {
@@ -146,7 +146,7 @@ func TestStepThatHasWorkedGetsPatience(t *testing.T) {
 		}
 		w.change(stop)
 		time.Sleep(20 * time.Second)
-		w.expect(t, "{[{Clients cannot reach node 2: broker 12 advertises b:1, where kcoord gets no answer (refused) true true}] [] found}")
+		w.expect(t, "{[{Clients cannot reach node 2: broker 12 advertises b:1, where kcoord gets no answer (refused) true true false}] [] found}")
 		w.change(func(w *world) { w.hasBroker = false })
 		time.Sleep(interval)
 		w.expect(t, "{[] [] }")
@@ -188,7 +188,7 @@ func TestNewStepsAreTriedAtOnce(t *testing.T) {
 		time.Sleep(time.Second)
 		w.change(func(w *world) { delete(w.responders, "c") })
 		time.Sleep(Patience + interval)
-		w.expect(t, "{[{Clients cannot reach broker 13: broker 13 advertises c:1, where kcoord gets no answer (refused) true true}] [] found}")
+		w.expect(t, "{[{Clients cannot reach broker 13: broker 13 advertises c:1, where kcoord gets no answer (refused) true true false}] [] found}")
 	})
 }
 
@@ -275,7 +275,7 @@ func TestElectionHidesNoOutage(t *testing.T) {
 		const failure = "reach broker 13: broker 13 advertises c:1, where kcoord gets no answer (refused)"
 		w.expect(t, healthy+"clients may not "+failure)
 		time.Sleep(Patience + interval)
-		w.expect(t, "{[{Clients cannot "+failure+" true true}] [] found}")
+		w.expect(t, "{[{Clients cannot "+failure+" true true false}] [] found}")
 	})
 	inWorld(t, third, func(t *testing.T, w *world) { // the leader restarts
 		time.Sleep(time.Hour)
