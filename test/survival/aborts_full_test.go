@@ -192,7 +192,7 @@ func startAborts(t *testing.T, version int, verifies bool) *aborts {
 	b := rig.NewBrokers(t, 1, rig.Settings{
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "group.initial.rebalance.delay.ms": "0",
 		"transaction.partition.verification.enable": strconv.FormatBool(verifies),
-		"broker.session.timeout.ms":                 "600000", // the applications start at once, and can starve the broker
+		"broker.session.timeout.ms":                 "600000", // the applications can starve the broker
 	})[0]
 	b.FormatFlags, b.Client.Advertised = []string{"--feature", fmt.Sprint("transaction.version=", version)}, freeport.Address()
 	b.Start()
@@ -266,11 +266,15 @@ func (s *aborts) begin() {
 		map[string]*string{"max.message.bytes": new(strconv.Itoa(sizeLimit))}, append(s.topics(), inputTopic)...)
 	rig.Check(s.t, errors.Join(err, created.Error()))
 	s.write(inputTopic, "for Kafka Streams")
-	for _, a := range s.all {
-		a.start()
+	for few := range slices.Chunk(s.all, 4) { // all at once would starve the broker
+		for _, a := range few {
+			a.start()
+		}
+		for _, a := range few {
+			a.expect("ok")
+		}
 	}
 	for _, a := range s.all {
-		a.expect("ok")
 		a.tell("send first")
 	}
 	for _, a := range s.all {
