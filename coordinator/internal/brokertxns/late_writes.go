@@ -16,8 +16,14 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// writePoll is short, because a producer waits.
-const writePoll = 5 * time.Millisecond
+const (
+	// writePoll is short, because a producer waits.
+	writePoll = 5 * time.Millisecond
+	// describeFor is how long an EndTxn waits for the broker's coordinator. It is long, because KafkaJS does not repeat an EndTxn
+	// after an error. Most clients wait 30 s for a response.
+	describeFor   = 20 * time.Second
+	describePause = 200 * time.Millisecond
+)
 
 // writes says whether a write of an id may still reach a broker.
 type writes struct {
@@ -58,7 +64,7 @@ func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 
 	if !v.writesOf(id).mayArriveAfter(r) {
 		return 0
 	}
-	epoch, topics, err := Partitions(ctx, v.o.Coordinator, r.TransactionalID, r.Producer.ID)
+	epoch, topics, err := v.describe(ctx, r)
 	switch {
 	case errors.Is(err, cluster.ErrUnsupported): // a broker before Kafka 3.0, which lets late writes in without kcoord too
 		return 0
@@ -72,6 +78,19 @@ func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 
 		return 0
 	}
 	return v.noteDoubt(r, txn.ExposedToLateWrites(topics, r.Action == txn.ActCommit))
+}
+
+// describe repeats Partitions until it gets a final answer, or until the time is up.
+func (v *Verifier) describe(ctx context.Context, r txn.Pass) (txn.Epoch, txn.Topics, error) {
+	ctx, cancel := context.WithTimeout(ctx, describeFor)
+	defer cancel()
+	for {
+		epoch, topics, err := Partitions(ctx, v.o.Coordinator, r.TransactionalID, r.Producer.ID)
+		isFinal := err == nil || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+		if isFinal || wait.Sleep(ctx, describePause) != nil {
+			return epoch, topics, err
+		}
+	}
 }
 
 // awaitsWrites reports whether the end of a transaction still waits for writes. At the deadline, they become overdue.
@@ -104,8 +123,6 @@ func (v *Verifier) writesOf(id uint64) writes {
 
 // Partitions returns the current epoch of a producer id, and the partitions in which the broker's coordinator has yet to end its transaction.
 func Partitions(ctx context.Context, coordinator Coordinator, id string, p txn.ProducerID) (txn.Epoch, txn.Topics, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	resp, err := coordinator(ctx, entity.Name{Kind: entity.Txn, ID: id}, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
 	if err != nil {
 		return state.NoEpoch, nil, err

@@ -91,19 +91,24 @@ func TestDoubts(t *testing.T) {
 		{steps: "offsets answered commit", doubt: offsets},
 		{steps: "abort", describe: kerr.RequestTimedOut, code: kerr.NotCoordinator.Code},
 		{steps: "abort heal abort", describe: kerr.RequestTimedOut, doubt: all},
+		{steps: "heal-later abort", describe: kerr.RequestTimedOut, doubt: all},
 		{steps: "abort", describe: kerr.TransactionalIDAuthorizationFailed},
 		{steps: "abort", describe: cluster.ErrUnsupported},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			doubt, codes, code, epoch := "", make(chan int16, 1), int16(0), int16(1)
+			healsAt := time.Now().Add(time.Hour)
 			v := New(Options{
 				OffsetsPartitions: func() (int, error) { return 50, nil },
 				NoteDoubt:         func(r txn.NoteDoubt) error { doubt += fmt.Sprint(r.Topics); return nil },
 				Coordinator: func(context.Context, entity.Name, kmsg.Request) (kmsg.Response, error) {
+					if c.describe != nil && time.Now().Before(healsAt) {
+						return nil, c.describe
+					}
 					return &kmsg.DescribeTransactionsResponse{TransactionStates: []kmsg.DescribeTransactionsResponseTransactionState{{
 						ProducerEpoch: epoch,
 						Topics:        []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: "t", Partitions: []int32{0}}, {Topic: txn.OffsetsTopic, Partitions: []int32{7}}},
-					}}}, c.describe
+					}}}, nil
 				},
 			})
 			topics := &txn.Topics{{Name: "t", Partitions: []int32{0}}}
@@ -119,7 +124,9 @@ func TestDoubts(t *testing.T) {
 				case "slow":
 					time.AfterFunc(time.Second, func() { v.EndWrite(txn.EndWrite{}) })
 				case "heal":
-					c.describe = nil
+					healsAt = time.Now()
+				case "heal-later":
+					healsAt = time.Now().Add(10 * time.Second)
 				default:
 					name, isZombie := strings.CutPrefix(step, "zombie-")
 					r := passes[name]

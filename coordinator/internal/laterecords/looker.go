@@ -130,7 +130,9 @@ func (l *Looker) run(batch []txn.Look) {
 // outsideTransaction returns the broker's epoch, and the partitions in which an open record would be a late one. It returns none if
 // the coordinator does not answer.
 func (l *Looker) outsideTransaction(look txn.Look) (txn.Epoch, txn.Topics) {
-	epoch, inTxn, err := l.o.AtBroker(l.ctx, look.TransactionalID, look.Producer.ID)
+	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
+	defer cancel()
+	epoch, inTxn, err := l.o.AtBroker(ctx, look.TransactionalID, look.Producer.ID)
 	if err != nil {
 		return 0, nil
 	}
