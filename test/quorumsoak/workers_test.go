@@ -41,7 +41,7 @@ type workers struct {
 	maxOpen       time.Duration // each transaction stays open for a random part of this time
 
 	isForbidden atomic.Pointer[func(error) bool] // selects the errors of clients that fail the test
-	// mayLoseEpoch is true during a fault with transaction version 1. An abort may then end the producer's epoch.
+	// mayLoseEpoch is true during a fault with transaction version 1. A late record may then end the producer's epoch.
 	mayLoseEpoch atomic.Bool
 
 	stopFeeding, stopCopying context.CancelFunc
