@@ -21,7 +21,7 @@ import (
 // tests.
 var kafka = Config{
 	MaxTimeout: 15 * time.Minute, AbortInterval: 200 * time.Millisecond,
-	Expiration: 7 * 24 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2,
+	Expiration: 7 * 24 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2, HasBrokers: true,
 }
 
 // harness drives a machine for transactional ids. It gives out producer ids, and remembers what clients and the sender
