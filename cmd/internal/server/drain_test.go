@@ -4,59 +4,58 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
 
-// renewingLibrary can request its next epoch.
-const renewingLibrary = "apache-kafka-java"
+// startSecretiveBroker returns a broker that kcoord may not ask for late records. So each doubt about a write ends its producer's epoch.
+func startSecretiveBroker(t *testing.T) *kfake.Cluster {
+	broker := startBroker(t, "one")
+	broker.ControlKey(kmsg.DescribeProducers.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		broker.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
+		denied := []kmsg.DescribeProducersResponseTopicPartition{{ErrorCode: kerr.TopicAuthorizationFailed.Code}}
+		resp.Topics = []kmsg.DescribeProducersResponseTopic{{Topic: "orders", Partitions: denied}}
+		return resp, nil, true
+	})
+	return broker
+}
 
-// beginTxn opens a transaction of version 1. The result aborts it under the name of a library, and reports whether the
-// producer keeps its epoch.
-func beginTxn(t *testing.T, n *testNode, software string) (abort func(*testNode) bool) {
+// beginTxn opens a transaction of version 1. The result aborts it, and reports whether the producer can begin the next one in the same epoch.
+func beginTxn(t *testing.T, n *testNode) (abort func(*testNode) bool) {
 	var p *kmsg.InitProducerIDResponse
 	eventually(t, func() error {
 		p = ask[*kmsg.InitProducerIDResponse](t, n, 1, &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 600_000})
 		return kerr.ErrorForCode(p.ErrorCode)
 	})
-	eventually(t, func() error {
-		return kerr.ErrorForCode(ask[*kmsg.AddPartitionsToTxnResponse](t, n, 1, &kmsg.AddPartitionsToTxnRequest{
-			TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
-		}).Topics[0].Partitions[0].ErrorCode)
-	})
-	return func(n *testNode) bool {
-		var code int16
+	add := func(n *testNode) (code int16) {
 		eventually(t, func() error {
-			c, err := rawclient.Dial(n.Kafka)
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			greeting := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "4.4.0"}
-			if _, err := rawclient.Do(c, greeting, greeting.ResponseKind()); err != nil {
-				return err
-			}
-			end := &kmsg.EndTxnRequest{Version: 1, TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
-			ended, err := rawclient.Do(c, end, &kmsg.EndTxnResponse{Version: 1})
-			if err != nil {
-				return err
-			}
-			if code = ended.ErrorCode; code == kerr.UnknownProducerID.Code {
+			code = ask[*kmsg.AddPartitionsToTxnResponse](t, n, 1, &kmsg.AddPartitionsToTxnRequest{
+				TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
+			}).Topics[0].Partitions[0].ErrorCode
+			if code == kerr.UnknownProducerID.Code {
 				return nil
 			}
 			return kerr.ErrorForCode(code)
 		})
-		return code == 0
+		return code
+	}
+	add(n)
+	return func(n *testNode) bool {
+		eventually(t, func() error {
+			end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch}
+			return kerr.ErrorForCode(ask[*kmsg.EndTxnResponse](t, n, 1, end).ErrorCode)
+		})
+		return add(n) == 0
 	}
 }
 
 func TestAbortAfterARestart(t *testing.T) {
 	t.Parallel()
-	settings := gatewayOf(startBroker(t, "one")) + " quorum.listen= data=" + t.TempDir()
+	settings := gatewayOf(startSecretiveBroker(t)) + " quorum.listen= data=" + t.TempDir()
 	n := startNode(t, settings)
-	abort := beginTxn(t, n, renewingLibrary)
+	abort := beginTxn(t, n)
 	n.stdin.Close()
 	<-n.Exited
 	if !abort(startNode(t, settings)) {
@@ -66,22 +65,22 @@ func TestAbortAfterARestart(t *testing.T) {
 
 func TestAbortAfterACrash(t *testing.T) {
 	t.Parallel()
-	for software, want := range map[string]bool{renewingLibrary: false, "kafka-python": true} {
-		settings := gatewayOf(startBroker(t, "one")) + " quorum.listen= data=" + t.TempDir()
+	for keepsEpoch, broker := range map[bool]*kfake.Cluster{true: startBroker(t, "one"), false: startSecretiveBroker(t)} {
+		settings := gatewayOf(broker) + " quorum.listen= data=" + t.TempDir()
 		n := startNode(t, settings)
-		abort := beginTxn(t, n, software)
+		abort := beginTxn(t, n)
 		n.Kill()
-		if got := abort(startNode(t, settings)); got != want {
-			t.Errorf("%s keeps its epoch: %t, want %t", software, got, want)
+		if got := abort(startNode(t, settings)); got != keepsEpoch {
+			t.Errorf("the producer keeps its epoch: %t, want %t", got, keepsEpoch)
 		}
 	}
 }
 
 func TestAbortAfterAHandover(t *testing.T) {
 	t.Parallel()
-	g := gatewayOf(startBroker(t, "one")) + " quorum.request.timeout.ms=30000 shutdown.timeout.ms=60000"
+	g := gatewayOf(startSecretiveBroker(t)) + " quorum.request.timeout.ms=30000 shutdown.timeout.ms=60000"
 	leader, followers := findLeader(t, startQuorum(t, g, g, g))
-	abort := beginTxn(t, leader, renewingLibrary)
+	abort := beginTxn(t, leader)
 	leader.stdin.Close()
 	<-leader.Exited
 	if next, _ := findLeader(t, followers); !abort(next) {
