@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
 // inDoubt confirms all suspects, because the model's brokers have no transactions of their own.
 func (w *world) inDoubt() []InDoubt {
 	found, err := w.node.Doubts().SearchDoubts(context.Background())
 	var confirmed []InDoubt
-	for id, topics := range found.Suspects {
-		confirmed = append(confirmed, InDoubt{Producer: txn.Producer{ID: id}, Topics: topics})
+	for id, suspect := range found.Suspects {
+		suspect.Producer.ID = id
+		confirmed = append(confirmed, suspect)
 	}
 	if err = cmp.Or(err, w.node.Doubts().ConfirmDoubts(confirmed, len(found.Unavailable) == 0)); err != nil {
 		w.fatalf("%v", err)
@@ -94,19 +93,67 @@ func TestRestoreAbortsNoCommit(t *testing.T) {
 }
 
 func TestPartitionThatWasOfflineIsSearchedLater(t *testing.T) {
-	inWorld(t, "version 2", func(w *world) {
-		p := w.client("p", 2)
-		w.save()
-		x := p.write(0)
-		w.takeOffline(0)
-		p.end(true)
-		w.restore(true)
-		w.client("p", 2)
-		if all := w.inDoubt(); len(all) > 0 {
-			w.fatalf("in doubt: %+v", all)
+	for name, restarts := range map[string]bool{"the producer restarts": true, "the producer is gone": false} {
+		inWorld(t, name, func(w *world) {
+			p := w.client("p", 2)
+			w.save()
+			x := p.write(0)
+			w.takeOffline(0)
+			p.end(true)
+			w.restore(true)
+			if restarts {
+				w.client("p", 2)
+			}
+			if all := w.inDoubt(); len(all) > 0 {
+				w.fatalf("in doubt: %+v", all)
+			}
+			w.settle()
+			w.decideAll(true)
+			w.expect("the commit", x, "commit")
+		})
+	}
+}
+
+// With transaction version 2, the epochs show that a transaction has got some of its markers.
+func TestPartlyCommittedTransactionIsNamed(t *testing.T) {
+	for _, isLogged := range []bool{true, false} {
+		for _, isDecided := range []bool{true, false} {
+			inWorld(t, fmt.Sprint(isLogged, isDecided), func(w *world) {
+				w.save()
+				p := w.client("p", 2)
+				p.commit(2)
+				p.write(0)
+				p.write(1)
+				if isLogged {
+					w.save()
+				}
+				if isDecided {
+					w.takeOffline(1)
+					p.end(true)
+					w.wait(time.Second)
+				}
+				w.node.Close()
+				w.heal()
+				w.restore(true)
+				if all := w.inDoubt(); len(all) != 1 || all[0].MayBeCommit != isDecided {
+					w.fatalf("in doubt: %+v", all)
+				}
+			})
 		}
-		w.settle()
-		w.decideAll(true)
-		w.expect("the commit", x, "commit")
+	}
+}
+
+func TestDecisionAfterGiveBack(t *testing.T) {
+	inWorld(t, "a commit", func(base *world) {
+		x := base.client("x", 2).write(0)
+		base.save()
+		base.restore(true)
+		all := base.inDoubt()
+		w := newLateWorld(base, 2)
+		w.move()
+		if !w.isAtBroker() || !w.decide(all[0], true) {
+			w.fatalf("the id is not at the broker, or its transaction is not in doubt")
+		}
+		w.expect("the transaction", x, "commit")
 	})
 }

@@ -56,6 +56,8 @@ func (t *transactions) planEnd(ctx context.Context, req *adminpb.PlanCommitReque
 	switch {
 	case err != nil:
 		return nil, err
+	case len(doubts) > 0 && req.ProducerEpoch != nil && req.GetProducerEpoch() != int32(doubts[0].Producer.Epoch):
+		return nil, status.Errorf(codes.FailedPrecondition, "the transaction of producer id %d is in doubt, so its epoch is uncertain: leave out --producer-epoch", doubts[0].Producer.ID)
 	case len(doubts) > 0:
 		return t.doubtPlans(ctx, doubts, commit)[0], nil
 	case req.ProducerId != nil && req.ProducerEpoch == nil:
@@ -106,7 +108,7 @@ func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanCommitRequ
 		p.Note = "the transaction is already being " + outcome(commit) + ", so nothing changes"
 	case commit:
 		p.Note, p.Advice = "the producer is fenced, and its records and offsets are committed", commitAdvice
-		if err := t.checkOffsets(ctx, x, p); err != nil {
+		if err := cmp.Or(t.checkOffsets(ctx, x, p), checkRecords(p)); err != nil {
 			return nil, x, err
 		}
 	default:
@@ -166,6 +168,22 @@ func topicsOfPlan(p *adminpb.AbortPlan) txn.Topics {
 		topics = append(topics, txn.Topic{Name: t.GetTopic(), Partitions: slices.Clone(t.GetPartitions())})
 	}
 	return state.TopicsOf(topics...)
+}
+
+// checkRecords refuses to commit a part of a transaction. A producer adds a partition just before it writes there.
+func checkRecords(p *adminpb.AbortPlan) error {
+	var written []txn.Topic
+	for _, r := range p.GetRecords() {
+		written = append(written, txn.Topic{Name: r.GetTopic(), Partitions: []int32{r.GetPartition()}})
+	}
+	for topic, partition := range topicsOfPlan(p).Without(state.TopicsOf(written...)).All() {
+		if topic != txn.OffsetsTopic && p.GetRecordsUnknown() == "" {
+			return status.Errorf(codes.FailedPrecondition,
+				"the transaction of transactional id %q cannot be committed, because its records for %s-%d have not arrived: its producer cannot have promised this commit, so abort it",
+				p.GetTransactionalId(), txn.NameAtBroker(topic), partition)
+		}
+	}
+	return nil
 }
 
 // checkOffsets refuses to commit records without the offsets that their producer wanted to commit with them. That producer
@@ -307,10 +325,13 @@ func (t *transactions) unchangedTopics(ctx context.Context, plan *adminpb.AbortP
 	content := func(p *adminpb.AbortPlan) proto.Message {
 		return &adminpb.AbortPlan{StartedMs: p.StartedMs, Partitions: p.GetPartitions(), Groups: p.GetGroups(), Records: p.GetRecords()}
 	}
-	if x.Status == "Ongoing" && !proto.Equal(content(plan), content(now)) {
-		return nil, changedError(id)
+	switch unknown := cmp.Or(now.GetRecordsUnknown(), plan.GetRecordsUnknown()); {
+	case x.Status != "Ongoing", proto.Equal(content(plan), content(now)):
+		return x.Topics, nil
+	case unknown != "":
+		return nil, status.Errorf(codes.Unavailable, "nothing was committed, because kcoord cannot compare the transaction of transactional id %q with its plan (%s): try again", id, unknown)
 	}
-	return x.Topics, nil
+	return nil, changedError(id)
 }
 
 func changedError(id string) error {

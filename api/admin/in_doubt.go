@@ -19,8 +19,8 @@ import (
 const stateInDoubt = "InDoubt"
 
 const (
-	doubtAbortAdvice = "Abort no transaction whose commit has succeeded, or is in a checkpoint of Flink. " +
-		"Its application never writes these records again."
+	doubtAbortAdvice = "Do not abort if the commit has succeeded, or is in a checkpoint of Flink. " +
+		"The application would never write these records again."
 	doubtCommitAdvice = "Commit only if the commit has succeeded, or is in a checkpoint of Flink. " +
 		"Its offsets for kcoord's groups are lost, so its input may be processed again."
 )
@@ -81,12 +81,17 @@ func (t *transactions) selectDoubts(ctx context.Context, id string, producer *in
 	case len(doubts) > 1:
 		return nil, status.Errorf(codes.FailedPrecondition, "transactional id %q has several transactions in doubt: add a --producer-id from kcoord txns in-doubt", id)
 	}
-	if _, x, _ := t.describe(ctx, id); x.Status == "Ongoing" && x.Producer.ID != doubts[0].Producer.ID {
+	switch _, x, err := t.describe(ctx, id); {
+	case err == nil && x.Producer.ID == doubts[0].Producer.ID:
+		return doubts, nil
+	case x.Status == "Ongoing":
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"transactional id %q has two open transactions: add --producer-id %d for the one in doubt, or --producer-id %d --producer-epoch %d for the ongoing one",
 			id, doubts[0].Producer.ID, x.Producer.ID, x.Producer.Epoch)
 	}
-	return doubts, nil
+	// The caller may mean a transaction of the new producer that has just ended.
+	return nil, status.Errorf(codes.FailedPrecondition,
+		"transactional id %q may have a new producer: add --producer-id %d for its transaction in doubt", id, doubts[0].Producer.ID)
 }
 
 func (t *transactions) doubtPlans(ctx context.Context, doubts []coordinator.InDoubt, commit bool) (plans []*adminpb.AbortPlan) {

@@ -488,6 +488,17 @@ func TestCommitRefusesAChangedTransaction(t *testing.T) {
 	}
 }
 
+func TestCommitNeedsRecordsInEachPartition(t *testing.T) {
+	w := newHarness(t)
+	foreign, _ := w.beginForeign("orders", 0)
+	p := w.initTxnAs("job", &foreign.ID)
+	w.write("job", p, 0)
+	w.write("job", p, 1)
+	if st, _ := w.mustFail("Transactions/PlanCommit", `{"transactional_id":"job"}`); !strings.Contains(st.Message(), "its records for orders-1 have not arrived") {
+		t.Error(st)
+	}
+}
+
 // A group of the broker has refused the offsets, so its partition has no records of the transaction.
 func TestCommitNeedsTheOffsetsAtTheBroker(t *testing.T) {
 	w := newHarness(t)
@@ -504,7 +515,7 @@ func TestCommitNeedsTheOffsetsAtTheBroker(t *testing.T) {
 // fakeDoubts has suspects, and records the confirmed ones.
 type fakeDoubts struct {
 	coordinator.Doubts
-	suspects  map[txn.ProducerID]txn.Topics
+	suspects  map[txn.ProducerID]coordinator.InDoubt
 	confirmed []coordinator.InDoubt
 }
 
@@ -528,7 +539,7 @@ func TestProducerOfTheBrokerIsNotInDoubt(t *testing.T) {
 			resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: "foreign", State: "Empty", ProducerID: int64(p.ID)}}
 			return resp, nil, brokerHas == "the producer"
 		})
-		doubts := &fakeDoubts{suspects: map[txn.ProducerID]txn.Topics{p.ID: topics}}
+		doubts := &fakeDoubts{suspects: map[txn.ProducerID]coordinator.InDoubt{p.ID: {Topics: topics}}}
 		finder := hanging.Finder{Inspector: inspect.Of(w.node), Broker: w.apiBroker.info}
 		if err := finder.SearchDoubts(t.Context(), doubts); err != nil || (len(doubts.confirmed) == 1) != (brokerHas == "nothing") {
 			t.Errorf("the broker has %s: %+v are in doubt: %v", brokerHas, doubts.confirmed, err)

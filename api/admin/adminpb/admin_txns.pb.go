@@ -932,7 +932,7 @@ type AbortPlan struct {
 	RecordsUnknown string `protobuf:"bytes,12,opt,name=records_unknown,json=recordsUnknown,proto3" json:"records_unknown,omitempty"`
 	// When this is the right decision, as text.
 	Advice string `protobuf:"bytes,13,opt,name=advice,proto3" json:"advice,omitempty"`
-	// For "InDoubt": the restored data has a commit of this producer. The records are that one's, or later ones.
+	// For "InDoubt": kcoord may have committed it. The restored data has a commit of this producer, or another partition has a later epoch.
 	MayBeCommit   bool `protobuf:"varint,14,opt,name=may_be_commit,json=mayBeCommit,proto3" json:"may_be_commit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

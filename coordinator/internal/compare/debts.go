@@ -41,6 +41,8 @@ type debt struct {
 	Since time.Time `json:"since,omitzero"`
 	// Commit identifies the commit whose offsets are held back. It is nil for an abort, and for topics that are known to be deleted.
 	Commit *txn.Committing `json:"commit,omitempty"`
+	// MayHaveMarker is true for a transaction in doubt if another partition may have its marker.
+	MayHaveMarker bool `json:"mayHaveMarker,omitempty"`
 }
 
 type debtKind string
@@ -72,6 +74,8 @@ func (d debt) fencing(topics txn.Topics) debt {
 }
 
 func (d debt) isCommit() bool { return d.Status == state.PrepareCommit.String() }
+
+func (d debt) mayBeCommit() bool { return d.isCommit() || d.MayHaveMarker }
 
 // debtLog is the log of debtShard. It is safe for concurrent use, and readers never wait for the disk.
 type debtLog struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ type InDoubt struct {
 	TransactionalID string // empty if the log lacks the producer id
 	Producer        txn.Producer
 	Topics          txn.Topics
-	// MayBeCommit is true if the log had a commit for one of the partitions. The open records are that one's or later ones.
+	// MayBeCommit is true if the log had a commit for one of the partitions, or if another partition may have its marker.
 	MayBeCommit bool
 }
 
@@ -26,7 +27,7 @@ type InDoubt struct {
 type Search struct {
 	// Suspects has the open transactions of producer ids that kcoord does not serve, unless they have debts. A suspect is in doubt if
 	// no coordinator knows it, for example because its id was created after the backup.
-	Suspects map[txn.ProducerID]txn.Topics
+	Suspects map[txn.ProducerID]InDoubt
 	// Unavailable are the partitions that may have further suspects.
 	Unavailable txn.Topics
 }
@@ -36,7 +37,7 @@ func (c *Comparison) InDoubt() (all []InDoubt) {
 	byProducer := map[txn.ProducerID]InDoubt{}
 	for _, d := range c.debts.all(debtInDoubt) {
 		x := byProducer[d.Producer.ID]
-		byProducer[d.Producer.ID] = InDoubt{cmp.Or(x.TransactionalID, d.TransactionalID), d.Producer, x.Topics.With(d.Topics), x.MayBeCommit || d.isCommit()}
+		byProducer[d.Producer.ID] = InDoubt{cmp.Or(x.TransactionalID, d.TransactionalID), d.Producer, x.Topics.With(d.Topics), x.MayBeCommit || d.mayBeCommit()}
 	}
 	for _, id := range slices.Sorted(maps.Keys(byProducer)) {
 		all = append(all, byProducer[id])
@@ -64,20 +65,42 @@ func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
 	return Search{c.suspects(survey), survey.Unavailable}, nil
 }
 
-func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]txn.Topics {
-	isServed := map[txn.ProducerID]bool{}
+func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]InDoubt {
+	ids := map[txn.ProducerID]string{}
 	logged, _ := c.loggedProducers() // an unreadable shard only adds suspects
 	for _, l := range logged {
-		isServed[l.ID] = !l.Epoch.Fences()
+		ids[l.ID] = l.TransactionalID
 	}
-	suspects := map[txn.ProducerID]txn.Topics{}
+	suspects := map[txn.ProducerID]InDoubt{}
 	for id, seen := range survey.Producers {
 		_, open := partitionsOf(seen)
-		if open = open.Without(c.debts.topicsOf(id, debtDue, debtRestored, debtInDoubt)); len(open) > 0 && !isServed[id] {
-			suspects[id] = open
+		open = open.Without(c.debts.topicsOf(id, debtDue, debtRestored, debtInDoubt))
+		if name, isLogged := ids[id]; len(open) > 0 && !(isLogged && c.serves(name)) {
+			suspects[id] = InDoubt{Topics: open, MayBeCommit: mayHaveMarker(seen)}
 		}
 	}
 	return suspects
+}
+
+// serves reports whether the producer id of a transactional id can be used. It loads the id, which retires a restored one.
+func (c *Comparison) serves(id string) bool {
+	x, err := c.explain(id)
+	return err == nil && !x.Producer.Epoch.Fences()
+}
+
+// mayHaveMarker reports whether a partition has seen a later epoch than an open transaction. That transaction was then decided, but
+// brokers do not say how. The markers of a retired producer id do not count.
+func mayHaveMarker(seen []marker.PartitionState) bool {
+	earliestOpen, latest := txn.Epoch(math.MaxInt16), state.NoEpoch
+	for _, p := range seen {
+		if p.IsOpen {
+			earliestOpen = min(earliestOpen, p.Epoch)
+		}
+		if !p.Epoch.Fences() {
+			latest = max(latest, p.Epoch)
+		}
+	}
+	return earliestOpen < latest
 }
 
 // ConfirmDoubts stores the suspects that no coordinator knows. isComplete ends the search: all partitions have answered, and
@@ -115,13 +138,15 @@ func (c *Comparison) Decide(x InDoubt, commit bool) (isDecided bool, err error) 
 }
 
 func (x InDoubt) debt(s state.Status) debt {
-	return debt{TransactionalID: x.TransactionalID, Producer: x.Producer, Latest: x.Producer.Epoch, Status: s.String(), Since: time.Now()}
+	return debt{
+		TransactionalID: x.TransactionalID, Producer: x.Producer, Latest: x.Producer.Epoch, Status: s.String(), Since: time.Now(), MayHaveMarker: x.MayBeCommit,
+	}
 }
 
-// MayHoldCommit reports whether one of the partitions is in doubt, although the log had a commit of the producer for it.
+// MayHoldCommit reports whether one of the partitions is in doubt, and its transaction may have been committed by kcoord.
 func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
 	return slices.ContainsFunc(c.debts.of(id), func(d debt) bool {
-		return d.Kind == debtInDoubt && d.isCommit() && len(d.Topics.Within(topics)) > 0
+		return d.Kind == debtInDoubt && d.mayBeCommit() && len(d.Topics.Within(topics)) > 0
 	})
 }
 

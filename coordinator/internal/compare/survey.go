@@ -160,7 +160,7 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 	case x.Frozen && len(e.unseen.Within(survey.Unavailable)) > 0:
 		return true, nil
 	case !x.Frozen && e.wasExamined():
-		left := InDoubt{TransactionalID: x.TransactionalID, Producer: x.Producer, Topics: unlogged.Without(x.Watched)}
+		left := InDoubt{TransactionalID: x.TransactionalID, Producer: x.Producer, Topics: unlogged.Without(x.Watched), MayBeCommit: mayHaveMarker(e.seen)}
 		err = c.ConfirmDoubts([]InDoubt{left}, false)
 		c.warnOfDoubt(x.TransactionalID, left.Topics)
 	case x.Frozen, x.Producer.Epoch.Fences(), e.provesRestore(), !c.o.Failover && e.suggestsRestore():
@@ -178,6 +178,7 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
 	logged := debtOf(e.logged, debtInDoubt, doubtful.Within(e.logged.Topics))
+	logged.MayHaveMarker = mayHaveMarker(e.seen)
 	later := logged.as(debtInDoubt, doubtful.Without(logged.Topics).Without(c.debts.topicsOf(r.ProducerID, debtInDoubt)))
 	later.Status = txnstate.Ongoing.String() // the logged decision is about other partitions
 	missing, err := c.holdingOffsets(debtOf(e.logged, debtRestored, e.missing))

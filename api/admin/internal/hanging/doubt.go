@@ -23,8 +23,8 @@ func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) er
 		return err
 	}
 	var partitions inspect.Selection
-	for _, topics := range search.Suspects {
-		for _, t := range topics {
+	for _, suspect := range search.Suspects {
+		for _, t := range suspect.Topics {
 			partitions = append(partitions, entity.TopicPartitions{Topic: txn.NameAtBroker(t.Name), Partitions: t.Partitions})
 		}
 	}
@@ -42,9 +42,10 @@ func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) er
 	confirmed := map[txn.ProducerID]coordinator.InDoubt{}
 	for _, h := range found {
 		// A producer of the broker may still run, and the markers of a decision would fence it forever.
-		if p := (txn.Producer{ID: txn.ProducerID(h.ProducerID), Epoch: txn.Epoch(h.ProducerEpoch)}); search.Suspects[p.ID] != nil && !h.IsAtBroker {
+		p := txn.Producer{ID: txn.ProducerID(h.ProducerID), Epoch: txn.Epoch(h.ProducerEpoch)}
+		if suspect, is := search.Suspects[p.ID]; is && !h.IsAtBroker {
 			topics := confirmed[p.ID].Topics.With(txn.Topics{{Name: txn.NameInTxn(h.Topic), Partitions: []int32{h.Partition}}})
-			confirmed[p.ID] = coordinator.InDoubt{TransactionalID: h.TransactionalID, Producer: p, Topics: topics}
+			confirmed[p.ID] = coordinator.InDoubt{TransactionalID: h.TransactionalID, Producer: p, Topics: topics, MayBeCommit: suspect.MayBeCommit}
 		}
 	}
 	if err := doubts.ConfirmDoubts(slices.Collect(maps.Values(confirmed)), len(failed) == 0); err != nil || len(failed) == 0 {

@@ -65,7 +65,7 @@ func hangingAdvice(hanging []*adminpb.HangingTransaction) (text string) {
 			x.GetTopic(), x.GetPartition(), x.GetProducerId(), x.GetProducerEpoch())))
 	}
 	if doubts.Len() > 0 {
-		text += "\nThe restored data has a commit for each of these, but the open records may be a later transaction.\n" +
+		text += "\nkcoord may have committed a part of each of these transactions.\n" +
 			"If the application's log shows that its last transaction was committed, run kcoord txns commit with these flags.\n" +
 			"Otherwise replace \"commit\" with \"abort\".\n" + doubts.String()
 	}

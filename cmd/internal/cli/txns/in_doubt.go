@@ -42,7 +42,7 @@ func (inDoubtCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return incompleteError(resp)
 }
 
-const mayBeCommit = "the restored data has a commit that may be this transaction's"
+const mayBeCommit = "kcoord may have committed a part of its transaction"
 
 func listInDoubt(ctx context.Context, a *cli.AdminFlags) (resp *adminpb.ListInDoubtResponse, err error) {
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
