@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // inDoubt confirms all suspects, because the model's brokers have no transactions of their own.
@@ -140,6 +142,36 @@ func TestPartlyCommittedTransactionIsNamed(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// With version 1, only a logged partition without open records shows that.
+func TestPartlyCommittedTransactionOfVersion1IsNamed(t *testing.T) {
+	for _, by := range []string{"nobody", "kcoord", "another tool"} {
+		inWorld(t, by, func(w *world) {
+			p := w.client("p", 1)
+			p.commit(2)
+			p.write(0)
+			p.write(1)
+			w.save()
+			if by == "kcoord" {
+				w.takeOffline(1)
+				p.end(true)
+				w.wait(time.Second)
+			}
+			w.node.Close()
+			w.heal()
+			w.restore(true)
+			if by == "another tool" {
+				w.inDoubt()
+				w.locked(func() {
+					w.mark(0, kmsg.WriteTxnMarkersRequestMarker{ProducerID: int64(p.producer.ID), ProducerEpoch: int16(p.producer.Epoch), Committed: true})
+				})
+			}
+			if all := w.inDoubt(); len(all) != 1 || all[0].MayBeCommit != (by != "nobody") {
+				w.fatalf("in doubt: %+v", all)
+			}
+		})
 	}
 }
 

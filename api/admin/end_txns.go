@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -78,7 +79,10 @@ const (
 func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanCommitRequest, commit bool) (*adminpb.AbortPlan, txn.Explanation, error) {
 	id := req.GetTransactionalId()
 	d, x, err := t.describe(ctx, id)
-	switch {
+	switch owner, isAtBroker := errors.AsType[inspect.AtBrokerError](err); {
+	case isAtBroker:
+		owner.IsEnding = true
+		err = owner
 	case err != nil:
 	case x.Quarantined:
 		err = txnStatus(kerr.CoordinatorLoadInProgress.Code, id)
@@ -108,7 +112,7 @@ func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanCommitRequ
 		p.Note = "the transaction is already being " + outcome(commit) + ", so nothing changes"
 	case commit:
 		p.Note, p.Advice = "the producer is fenced, and its records and offsets are committed", commitAdvice
-		if err := cmp.Or(t.checkOffsets(ctx, x, p), checkRecords(p)); err != nil {
+		if err := cmp.Or(t.checkOffsets(ctx, x, p), t.checkRecords(ctx, p)); err != nil {
 			return nil, x, err
 		}
 	default:
@@ -171,15 +175,23 @@ func topicsOfPlan(p *adminpb.AbortPlan) txn.Topics {
 }
 
 // checkRecords refuses to commit a part of a transaction. A producer adds a partition just before it writes there.
-func checkRecords(p *adminpb.AbortPlan) error {
+// A partition that cannot answer is no obstacle, because the plan says so.
+func (t *transactions) checkRecords(ctx context.Context, p *adminpb.AbortPlan) error {
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
+	defer cancel()
 	var written []txn.Topic
 	for _, r := range p.GetRecords() {
 		written = append(written, txn.Topic{Name: r.GetTopic(), Partitions: []int32{r.GetPartition()}})
 	}
 	for topic, partition := range topicsOfPlan(p).Without(state.TopicsOf(written...)).All() {
-		if topic != txn.OffsetsTopic && p.GetRecordsUnknown() == "" {
+		if topic == txn.OffsetsTopic {
+			continue
+		}
+		one := &adminpb.AbortPlan{ProducerId: p.GetProducerId(), Partitions: []*adminpb.TopicPartitions{{Topic: topic, Partitions: []int32{partition}}}}
+		t.addRecords(ctx, one)
+		if one.GetRecordsUnknown() == "" && len(one.GetRecords()) == 0 {
 			return status.Errorf(codes.FailedPrecondition,
-				"the transaction of transactional id %q cannot be committed, because its records for %s-%d have not arrived: its producer cannot have promised this commit, so abort it",
+				"the transaction of transactional id %q cannot be committed, because it has no records in %s-%d: they have not arrived, or the topic was created again",
 				p.GetTransactionalId(), txn.NameAtBroker(topic), partition)
 		}
 	}

@@ -494,7 +494,8 @@ func TestCommitNeedsRecordsInEachPartition(t *testing.T) {
 	p := w.initTxnAs("job", &foreign.ID)
 	w.write("job", p, 0)
 	w.write("job", p, 1)
-	if st, _ := w.mustFail("Transactions/PlanCommit", `{"transactional_id":"job"}`); !strings.Contains(st.Message(), "its records for orders-1 have not arrived") {
+	w.txn(txn.AddImplicit{TransactionalID: "job", Producer: p, Topics: []txn.Topic{{Name: "deleted", Partitions: []int32{0}}}})
+	if st, _ := w.mustFail("Transactions/PlanCommit", `{"transactional_id":"job"}`); !strings.Contains(st.Message(), "it has no records in orders-1") {
 		t.Error(st)
 	}
 }

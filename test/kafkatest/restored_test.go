@@ -3,6 +3,7 @@
 package kafkatest
 
 import (
+	"fmt"
 	"os"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // TestRestoredSnapshot restores kcoord's volume from a snapshot while the producers and the broker continue. Open
-// transactions must be aborted, their producers must not be able to commit anything more, and the next producer of each
+// transactions must wait for the operator, their producers must not be able to commit anything more, and the next producer of each
 // transactional id must work immediately.
 func TestRestoredSnapshot(t *testing.T) {
 	s := startSidecar(t)
@@ -47,6 +48,8 @@ func TestRestoredSnapshot(t *testing.T) {
 	s.LoseDisk()
 	rig.Check(t, os.CopyFS(s.Data(), os.DirFS(snapshot)))
 	s.Start()
+	out, err := s.Admin("txns", "abort", "--in-doubt", "--yes")
+	rig.Expect(t, fmt.Sprint(out, err), fmt.Sprintf(`Aborted %d transactions\.`, len(producers)), "<nil>$")
 	expectCommitted(t, topic, committed...)
 	for id, producer := range producers {
 		if producer.EndTransaction(t.Context(), kgo.TryCommit) == nil {

@@ -98,13 +98,15 @@ func TestRestoreAbortsNoCommit(t *testing.T) {
 	rig.Expect(t, admin(t, c, "status"), `4 transactions in doubt`)
 	slow.Release()
 	rig.Expect(t, admin(t, c, "txns", "find-hanging", "-o", "wide"), topic)
-	unknown := regexp.MustCompile(`(?m)^- +(\d+) `).FindStringSubmatch(admin(t, c, "txns", "in-doubt", "-o", "wide"))
-	if unknown == nil {
-		t.Fatal("the list lacks the id that is newer than the backup")
+	list := admin(t, c, "txns", "in-doubt", "-o", "wide")
+	for _, id := range []string{"v1", "-"} { // the first has a new producer, and the second is newer than the backup
+		row := regexp.MustCompile(`(?m)^` + id + ` +(\d+) `).FindStringSubmatch(list)
+		if row == nil {
+			t.Fatalf("the list lacks the id %q:\n%s", id, list)
+		}
+		admin(t, c, "txns", "commit", "--producer-id", row[1], "--yes")
 	}
-	admin(t, c, "txns", "commit", "v1", "--yes")
 	admin(t, c, "txns", "commit", "v2", "--yes")
-	admin(t, c, "txns", "commit", "--producer-id", unknown[1], "--yes")
 	rig.Expect(t, admin(t, c, "txns", "abort", "--in-doubt", "--yes"), `Aborted 1 transaction\.`)
 	expectCommittedInAnyOrder(t, b, topic, "newer", "restarted", "v1", "v2")
 	if out := admin(t, c, "status"); strings.Contains(out, "in doubt") {

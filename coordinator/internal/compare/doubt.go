@@ -150,10 +150,19 @@ func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
 	})
 }
 
-// forgetEnded settles the debts in doubt whose partitions have got a marker in another way.
+// forgetEnded settles the debts in doubt whose partitions have got a marker in another way. That may have been a commit, which
+// the other partitions of the producer then need too.
 func (c *Comparison) forgetEnded(survey marker.Survey) {
-	for _, d := range c.debts.all(debtInDoubt) {
-		_, open := partitionsOf(survey.Producers[d.Producer.ID])
-		_ = c.debts.put(d.as(debtSettled, d.Topics.Within(survey.Answered).Without(open))) // the next survey tries again
+	c.deciding.Lock()
+	defer c.deciding.Unlock()
+	for _, x := range c.InDoubt() {
+		_, open := partitionsOf(survey.Producers[x.Producer.ID])
+		ended := x.Topics.Within(survey.Answered).Without(open)
+		if len(ended) == 0 {
+			continue
+		}
+		x.MayBeCommit = true
+		d := x.debt(state.Ongoing)
+		_ = c.debts.put(d.as(debtInDoubt, x.Topics.Without(ended)), d.as(debtSettled, ended)) // the next survey tries again
 	}
 }

@@ -178,7 +178,7 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
 	logged := debtOf(e.logged, debtInDoubt, doubtful.Within(e.logged.Topics))
-	logged.MayHaveMarker = mayHaveMarker(e.seen)
+	logged.MayHaveMarker = mayHaveMarker(e.seen) || e.hasEndedPartly()
 	later := logged.as(debtInDoubt, doubtful.Without(logged.Topics).Without(c.debts.topicsOf(r.ProducerID, debtInDoubt)))
 	later.Status = txnstate.Ongoing.String() // the logged decision is about other partitions
 	missing, err := c.holdingOffsets(debtOf(e.logged, debtRestored, e.missing))

@@ -40,6 +40,14 @@ func (e *evidence) isDecided(p marker.PartitionState) bool {
 	return p.Epoch == e.logged.Producer.Epoch && e.logged.Version < 2 && p.CoordinatorEpoch < 0
 }
 
+// hasEndedPartly reports whether a partition of an ongoing transaction of version 1 may have its marker. That marker keeps the
+// epoch, so it looks like the one of an earlier transaction.
+func (e *evidence) hasEndedPartly() bool {
+	return e.status() == state.Ongoing && e.logged.Version < 2 && e.some(func(p marker.PartitionState) bool {
+		return !p.IsOpen && p.Epoch == e.logged.Producer.Epoch && e.isLogged(p)
+	})
+}
+
 // atBrokers returns the partitions without the shards of groups.
 func atBrokers(topics txn.Topics) (kept txn.Topics) {
 	for _, t := range topics {

@@ -20,11 +20,11 @@ type target struct {
 	ProducerID    *int64 `placeholder:"ID" help:"Producer id of the transaction. Alone, it names one from kcoord txns in-doubt."`
 	ProducerEpoch *int32 `placeholder:"EPOCH" help:"Producer epoch of the transaction. Required with --producer-id, unless the transaction is in doubt."`
 	Topic         string `placeholder:"TOPIC" help:"Topic of a hanging transaction, as printed by kcoord txns find-hanging."`
-	Partition     int32  `placeholder:"P" help:"Partition of the hanging transaction."`
+	Partition     *int32 `placeholder:"P" help:"Partition of the hanging transaction."`
 }
 
 func (t *target) check() error {
-	if t.ID != "" && t.Topic != "" || t.ID == "" && t.Topic == "" && t.ProducerID == nil {
+	if t.ID != "" && t.Topic != "" || t.Partition != nil && t.Topic == "" || t.ID == "" && t.Topic == "" && t.ProducerID == nil {
 		return usererror.Errorf("name either a transactional id, or a transaction in doubt with --producer-id, " +
 			"or a hanging transaction with --topic, --partition, --producer-id and --producer-epoch as kcoord txns find-hanging prints them")
 	}
@@ -32,7 +32,10 @@ func (t *target) check() error {
 }
 
 func (t *target) planAbort(ctx context.Context, a *cli.AdminFlags) (plan *adminpb.AbortPlan, err error) {
-	req := &adminpb.PlanAbortRequest{TransactionalId: t.ID, Topic: t.Topic, Partition: t.Partition, ProducerId: t.ProducerID, ProducerEpoch: t.ProducerEpoch}
+	req := &adminpb.PlanAbortRequest{TransactionalId: t.ID, Topic: t.Topic, ProducerId: t.ProducerID, ProducerEpoch: t.ProducerEpoch}
+	if t.Partition != nil {
+		req.Partition = *t.Partition
+	}
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		plan, err = api.PlanAbort(ctx, req)
 		return err
@@ -108,7 +111,7 @@ func printTxnPlan(a *cli.AdminFlags, plan *adminpb.AbortPlan, action string) err
 		}
 	}
 	if plan.GetRecordsUnknown() != "" {
-		fmt.Printf("Some offsets are unknown: %s.\n", table.Plain(plan.GetRecordsUnknown()))
+		fmt.Printf("Some offsets are unknown: %s.\n", table.Plain(strings.TrimSuffix(plan.GetRecordsUnknown(), ".")))
 	}
 	if len(plan.GetGroups()) > 0 {
 		fmt.Printf("It contains offsets of these groups: %s\n", table.Plain(strings.Join(plan.GetGroups(), ", ")))
