@@ -33,7 +33,7 @@ func (n *Node) noteDoubt(r txn.NoteDoubt) error {
 }
 
 // loadDoubts loads each transactional id that has a handover, because it may have partitions in doubt. An idle producer would
-// not load its id, so nobody would look for its late records.
+// not load its id, so the sweeps would miss its late records.
 func (n *Node) loadDoubts() {
 	for {
 		if _, err := n.TxnMoveNotes(); err == nil || wait.Sleep(n.ctx, time.Second) != nil {
