@@ -93,25 +93,25 @@ func addPartitions(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction
 // missingPartitionsResponse returns the response for a transaction with partitions that do not exist, or that clients
 // cannot write to. If the transaction has no such partitions, it returns nil.
 func missingPartitionsResponse(t *kmsg.AddPartitionsToTxnRequestTransaction, broker bool, lookup *upstream.Lookup, denied map[string]bool) *kmsg.AddPartitionsToTxnResponseTransaction {
-	missing := false
-	resp := txn.AnswerOnce(t, func(topic string, partition int32) int16 {
-		if denied[topic] || !broker && internalTopic(topic) {
-			missing = true
+	code := func(topic string, partition int32) int16 {
+		switch {
+		case denied[topic] || !broker && internalTopic(topic):
 			return kerr.TopicAuthorizationFailed.Code
-		}
-		if lookup.Has(topic, partition) {
+		case lookup.Has(topic, partition):
 			return kerr.OperationNotAttempted.Code
-		}
-		missing = true
-		if lookup.Err != nil {
+		case lookup.Err != nil:
 			return call.Code(lookup.Err)
 		}
 		return kerr.UnknownTopicOrPartition.Code
-	})
-	if !missing {
-		return nil
 	}
-	return resp
+	for _, topic := range t.Topics {
+		for _, partition := range topic.Partitions {
+			if code(topic.Topic, partition) != kerr.OperationNotAttempted.Code {
+				return txn.AnswerOnce(t, code)
+			}
+		}
+	}
+	return nil
 }
 
 func addPartitionsResponse(k *call.Call, all []kmsg.AddPartitionsToTxnRequestTransaction, err error, part func(int) call.Part) kmsg.Response {
