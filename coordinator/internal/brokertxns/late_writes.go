@@ -85,9 +85,7 @@ func (v *Verifier) describe(ctx context.Context, r txn.Pass) (txn.Epoch, txn.Top
 	ctx, cancel := context.WithTimeout(ctx, describeFor)
 	defer cancel()
 	for {
-		attempt, stop := context.WithTimeout(ctx, describeFor/3) // the coordinator may hang, and then move
-		epoch, topics, err := Partitions(attempt, v.o.Coordinator, r.TransactionalID, r.Producer.ID)
-		stop()
+		epoch, topics, err := Partitions(ctx, v.o.Coordinator, r.TransactionalID, r.Producer.ID)
 		isFinal := err == nil || errors.Is(err, cluster.ErrUnsupported) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
 		if isFinal || wait.Sleep(ctx, describePause) != nil {
 			return epoch, topics, err
