@@ -29,6 +29,7 @@ var closeReasons = []closeReason{
 	{err: errSockets, label: "limit", level: zerolog.WarnLevel},
 
 	{err: errBrokerIdle, label: "upstream", level: zerolog.DebugLevel, isRetriable: true},
+	{err: errJoinLater, label: "upstream", level: zerolog.DebugLevel, isRetriable: true},
 	{err: proxy.ErrBroker, label: "upstream", level: zerolog.WarnLevel, isRetriable: true},
 	{err: wire.ErrMismatch, label: "upstream", level: zerolog.WarnLevel},
 

@@ -25,6 +25,7 @@ var (
 	errLeaderless  = errors.New("this node reaches no leader, so the client must try another one")
 	errWake        = errors.New("a producer of librdkafka may be waiting for a coordinator that has left")
 	errFetchAgain  = errors.New("the offsets are not available here or not yet, and the consumer would misread an error code")
+	errJoinLater   = errors.New("this connection reaches no broker, and a consumer of librdkafka would hang if it joined its group now")
 	errMoved       = errors.New("another gateway has taken over the broker")
 	errDrained     = errors.New("kcoord is shutting down")
 

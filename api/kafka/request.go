@@ -40,6 +40,9 @@ func (c *conn) request(n int) error {
 			return err
 		}
 	}
+	if c.workarounds.ShouldDelayJoin(key, c.lacksBroker) {
+		return errJoinLater
+	}
 	if a.IsLocal() {
 		return c.own(a, &h, n)
 	}

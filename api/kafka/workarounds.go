@@ -75,6 +75,12 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 // isAtOwnPort reports whether the client has connected to a gateway itself, and not to its port for a broker.
 func (c *conn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
 
+// lacksBroker reports whether a Metadata request would end the connection. The client's own connection decides, because kcoord's
+// account may fail where clients do not.
+func (c *conn) lacksBroker() bool {
+	return !c.isRelayed && c.srv.o.Upstream.Down() != nil && c.ConnectToBroker() != nil
+}
+
 // awaitsRequest reports whether the connection is open, and has no request in flight.
 func (c *conn) awaitsRequest() bool {
 	c.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
 )
 
 // TestWorkarounds runs a scenario for each row, with and without its workaround.
@@ -33,6 +36,7 @@ func TestWorkarounds(t *testing.T) {
 		workarounds.CloseLeaderless:  clientWithoutLeader,
 		workarounds.NameLogDir:       logDirsForJava,
 		workarounds.HideFetchError:   fetchAtFollower,
+		workarounds.DelayJoin:        joinWithoutBroker,
 	}
 	defer func() { workarounds.Off = "" }()
 	for _, row := range workarounds.Table {
@@ -401,4 +405,25 @@ func fetchAtFollower(t *testing.T) (*Server, bool) {
 	s, q := newQuorumServer(t)
 	q.follow()
 	return s.srv, fetchOutcome(greetedAs(s.client(), "librdkafka"), 9) == closedFetch
+}
+
+func joinWithoutBroker(t *testing.T) (*Server, bool) {
+	s := newTestServer(t, func(group.Request) (group.Response, error, bool) { return nil, coordinator.ErrLoading, true })
+	isAnswered := func(software string, req kmsg.Request) bool {
+		c := greetedAs(s.client(), software)
+		c.send(2, req)
+		_, _, err := c.raw()
+		return err == nil
+	}
+	lookup, join := &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}, &kmsg.JoinGroupRequest{Group: "g"}
+	s.dialBroker.Store(new(func() (net.Conn, error) { return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED} }))
+	s.broker.Close()
+	for s.up.Down() == nil {
+		s.up.Topics().Changed(false)
+		time.Sleep(time.Millisecond)
+	}
+	if !isAnswered("apache-kafka-java", lookup) || !isAnswered("apache-kafka-java", join) || !isAnswered("librdkafka", heartbeatOf("g")) {
+		t.Error("another client or request has got no response")
+	}
+	return s.srv, !isAnswered("librdkafka", lookup) && !isAnswered("librdkafka", join)
 }

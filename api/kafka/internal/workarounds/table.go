@@ -26,6 +26,7 @@ const (
 	CloseLeaderless  Name = "close_leaderless"
 	NameLogDir       Name = "name_log_dir"
 	HideFetchError   Name = "hide_fetch_error"
+	DelayJoin        Name = "delay_join"
 )
 
 // Row describes a workaround.
@@ -100,6 +101,13 @@ var Table = []Row{
 		Library: "librdkafka 1.9 and 2.16",
 		Fault:   "A consumer reads nothing after NOT_COORDINATOR on an OffsetFetch (librdkafka's issue 5586). Before 2.0, COORDINATOR_LOAD_IN_PROGRESS stops it too.",
 		Action:  "Close the connection instead of sending the first error. Send REQUEST_TIMED_OUT instead of the second.",
+		Test:    "api/kafka TestWorkarounds",
+	},
+	{
+		Name:    DelayJoin,
+		Library: "librdkafka 1.9",
+		Fault:   "A joining consumer asks for Metadata three times. If all three fail, it waits up to five minutes for its next regular refresh.",
+		Action:  "Close a connection of any librdkafka after a FindCoordinator or JoinGroup, if that connection reaches no broker.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 }
