@@ -145,7 +145,7 @@ func TestPartlyCommittedTransactionIsNamed(t *testing.T) {
 	}
 }
 
-// With version 1, only a logged partition without open records shows that.
+// With version 1, only a logged partition without open records shows a partial commit.
 func TestPartlyCommittedTransactionOfVersion1IsNamed(t *testing.T) {
 	for _, by := range []string{"nobody", "kcoord", "another tool"} {
 		inWorld(t, by, func(w *world) {
@@ -188,4 +188,33 @@ func TestDecisionAfterGiveBack(t *testing.T) {
 		}
 		w.expect("the transaction", x, "commit")
 	})
+}
+
+// The partition without a marker is missing during the restore, and returns later.
+func TestPartlyCommittedTransactionIsNamedAfterItsPartitionReturns(t *testing.T) {
+	for _, version := range []int16{1, 2} {
+		for _, isDecided := range []bool{true, false} {
+			inWorld(t, fmt.Sprint(version, isDecided), func(w *world) {
+				p := w.client("p", version)
+				p.commit(2)
+				p.write(0)
+				p.write(1)
+				w.save()
+				if isDecided {
+					w.takeOffline(1)
+					p.end(true)
+					w.wait(time.Second)
+				}
+				w.node.Close()
+				w.heal()
+				w.hide(1)
+				w.restore(true)
+				w.wait(time.Minute)
+				w.settle()
+				if all := w.inDoubt(); len(all) != 1 || all[0].MayBeCommit != isDecided {
+					w.fatalf("in doubt: %+v", all)
+				}
+			})
+		}
+	}
 }

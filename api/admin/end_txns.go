@@ -106,13 +106,13 @@ func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanCommitRequ
 		TransactionalId: id, ProducerId: d.GetProducerId(), ProducerEpoch: d.GetProducerEpoch(), State: x.Status, StartedMs: d.StartedMs,
 		Partitions: d.GetPartitions(), Groups: d.GetGroups(),
 	}
-	t.addRecords(ctx, p)
+	answered := t.addRecords(ctx, p)
 	switch {
 	case x.Status != "Ongoing":
 		p.Note = "the transaction is already being " + outcome(commit) + ", so nothing changes"
 	case commit:
 		p.Note, p.Advice = "the producer is fenced, and its records and offsets are committed", commitAdvice
-		if err := cmp.Or(t.checkOffsets(ctx, x, p), t.checkRecords(ctx, p)); err != nil {
+		if err := cmp.Or(t.checkOffsets(ctx, x, p), checkRecords(p, answered)); err != nil {
 			return nil, x, err
 		}
 	default:
@@ -131,8 +131,8 @@ func outcome(commit bool) string {
 // recordsTimeout is short, because an operator may have to end a transaction while a broker is down.
 const recordsTimeout = 3 * time.Second
 
-// addRecords asks the brokers where the records of each plan begin.
-func (t *transactions) addRecords(ctx context.Context, plans ...*adminpb.AbortPlan) {
+// addRecords asks the brokers where the records of each plan begin. It returns the partitions that have answered.
+func (t *transactions) addRecords(ctx context.Context, plans ...*adminpb.AbortPlan) map[entity.TopicPartition]bool {
 	var wanted []entity.TopicPartitions
 	for _, p := range plans {
 		for _, topic := range p.GetPartitions() {
@@ -140,14 +140,14 @@ func (t *transactions) addRecords(ctx context.Context, plans ...*adminpb.AbortPl
 		}
 	}
 	if len(wanted) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	open, failed, err := t.broker.OpenTxns(ctx, wanted)
+	open, covered, err := t.broker.OpenTxns(ctx, wanted)
 	unknown := errorText(err)
-	if len(failed) > 0 {
-		unknown = validText(failed[0])
+	if len(covered.Failures) > 0 {
+		unknown = validText(covered.Failures[0])
 	}
 	byProducer := map[int64][]*adminpb.OpenRecords{}
 	for o, d := range open {
@@ -164,6 +164,7 @@ func (t *transactions) addRecords(ctx context.Context, plans ...*adminpb.AbortPl
 			p.RecordsUnknown = unknown
 		}
 	}
+	return covered.Answered
 }
 
 func topicsOfPlan(p *adminpb.AbortPlan) txn.Topics {
@@ -175,23 +176,16 @@ func topicsOfPlan(p *adminpb.AbortPlan) txn.Topics {
 }
 
 // checkRecords refuses to commit a part of a transaction. A producer adds a partition just before it writes there.
-// A partition that cannot answer is no obstacle, because the plan says so.
-func (t *transactions) checkRecords(ctx context.Context, p *adminpb.AbortPlan) error {
-	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
-	defer cancel()
+// The check skips a partition that has not answered. The plan warns about it.
+func checkRecords(p *adminpb.AbortPlan, answered map[entity.TopicPartition]bool) error {
 	var written []txn.Topic
 	for _, r := range p.GetRecords() {
 		written = append(written, txn.Topic{Name: r.GetTopic(), Partitions: []int32{r.GetPartition()}})
 	}
 	for topic, partition := range topicsOfPlan(p).Without(state.TopicsOf(written...)).All() {
-		if topic == txn.OffsetsTopic {
-			continue
-		}
-		one := &adminpb.AbortPlan{ProducerId: p.GetProducerId(), Partitions: []*adminpb.TopicPartitions{{Topic: topic, Partitions: []int32{partition}}}}
-		t.addRecords(ctx, one)
-		if one.GetRecordsUnknown() == "" && len(one.GetRecords()) == 0 {
+		if topic != txn.OffsetsTopic && answered[entity.PartitionOf(txn.NameAtBroker(topic), partition)] {
 			return status.Errorf(codes.FailedPrecondition,
-				"the transaction of transactional id %q cannot be committed, because it has no records in %s-%d: they have not arrived, or the topic was created again",
+				"the transaction of transactional id %q cannot be committed, because it has no records in %s-%d: wait for its producer, or abort it",
 				p.GetTransactionalId(), txn.NameAtBroker(topic), partition)
 		}
 	}

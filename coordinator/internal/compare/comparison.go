@@ -45,7 +45,7 @@ type Comparison struct {
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
 
 	hasSearched atomic.Bool // all transactions in doubt are stored: see SearchDoubts
-	deciding    sync.Mutex  // held by ConfirmDoubts and Decide
+	deciding    sync.Mutex  // held while the transactions in doubt change
 
 	debts        debtLog
 	debtsChanged chan struct{} // gets a signal if a debt may be due

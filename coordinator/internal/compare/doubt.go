@@ -143,15 +143,15 @@ func (x InDoubt) debt(s state.Status) debt {
 	}
 }
 
-// MayHoldCommit reports whether one of the partitions is in doubt, and its transaction may have been committed by kcoord.
+// MayHoldCommit reports whether one of the partitions is in doubt, and a part of its transaction may be committed.
 func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
 	return slices.ContainsFunc(c.debts.of(id), func(d debt) bool {
 		return d.Kind == debtInDoubt && d.mayBeCommit() && len(d.Topics.Within(topics)) > 0
 	})
 }
 
-// forgetEnded settles the debts in doubt whose partitions have got a marker in another way. That may have been a commit, which
-// the other partitions of the producer then need too.
+// forgetEnded settles the debts in doubt that another tool has ended. That may have been a commit, so it sets MayBeCommit for
+// the producer's other partitions.
 func (c *Comparison) forgetEnded(survey marker.Survey) {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()

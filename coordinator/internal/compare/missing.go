@@ -239,6 +239,7 @@ func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
 	if silent := d.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
 		return nil // they may have the only marker of a commit, so the next lookup asks again
 	}
+	d.MayHaveMarker = d.MayHaveMarker || e.mayHaveEndedPartly()
 	known, open := partitionsOf(e.seen)
 	doubtful := d.Topics.Within(state.TopicsOf(e.afterRestore().InDoubt...))
 	marked := d.Topics.Within(open).Without(doubtful)

@@ -178,13 +178,17 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
 	logged := debtOf(e.logged, debtInDoubt, doubtful.Within(e.logged.Topics))
-	logged.MayHaveMarker = mayHaveMarker(e.seen) || e.hasEndedPartly()
+	logged.MayHaveMarker = e.mayHaveEndedPartly()
 	later := logged.as(debtInDoubt, doubtful.Without(logged.Topics).Without(c.debts.topicsOf(r.ProducerID, debtInDoubt)))
 	later.Status = txnstate.Ongoing.String() // the logged decision is about other partitions
 	missing, err := c.holdingOffsets(debtOf(e.logged, debtRestored, e.missing))
 	if err != nil {
 		return err
 	}
+	// A missing partition may be open in the logged epoch, so any later epoch counts.
+	missing.MayHaveMarker = logged.MayHaveMarker || e.some(func(p marker.PartitionState) bool {
+		return p.Epoch > e.logged.Producer.Epoch && !p.Epoch.Fences()
+	})
 	if err := c.debts.put(missing, logged, later); err != nil {
 		return err
 	}

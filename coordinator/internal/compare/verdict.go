@@ -40,10 +40,10 @@ func (e *evidence) isDecided(p marker.PartitionState) bool {
 	return p.Epoch == e.logged.Producer.Epoch && e.logged.Version < 2 && p.CoordinatorEpoch < 0
 }
 
-// hasEndedPartly reports whether a partition of an ongoing transaction of version 1 may have its marker. That marker keeps the
-// epoch, so it looks like the one of an earlier transaction.
-func (e *evidence) hasEndedPartly() bool {
-	return e.status() == state.Ongoing && e.logged.Version < 2 && e.some(func(p marker.PartitionState) bool {
+// mayHaveEndedPartly reports whether a partition may already have the marker of an open transaction. Version 1 keeps the epoch,
+// so the marker of an earlier transaction looks the same.
+func (e *evidence) mayHaveEndedPartly() bool {
+	return mayHaveMarker(e.seen) || e.status() == state.Ongoing && e.logged.Version < 2 && e.some(func(p marker.PartitionState) bool {
 		return !p.IsOpen && p.Epoch == e.logged.Producer.Epoch && e.isLogged(p)
 	})
 }

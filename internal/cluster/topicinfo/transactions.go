@@ -48,9 +48,15 @@ type OpenTxn struct {
 	Start    int64 // its first offset
 }
 
+// Coverage tells where a search has succeeded.
+type Coverage struct {
+	Answered map[entity.TopicPartition]bool
+	Failures []string // the other partitions or their brokers, with the reason
+}
+
 // OpenTxns returns the transactions that are open in the wanted partitions. If the argument wanted is empty, it
-// searches all partitions. It also returns the partitions that could not be searched, with the reason.
-func (c *Client) OpenTxns(ctx context.Context, wanted []entity.TopicPartitions) (map[OpenTxn]kadm.DescribedProducer, []string, error) {
+// searches all partitions.
+func (c *Client) OpenTxns(ctx context.Context, wanted []entity.TopicPartitions) (map[OpenTxn]kadm.DescribedProducer, Coverage, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	set := kadm.TopicsSet{}
@@ -59,23 +65,24 @@ func (c *Client) OpenTxns(ctx context.Context, wanted []entity.TopicPartitions) 
 	}
 	described, err := c.client.DescribeProducers(ctx, set)
 	if err = Explain(err); err != nil && len(described) == 0 {
-		return nil, nil, err
+		return nil, Coverage{}, err
 	}
-	open, failed := map[OpenTxn]kadm.DescribedProducer{}, []string(nil)
+	open, covered := map[OpenTxn]kadm.DescribedProducer{}, Coverage{Answered: map[entity.TopicPartition]bool{}}
 	if err != nil { // some brokers did not answer
-		failed = append(failed, err.Error())
+		covered.Failures = append(covered.Failures, err.Error())
 	}
 	for _, p := range described.SortedPartitions() {
 		if p.Err != nil {
-			failed = append(failed, fmt.Sprintf("%s-%d: %v", p.Topic, p.Partition, p.Err))
+			covered.Failures = append(covered.Failures, fmt.Sprintf("%s-%d: %v", p.Topic, p.Partition, p.Err))
 		}
+		covered.Answered[entity.PartitionOf(p.Topic, p.Partition)] = p.Err == nil
 		for _, d := range p.ActiveProducers {
 			if d.CurrentTxnStartOffset >= 0 {
 				open[OpenTxn{entity.PartitionOf(p.Topic, p.Partition), d.ProducerID, d.CurrentTxnStartOffset}] = d
 			}
 		}
 	}
-	return open, failed, nil
+	return open, covered, nil
 }
 
 // DescribeTxns describes transactional ids at the brokers' own coordinators. Without ids, it describes all of them.

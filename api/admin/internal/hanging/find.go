@@ -46,10 +46,11 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 	if err := f.checkTopics(ctx, partitions); err != nil {
 		return nil, nil, err
 	}
-	open, failed, err := f.Broker.OpenTxns(ctx, partitions)
+	open, covered, err := f.Broker.OpenTxns(ctx, partitions)
 	if err != nil {
 		return nil, nil, status.Error(codes.Unavailable, err.Error())
 	}
+	failed := covered.Failures
 	if len(open) == 0 {
 		return nil, failed, nil
 	}
@@ -69,11 +70,11 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 	for o := range open {
 		suspicious = append(suspicious, entity.TopicPartitions{Topic: o.Topic, Partitions: []int32{o.Number}})
 	}
-	stillOpen, failedNow, err := f.Broker.OpenTxns(ctx, suspicious)
+	stillOpen, covered, err := f.Broker.OpenTxns(ctx, suspicious)
 	if err != nil {
 		return nil, nil, status.Error(codes.Unavailable, err.Error())
 	}
-	for _, problem := range failedNow {
+	for _, problem := range covered.Failures {
 		if !slices.Contains(failed, problem) {
 			failed = append(failed, problem)
 		}

@@ -24,7 +24,7 @@ type AtBrokerError struct {
 	IsTxn      bool
 	IsWaiting  bool // for its take
 	CannotMove bool // kcoord only watches
-	IsEnding   bool // the caller wants to end a transaction, for which a take would wait
+	IsEnding   bool // the caller wants to end a transaction; a take cannot help, because it waits for that end
 }
 
 func (e AtBrokerError) Error() string {
@@ -37,7 +37,7 @@ func (e AtBrokerError) Error() string {
 		return fmt.Sprintf("the broker still owns transactional id %q, which waits to move to kcoord: use Kafka's tools on it until it has moved", e.ID)
 	case e.IsEnding:
 		return fmt.Sprintf("the broker owns transactional id %q, so kcoord cannot end its transaction: "+
-			"start its producer again, wait for its timeout, or use Kafka's tool kafka-transactions", e.ID)
+			"only its own application can commit it; a new producer, its timeout or Kafka's tool kafka-transactions aborts it", e.ID)
 	}
 	kind := entity.Group
 	if e.IsTxn {

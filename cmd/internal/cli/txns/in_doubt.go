@@ -42,7 +42,7 @@ func (inDoubtCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return incompleteError(resp)
 }
 
-const mayBeCommit = "kcoord may have committed a part of its transaction"
+const mayBeCommit = "a part of its transaction may already be committed or aborted"
 
 func listInDoubt(ctx context.Context, a *cli.AdminFlags) (resp *adminpb.ListInDoubtResponse, err error) {
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {

@@ -131,9 +131,9 @@ func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicP
 	if len(partitions) == 0 {
 		return nil, nil
 	}
-	open, failed, brokerErr := f.brokers.OpenTxns(ctx, entity.ByTopic(partitions))
-	if len(failed) > 0 {
-		brokerErr = errors.New(failed[0])
+	open, covered, brokerErr := f.brokers.OpenTxns(ctx, entity.ByTopic(partitions))
+	if len(covered.Failures) > 0 {
+		brokerErr = errors.New(covered.Failures[0])
 	}
 	producers := map[entity.TopicPartition]kadm.DescribedProducer{}
 	for o, d := range open {

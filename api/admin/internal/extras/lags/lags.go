@@ -48,7 +48,7 @@ func (s *Service) node() (*coordinator.Node, error) {
 type Brokers interface {
 	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
 	StableOffsets(ctx context.Context, ends map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error)
-	OpenTxns(context.Context, []entity.TopicPartitions) (map[topicinfo.OpenTxn]kadm.DescribedProducer, []string, error)
+	OpenTxns(context.Context, []entity.TopicPartitions) (map[topicinfo.OpenTxn]kadm.DescribedProducer, topicinfo.Coverage, error)
 	DescribeTxns(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error)
 	RecordRetention(ctx context.Context, topics []string) map[string]lag.Setting
 	OffsetRetention(context.Context) lag.Setting
