@@ -1,4 +1,6 @@
 # Alert rules for Prometheus. See https://github.com/kcoord/kcoord/blob/main/docs/watch/monitor.md#metrics-and-alerts
+# Clients choose the ids of groups. So no command contains one, and a summary hides the backticks and line breaks
+# with which an id could pose as a command.
 groups:
   - name: kcoord
     rules:
@@ -107,8 +109,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has had a high lag for 15 minutes, and is {{ $value | humanize }} records behind."
-          description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions that lag, their members, and open transactions that block them."
+          summary: "Group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }} has had a high lag for 15 minutes, and is {{ $value | humanize }} records behind."
+          description: "`kcoord groups describe GROUP` shows the partitions that lag, their members, and open transactions that block them."
 
       - alert: KcoordGroupIsLate # adapt the seconds; lag.rules gives single groups more time
         expr: kcoord_group_lag_seconds > 900 unless kcoord_group_lag_seconds < kcoord_group_late_after_seconds
@@ -116,8 +118,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A record has waited {{ $value | humanizeDuration }} for group {{ $labels.consumergroup }}."
-          description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the late partitions and their members. `kcoord offsets history {{ $labels.consumergroup }}` shows whether the offsets were reset."
+          summary: "A record has waited {{ $value | humanizeDuration }} for group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }}."
+          description: "`kcoord groups describe GROUP` shows the late partitions and their members. `kcoord offsets history GROUP` shows whether the offsets were reset."
 
       - alert: KcoordGroupLostRecords
         expr: kcoord_group_lost_records > 0
@@ -125,8 +127,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} committed them."
-          description: "`kcoord groups describe {{ $labels.consumergroup }}` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
+          summary: "{{ $value | humanize }} records of topic {{ $labels.topic }} were deleted before group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }} committed them."
+          description: "`kcoord groups describe GROUP` shows the partitions. Raise the topic's retention, and start or speed up the consumers. If nobody needs the group, delete it."
 
       - alert: KcoordGroupIsNotConsuming
         expr: max without (kind) (kcoord_group_findings{kind=~"stuck|no-members"}) == 1
@@ -134,8 +136,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Records wait for group {{ $labels.consumergroup }}, and nobody reads them."
-          description: "`kcoord groups describe {{ $labels.consumergroup }}` names the cause, when it began, and the next command."
+          summary: "Records wait for group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }}, and nobody reads them."
+          description: "`kcoord groups describe GROUP` names the cause, when it began, and the next command."
 
       - alert: KcoordGroupCommitsRefused
         expr: kcoord_group_findings{kind="commits-refused"} == 1
@@ -143,8 +145,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "kcoord refuses the transactional commits of group {{ $labels.consumergroup }}."
-          description: "`kcoord groups describe {{ $labels.consumergroup }}` names the client and the cause. If it says that the group is held, consumers wait for their offsets: stop the application, and run `kcoord groups cure {{ $labels.consumergroup }}`."
+          summary: "kcoord refuses the transactional commits of group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }}."
+          description: "`kcoord groups describe GROUP` names the client and the cause. If it says that the group is held, consumers wait for their offsets: stop the application, and run `kcoord groups cure GROUP`."
 
       - alert: KcoordGroupAccident
         expr: increase(kcoord_group_accidents_total[15m]) > 0
@@ -170,8 +172,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has an offset beyond the end of the log in {{ $value }} partitions."
-          description: "Its consumers will skip records or be reset. `kcoord groups describe {{ $labels.consumergroup }}` shows these partitions with a negative lag, and `kcoord offsets reset` corrects them."
+          summary: "Group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }} has an offset beyond the end of the log in {{ $value }} partitions."
+          description: "Its consumers will skip records or be reset. `kcoord groups describe GROUP` shows these partitions with a negative lag, and `kcoord offsets reset` corrects them."
 
       - alert: KcoordGroupDoesNotCommit # waits for a group's time in lag.rules, up to a day; ignore groups that never commit there
         expr: >-
@@ -182,8 +184,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has no committed offset in {{ $value }} partitions with records, so its lag is unknown."
-          description: "A consumer may be stuck at its first record, or nobody reads these partitions. `kcoord groups describe {{ $labels.consumergroup }}` shows the partitions and their members."
+          summary: "Group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }} has no committed offset in {{ $value }} partitions with records, so its lag is unknown."
+          description: "A consumer may be stuck at its first record, or nobody reads these partitions. `kcoord groups describe GROUP` shows the partitions and their members."
 
       - alert: KcoordLagIncomplete # unless the two alerts above cover all causes
         expr: kcoord_lag_unread_shards > 0 or kcoord_lag_complete == 0 unless on (instance) (kcoord_group_lag_unknown_partitions unless on (instance) kcoord_group_lag_unknown_partitions{reason!~"no_commit|no_ack|beyond_end"})

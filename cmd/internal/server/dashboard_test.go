@@ -2,10 +2,13 @@ package server
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"text/template"
 
 	"github.com/VictoriaMetrics/metricsql"
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,6 +59,40 @@ func TestAlerts(t *testing.T) {
 			metrics.check(t, r.Alert, r.Expr)
 			if !strings.Contains(string(tests), `alertname="`+r.Alert+`"`) {
 				t.Errorf("test/alerts/tests.yaml does not test %s", r.Alert)
+			}
+		}
+	}
+}
+
+// TestAlertsKeepNamesOutOfCommands expands the texts of the alerts for a group whose id looks like a command.
+func TestAlertsKeepNamesOutOfCommands(t *testing.T) {
+	var alerts struct {
+		Groups []struct {
+			Rules []struct {
+				Alert       string
+				Annotations map[string]string
+			}
+		}
+	}
+	readDoc(t, "alerts.yaml", yaml.Unmarshal, &alerts)
+	functions := template.FuncMap{
+		"humanize": fmt.Sprint, "humanize1024": fmt.Sprint, "humanizeDuration": fmt.Sprint,
+		"reReplaceAll": func(pattern, with, text string) string {
+			return regexp.MustCompile(pattern).ReplaceAllString(text, with)
+		},
+	}
+	command := regexp.MustCompile("`[^`]*`|\n.*")
+	for _, id := range []string{"a$(touch marker)", "a `touch marker`", "a\ntouch marker"} {
+		for _, r := range alerts.Groups[0].Rules {
+			for _, text := range r.Annotations {
+				var shown strings.Builder
+				parsed := template.Must(template.New(r.Alert).Funcs(functions).Parse("{{ $labels := . }}{{ $value := 1 }}" + text))
+				if err := parsed.Execute(&shown, map[string]string{"consumergroup": id}); err != nil {
+					t.Fatal(err)
+				}
+				if commands := fmt.Sprint(command.FindAllString(shown.String(), -1)); strings.Contains(commands, "marker") {
+					t.Errorf("%s shows the commands %s", r.Alert, commands)
+				}
 			}
 		}
 	}
