@@ -150,9 +150,9 @@ func storedNames(argument string, words []string) (names []string) {
 		}
 		return nil
 	})
-	// Leave out names that a shell would split or interpret.
+	// Leave out names that kcoord would take for a flag, or that a shell would split or interpret.
 	return slices.DeleteFunc(names, func(s string) bool {
-		return strings.ContainsFunc(s, func(r rune) bool {
+		return strings.HasPrefix(s, "-") || strings.ContainsFunc(s, func(r rune) bool {
 			return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@+", r)
 		})
 	})
