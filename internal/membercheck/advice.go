@@ -46,7 +46,7 @@ func (g Group) AfterCure() (steps []string) {
 		steps = append(steps, Remedy(g.ID, g.By.ID))
 	}
 	if g.Refusals.IsTxnAtBroker {
-		steps = append(steps, "The broker owns the transactional id, so move the group there too: "+shell.Command("kcoord groups give-back %s", g.ID))
+		steps = append(steps, "The broker owns the transactional id, so move the group there too: "+shell.Command("kcoord groups give-back %s", shell.Pattern(g.ID)))
 	}
 	return append(steps, "Start the application.")
 }

@@ -19,7 +19,8 @@ const EncodedFlag = "--percent-encoded"
 // A command of kcoord contains no backslashes and no double quotes, so JSON and the console log show it unchanged. If
 // single quotes cannot protect a value, or if it looks like a flag, all values are percent-encoded.
 //
-// Other programs cannot decode values. Their commands may need backslashes, so print them only as plain text.
+// Other programs cannot decode values, and neither can flags that the operator adds to a command. These may need backslashes,
+// so print them only as plain text. If the value of a flag looks like a flag itself, = joins the two.
 func Command(format string, values ...any) string {
 	words := make([][]string, len(values))
 	for i, v := range values {
@@ -40,8 +41,16 @@ func Command(format string, values ...any) string {
 		}
 		texts[i] = strings.Join(list, " ")
 	}
-	return fmt.Sprintf(format, texts...)
+	parts := strings.Split(format, "%s")
+	for i, list := range words {
+		if len(list) == 1 && strings.HasPrefix(strings.TrimPrefix(list[0], "'"), "-") {
+			parts[i] = lastFlag.ReplaceAllString(parts[i], "$1=")
+		}
+	}
+	return fmt.Sprintf(strings.Join(parts, "%s"), texts...)
 }
+
+var lastFlag = regexp.MustCompile(`(--[\w-]+) $`)
 
 // needsEncoding reports whether a quoted word could change on its way to kcoord. Logs escape some characters, and error
 // messages merge spaces. A shell expands $, ` and ! if the double quotes of the log are copied too.

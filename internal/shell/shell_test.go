@@ -26,6 +26,18 @@ func TestCommand(t *testing.T) {
 	}
 }
 
+func TestValueOfAFlagIsNoFlag(t *testing.T) {
+	for value, want := range map[string]string{
+		"orders":   "other --topic orders 7",
+		"--delete": "other --topic=--delete 7",
+		"-a b":     "other --topic='-a b' 7",
+	} {
+		if got := Command("other --topic %s %s", value, 7); got != want {
+			t.Errorf("%q: %s, not %s", value, got, want)
+		}
+	}
+}
+
 var pieces = []string{
 	"a", "ü", "日", "'", `"`, `\`, "$(echo x)", "`echo x`", "$HOME", "!", "*", "~", "#", ";", "&", "|", ">", "{a,b}", " ", "\t", "\n", "\r",
 	"\x1b[2J", "\x7f", "\u009b", "\u00a0", "\u202e", "\ufffd", "\xff", "\xc3", "-", "--", ":", ",", "=", "%", "%41", "%s", "+",

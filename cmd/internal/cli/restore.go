@@ -30,7 +30,7 @@ const NewQuorumWarning = "This node becomes the only voter of a new quorum. Stop
 
 // RejoinAdvice says how other nodes join a new quorum.
 func RejoinAdvice(clusterID string) string {
-	return "Use --cluster-id " + clusterID + " in the start scripts of all nodes.\n" +
+	return "Use " + shell.Command("--cluster-id %s", clusterID) + " in the start scripts of all nodes.\n" +
 		"On each other node, keep the old data folder under another name.\nThen format that node, start it, and make it a voter:\n  " +
 		shell.Command("kcoord storage format --data DIR --set quorum.node.id=ID \\\n    --cluster-id %s --no-initial-controllers", clusterID) +
 		"\n  kcoord quorum add ID\nWith quorum.auto.join.enable, leave out the last command.\n"

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/history/restore"
+	"github.com/kcoord/kcoord/internal/shell"
 )
 
 // risk is a reason why a plan may do harm. The operator may know better, and force the plan.
@@ -95,7 +96,10 @@ func (p *restorePlanner) checkIdentities(targets map[entity.TopicPartition]resto
 	}
 	advice := "choose new offsets with `kcoord offsets reset`"
 	if same := names[restore.SameTopic]; same != nil {
-		advice = "to restore only the other topics, add --topic " + strings.Join(same, " --topic ") // the broker's names need no quotes
+		advice = "to restore only the other topics, add"
+		for _, topic := range same {
+			advice += shell.Command(" --topic %s", topic)
+		}
 	}
 	add := func(topics []string, format string) {
 		if topics != nil {

@@ -145,3 +145,19 @@ func TestRestoreSkipsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceTakesNoTopicForAFlag(t *testing.T) {
+	lost := func(topic string, id byte) history.Change {
+		return history.Change{Topic: topic, Before: history.Position{Offset: 15, TopicID: [16]byte{id}}, After: history.Position{Offset: history.None}}
+	}
+	topic := restoreTopic{ID: [16]byte{1}, Partitions: 1, Logs: map[int32]lag.Range{0: {Start: 10, End: 20}}}
+	_, err := planRestore(&Restore{Group: "g", Moment: BeforeDeletion}, restoreFacts{
+		Events: []history.Event{{At: time.Unix(1, 0), Kind: history.GroupDeleted, Changes: []history.Change{lost("--force", 1), lost("b", 2)}}},
+		Topics: func([]string) (map[string]restoreTopic, error) {
+			return map[string]restoreTopic{"--force": topic, "b": topic}, nil
+		},
+	})
+	if !strings.Contains(fmt.Sprint(err), "add --topic=--force") {
+		t.Errorf("the error is %v", err)
+	}
+}
