@@ -5,13 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // The passwords in testdata/make.sh.
 const storePassword, keyPassword = "store-secret", "key-secret"
+
+func utf16(text string) string {
+	text, _ = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+	return text
+}
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -47,7 +53,7 @@ func TestFormats(t *testing.T) {
 		"key apart":       {KeystoreLocation: "leaf.crt", KeystoreKey: inline(t, " ", "plain.key")},
 		"spaces":          {KeystoreCertificateChain: inline(t, " ", "ca.crt", "leaf.crt"), KeystoreKey: inline(t, " ", "pbes1.key")},
 		"joined or CRLF":  {KeystoreCertificateChain: inline(t, "", "leaf.crt", "ca.crt"), KeystoreKey: inline(t, "\r\n  ", "plain.key")},
-		"Windows":         {KeystoreCertificateChain: "\ufeff" + inline(t, "\r\n", "leaf.crt"), KeystoreKey: string(textfile.EncodeLike([]byte("\xff\xfe"), "\ufeff"+inline(t, "\r\n", "plain.key")))},
+		"Windows":         {KeystoreCertificateChain: "\ufeff" + inline(t, "\r\n", "leaf.crt"), KeystoreKey: utf16(inline(t, "\r\n", "plain.key"))},
 		"openssl":         {KeystoreLocation: "openssl.p12", TruststoreLocation: "unprotected.p12"},
 		"old openssl":     {KeystoreLocation: "legacy.p12", TruststoreLocation: "unprotected.p12", TruststorePassword: "changeit"},
 		"keytool":         {KeystoreLocation: "keytool.p12", KeystoreType: "JKS", TruststoreLocation: "trust.p12", TruststorePassword: storePassword},

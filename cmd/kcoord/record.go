@@ -45,7 +45,7 @@ func (d *recordDecodeCommand) Run() error {
 var recordsLimit = textfile.Limit{LineBytes: 64 << 20}
 
 func decodeLines(in io.Reader, out io.Writer) error {
-	r, w := textfile.NewReader(recordsLimit.Reader(in)), bufio.NewWriter(out)
+	r, w := bufio.NewReader(textfile.NewReader(recordsLimit.Reader(in))), bufio.NewWriter(out)
 	lines := table.JSON(w)
 	var total, failed int
 	for {

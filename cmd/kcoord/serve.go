@@ -17,8 +17,9 @@ type serveCommand struct {
 
 // Run runs kcoord in front of a broker until the user interrupts it.
 func (s *serveCommand) Run(ctx context.Context) error {
-	load := func() (config.Config, error) { return s.Load(nil, cli.FlagSetting("upstream", s.Upstream)...) }
-	c, err := load()
+	upstream := cli.FlagSetting("upstream", s.Upstream)
+	load := func() (config.Config, error) { return s.Load(nil, upstream...) }
+	c, err := s.LoadForStart(upstream...)
 	if err != nil {
 		return err
 	}

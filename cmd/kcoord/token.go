@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -36,12 +37,15 @@ func (t *tokenCreateCommand) Run() error {
 			return usererror.Errorf("cannot add the token: %w", err)
 		}
 	}
+	if bytes.IndexByte(old, 0) >= 0 { // a line in UTF-8 would damage a file in UTF-16
+		return usererror.Errorf("cannot add the token, because %s is not in UTF-8: save it in this encoding", t.File)
+	}
 	if text := textfile.Decode(old); text != "" && !strings.HasSuffix(text, "\n") {
 		line = "\n" + line
 	}
 	f, err := os.OpenFile(t.File, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644) // hashes of random tokens are not secret
 	if err == nil {
-		_, err = f.Write(textfile.EncodeLike(old, line+"\n"))
+		_, err = f.WriteString(line + "\n")
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {

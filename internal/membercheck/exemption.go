@@ -35,7 +35,7 @@ func Escape(id string) string {
 		switch {
 		case unicode.IsLetter(c), unicode.IsNumber(c), c == '_', c == '-' && i > 0:
 			name.WriteRune(c)
-		case unicode.IsPrint(c) && !strings.ContainsRune(`\^"'`, c):
+		case unicode.IsPrint(c) && c != unicode.ReplacementChar && !strings.ContainsRune(`\^"'`, c):
 			fmt.Fprintf(&name, "[%c]", c)
 		default:
 			fmt.Fprintf(&name, `\x{%x}`, c)

@@ -31,6 +31,11 @@ func (f *ServerFlags) Load(defaults []config.Setting, more ...config.Setting) (c
 	return f.load(config.Sources{Defaults: defaults}, more)
 }
 
+// LoadForStart is Load for the start of kcoord serve. See config.Sources.MustStart.
+func (f *ServerFlags) LoadForStart(more ...config.Setting) (config.Config, error) {
+	return f.load(config.Sources{MustStart: true}, more)
+}
+
 // LoadForWatch is Load for kcoord watch. The file with the account may be empty.
 func (f *ServerFlags) LoadForWatch(commandConfig string, more ...config.Setting) (config.Config, error) {
 	defaults := []config.Setting{{Key: "admin", Value: DefaultAdmin}}

@@ -58,7 +58,7 @@ func accountKeysIn(settings []Setting) map[string]bool {
 // The file's aliases and addresses are only defaults for the keys that are set elsewhere.
 func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, err error) {
 	f = clientFile{name: name, isSet: maps.Clone(isSetElsewhere), account: Upstream{Protocol: Plaintext}}
-	f.entries, err = readProperties(name, os.Environ(), func(key string) bool { return meaningOf(key).key != "" })
+	f.entries, err = textReader{}.readProperties(name, os.Environ(), func(key string) bool { return meaningOf(key).key != "" })
 	if err != nil {
 		return f, err
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -129,11 +130,24 @@ type Sources struct {
 	CommandConfig string
 	// WatchesOnly means that kcoord has no clients. The settings of their listeners then have no effect.
 	WatchesOnly bool
+	// MustStart turns two errors in files into a warning, because a broker stays down with its sidecar. A value that is not
+	// UTF-8 is then read as Latin-1, and a value in YAML may begin with * although it has no quotes.
+	MustStart bool
 }
 
 // Load reads all settings and checks them.
 func Load(sources Sources) (Config, error) {
-	all, client, err := sources.settings()
+	c, refusal := sources.load(textReader{})
+	if !sources.MustStart || !errors.Is(refusal, errNotUTF8) && !errors.Is(refusal, errBareStar) {
+		return c, refusal
+	}
+	c, err := sources.load(textReader{isLenient: true})
+	c.Warnings = append(c.Warnings, fmt.Sprintf("%v; until then, kcoord may misread the value, and refuses to reload its settings", refusal))
+	return c, err
+}
+
+func (sources Sources) load(files textReader) (Config, error) {
+	all, client, err := sources.settings(files)
 	if err != nil {
 		return Config{}, err
 	}
@@ -210,16 +224,18 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.
-func (sources Sources) settings() (all []Setting, client clientFile, _ error) {
+func (sources Sources) settings(files textReader) (all []Setting, client clientFile, _ error) {
 	env := fromEnv(sources.Env)
 	byEnv, env := take(env, "config")
-	yaml, err := readFirst(readYAML, Setting{Key: "config", Value: sources.YAML, Source: "as --config"}, byEnv)
+	yaml, err := readFirst(files.readYAML, Setting{Key: "config", Value: sources.YAML, Source: "as --config"}, byEnv)
 	if err != nil {
 		return nil, client, err
 	}
 	byYAML, yaml := take(yaml, "properties")
 	byEnv, env = take(env, "properties")
-	read := func(file string) ([]Setting, error) { return readProperties(file, sources.Env, isReadFromProperties) }
+	read := func(file string) ([]Setting, error) {
+		return files.readProperties(file, sources.Env, isReadFromProperties)
+	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
 	if err != nil {
 		return nil, client, err

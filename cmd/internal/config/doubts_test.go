@@ -1,8 +1,6 @@
 package config
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -34,20 +32,24 @@ func TestDoubtfulValuesGetWarnings(t *testing.T) {
 	}
 }
 
+// TestYAMLValuesThatBeginWithStar checks that they need quotes, but do not stop a start.
 func TestYAMLValuesThatBeginWithStar(t *testing.T) {
-	load := func(text string) (Config, error) {
-		file := filepath.Join(t.TempDir(), "a.yaml")
-		if err := os.WriteFile(file, []byte("upstream: kafka1:9093\n"+text), 0o600); err != nil {
-			t.Fatal(err)
+	save := func(text string) Sources {
+		return Sources{YAML: write(t, t.TempDir(), "a.yaml", "upstream: kafka1:9093\n"+text)}
+	}
+	for text, where := range map[string]string{
+		"gateway.listen: *=0.0.0.0:9200\n":           `line 2: the value after "gateway.listen:"`,
+		"gateway:\n  listen: *=0.0.0.0:9200 # all\n": `line 3: the value after "listen:"`,
+		"gateway.listen:\n- *=0.0.0.0:9200":          `line 3: the value after "-"`,
+	} {
+		sources, want := save(text), where+" begins with *: put it in quotes"
+		expectRefusal(t, sources, want)
+		sources.MustStart = true
+		if c := load(t, sources); c.GatewayListen.Rest == nil || c.GatewayListen.Rest.Port != 9200 || !strings.Contains(strings.Join(c.Warnings, ""), want) {
+			t.Errorf("%q: a start reads %v, with the warnings %q", text, c.GatewayListen, c.Warnings)
 		}
-		return Load(Sources{YAML: file})
 	}
-	for _, text := range []string{"gateway.listen: *=0.0.0.0:9200\n", "gateway:\n  listen: *=0.0.0.0:9200 # all\n", "gateway.listen:\n- *=0.0.0.0:9200"} {
-		if c, err := load(text); err != nil || c.GatewayListen.Rest == nil || c.GatewayListen.Rest.Port != 9200 {
-			t.Errorf("%q: got %v, %v", text, c.GatewayListen, err)
-		}
-	}
-	if _, err := load("broker:\n  groups: *\n"); err == nil || !strings.Contains(err.Error(), `broker.groups = "*"`) {
-		t.Errorf("a pattern of a shell: %v", err)
-	}
+	sources := save("broker:\n  groups: *\n")
+	sources.MustStart = true
+	expectRefusal(t, sources, `broker.groups = "*"`)
 }

@@ -92,7 +92,6 @@ func TestFilesOfClients(t *testing.T) {
 		jaas + `password="${env:A_PASSWORD}";`: `password="hunter2"; 0`,
 		jaas + `"${dir:allowed:high}"`:         `"20" 0`,
 		jaas + "${env:NOT_SET}${a:b}":          "${env:NOT_SET}${a:b} 1",
-		jaas + "gr\xfcn":                       "grün 0",
 		jaas + "grün\n# gr\xfcn":               "grün 0",
 		jaas + "a\nbootstrap.servers=SASL_PLAINTEXT://b:1,\nacks=all\nssl.keystore.type=PKCS11\nssl.key.password=${vault:a:b}\nsasl.login.callback.handler.class=x": "a 1",
 	} {

@@ -8,16 +8,15 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/properties"
-	"github.com/kcoord/kcoord/internal/textfile"
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
-// readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. It resolves
-// placeholders only for the keys that isUsed selects, so that kcoord opens none of the broker's secrets.
-func readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
-	text, err := textfile.Read(file)
+// readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. It checks the
+// encoding and resolves placeholders only for the keys that isUsed selects, so that kcoord opens none of the broker's secrets.
+func (r textReader) readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
+	text, err := r.readText(file)
 	if err != nil {
-		return nil, fmt.Errorf("config: %w", readError(file, err))
+		return nil, fmt.Errorf("config: %w", err)
 	}
 	entries, err := parseEntries(file, text)
 	if err != nil {
@@ -27,7 +26,7 @@ func readProperties(file string, environ []string, isUsed func(key string) bool)
 		return nil, fmt.Errorf("config: %s: %w", file, errTooManyKeys)
 	}
 	p := providers{
-		file: map[string]string{}, environ: environ,
+		textReader: r, file: map[string]string{}, environ: environ,
 		parsed: map[string]map[string]string{}, allowlists: map[string]*topicregex.Regex{},
 	}
 	for _, e := range entries {
@@ -40,6 +39,7 @@ func readProperties(file string, environ []string, isUsed func(key string) bool)
 		}
 		s := Setting{Key: e.Key, Value: e.Value, Source: fmt.Sprintf("in %s line %d", file, e.Line), properties: true, isFromFile: true}
 		if isUsed(s.Key) {
+			s.err = r.checkUTF8(s.Value, "config: "+s.Key+" "+s.Source)
 			s = p.resolve(s)
 		}
 		all = append(all, s)

@@ -20,6 +20,7 @@ var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
 
 // providers resolves placeholders with the config providers that a properties file declares (KIP-421).
 type providers struct {
+	textReader
 	file    map[string]string // all values of the properties file, with their placeholders
 	environ []string
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
@@ -135,7 +136,7 @@ func (p *providers) fromFile(file, key string, allowedPaths []string) (string, e
 		}
 	}
 	if value, ok := p.parsed[file][key]; ok {
-		return value, nil
+		return value, p.checkUTF8(value, key+" in "+file)
 	}
 	return "", missingValue(file + " has no key " + key)
 }
@@ -152,16 +153,16 @@ func (p *providers) fromDirectory(folder, name string, allowedPaths []string) (s
 	if err != nil {
 		return "", err
 	}
-	return strings.TrimRight(text, "\n"), nil // a line break would end a quoted password in sasl.jaas.config
+	return strings.TrimRight(text, "\n"), p.checkUTF8(text, file) // a line break would end a quoted password in sasl.jaas.config
 }
 
 func (p *providers) read(file string) (string, error) {
 	if p.size > maxProvidedBytes {
 		return "", errTooMuchProvided
 	}
-	text, err := textfile.Read(file)
+	text, err := p.readText(file)
 	if err != nil {
-		return "", readError(file, err)
+		return "", err
 	}
 	return text, p.count(text)
 }

@@ -18,20 +18,20 @@ import (
 // readYAML reads a YAML file. Keys may be nested at their dots: "group: {max: {size: 20}}" is the same as
 // "group.max.size: 20". It decodes the file to a yaml.Node, because this type keeps line numbers and the original text
 // of numbers.
-func readYAML(file string) ([]Setting, error) {
-	text, err := textfile.Read(file)
+func (r textReader) readYAML(file string) ([]Setting, error) {
+	text, err := r.readText(file)
 	if err != nil {
-		return nil, fmt.Errorf("config: %w", readError(file, err))
+		return nil, fmt.Errorf("config: %w", err)
+	}
+	if r.isLenient {
+		text = bareStar.ReplaceAllString(text, "$1'$2'$3")
 	}
 	settings, err := parseYAML(file, text)
-	if err == nil || textfile.IsExceeded(err) {
-		return settings, err
-	}
-	if quoted := bareStar.ReplaceAllString(text, "$1'$2'$3"); quoted != text {
-		return parseYAML(file, quoted)
-	}
-	if isClientText(text) {
+	if err != nil && !textfile.IsExceeded(err) && isClientText(text) {
 		return nil, errors.New("config: " + misplacedClientFile(file, "--config"))
+	}
+	for i, s := range settings {
+		settings[i].err = r.checkUTF8(s.Value, "config: "+s.Key+" "+s.Source)
 	}
 	return settings, err
 }
@@ -47,8 +47,10 @@ func isClientText(text string) bool {
 	return isClientFile(settings)
 }
 
-// bareStar matches a value such as *=0.0.0.0:9200. YAML refuses it without quotes, although it cannot be an alias.
+// bareStar matches a value such as *=0.0.0.0:9200. YAML refuses it without quotes, and its error does not say why.
 var bareStar = regexp.MustCompile(`(?m)^( *(?:[\w.-]+:|-) +)(\*(?:[=.:][^#'\n]*?)?)( +#.*| *)$`)
+
+var errBareStar = errors.New("begins with *: put it in quotes")
 
 func parseYAML(file, text string) ([]Setting, error) {
 	y := yamlFile{name: file, lines: map[string]int{}}
@@ -209,6 +211,10 @@ var bareIPv6 = regexp.MustCompile(`(?m)^[^#\n]*[:-] +\[[[:xdigit:]:]+\]:`)
 func (y *yamlFile) parseError(text string, err error) error {
 	if at := bareIPv6.FindStringIndex(text); at != nil {
 		return fmt.Errorf("config: %s line %d has an IPv6 address: put it in quotes", y.name, 1+strings.Count(text[:at[0]], "\n"))
+	}
+	if at := bareStar.FindStringSubmatchIndex(text); at != nil {
+		line, key := 1+strings.Count(text[:at[0]], "\n"), strings.TrimSpace(text[at[2]:at[3]])
+		return fmt.Errorf("config: %s line %d: the value after %.100q %w", y.name, line, key, errBareStar)
 	}
 	if line := yamltext.FalseSpace(text); line > 0 {
 		return fmt.Errorf("config: %s line %d has a tab or a no-break space: replace it with spaces", y.name, line)

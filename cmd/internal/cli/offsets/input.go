@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -43,7 +44,7 @@ func readText(path, remark string, limit textfile.Limit, parse func(io.Reader) e
 		defer file.Close()
 		in = file
 	}
-	decoded := textfile.NewReader(limit.Reader(in))
+	decoded := bufio.NewReader(textfile.NewReader(limit.Reader(in)))
 	start, _ := decoded.Peek(4)
 	isSpreadsheet := string(start) == "PK\x03\x04"
 	text := &watchedReader{Reader: transform.NewReader(decoded, encoding.UTF8Validator)}
