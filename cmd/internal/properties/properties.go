@@ -1,5 +1,8 @@
 // Package properties reads the format of java.util.Properties, in which Kafka stores settings and the ids of a data
 // folder. The text is UTF-8: package textfile converts other encodings.
+//
+// The package github.com/magiconair/properties cannot replace it. That package reports no line numbers, damages escaped surrogate pairs,
+// and refuses files that a broker accepts: those with a line such as ======, or with a backslash at the end.
 package properties
 
 import (

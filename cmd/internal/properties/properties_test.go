@@ -25,6 +25,7 @@ func TestPropertiesFormat(t *testing.T) {
 		{"a=1\r\nb=2\rc=3", "a>1 b>2 c>3"},
 		{`a=\u0041\t\q\\`, "a>A\tq\\"},
 		{`a=\u00fc\ud83d\ude00!`, "a>ü😀!"},
+		{"======\na=1", ">===== a>1"},
 		{"a=x\\", "a>x"},
 		{" \f\ta=1", "a>1"},
 	} {
