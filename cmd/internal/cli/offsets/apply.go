@@ -3,7 +3,6 @@ package offsets
 import (
 	"context"
 	"io"
-	"runtime/debug"
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -17,7 +16,6 @@ type applyCommand struct {
 
 // Run applies a plan from a file. kcoord refuses the plan if the group has changed since the plan was made.
 func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	debug.SetGCPercent(50) // otherwise garbage can double the memory of a large plan
 	var plan *adminpb.OffsetsPlan
 	err := readText(f.File, " is not a plan that kcoord can apply", planLimit, func(text io.Reader) (err error) {
 		plan, err = parsePlan(text)

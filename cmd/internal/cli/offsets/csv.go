@@ -1,18 +1,16 @@
 package offsets
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/textfile"
 )
 
 // The CSV of kafka-consumer-groups has the columns topic, partition and offset for one group. For several groups, the
@@ -22,8 +20,10 @@ var (
 	// needsMark matches names that a spreadsheet would run as a formula, or that look like slips: empty, or with spaces
 	// around them. In a file, they have an apostrophe before them. Apostrophes that they begin with are skipped, so that
 	// removing the mark is never ambiguous.
-	needsMark = regexp.MustCompile(`^'*($|[=+\-@＝＋－＠\s])|\s$`)
+	needsMark = regexp.MustCompile(`^'*($|[=+\-@＝＋－＠\s\x{feff}])|\s$`)
 	plainCell = regexp.MustCompile(`^[\w.-]+$`)
+	// inQuotes doubles the CR of a line break, because package csv removes one even from a name.
+	inQuotes = strings.NewReplacer(`"`, `""`, "\r\n", "\r\r\n")
 )
 
 // formatCSV returns the new offsets of plans. The function show gets each name last.
@@ -33,7 +33,7 @@ func formatCSV(plans []*adminpb.OffsetsPlan, withGroup bool, show func(string) s
 			name = "'" + name
 		}
 		if !plainCell.MatchString(name) { // a spreadsheet may also split cells at semicolons, tabs or spaces
-			name = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+			name = `"` + inQuotes.Replace(name) + `"`
 		}
 		return show(name)
 	}
@@ -66,47 +66,74 @@ type csvOffset struct {
 	offset    int64
 }
 
-// parseCSV reads the offsets in a file. The argument named has the groups on the command line.
-func parseCSV(text []byte, named []string) ([]csvOffset, error) {
-	rows, err := splitRows(text)
+const csvForms = "use the columns topic, partition, offset, or group, topic, partition, offset"
+
+// parseCSV reads the offsets in a file, and names the columns that it ignores. The argument named has the groups on the
+// command line.
+func parseCSV(text io.Reader, named []string) (offsets []csvOffset, ignored []string, _ error) {
+	head, next := openTable(text)
+	first, err := next()
+	if errors.Is(err, io.EOF) {
+		return nil, nil, errNoOffsets
+	} else if err != nil {
+		return nil, nil, err
+	}
+	columns, ignored, err := findColumns(first, head)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	columns, rows, err := findColumns(rows)
-	if err != nil {
-		return nil, err
+	if !slices.Contains(columns, "group") && len(named) != 1 {
+		return nil, nil, errors.New("the rows have no group: name exactly one group in the command")
 	}
-	hasGroup := slices.Contains(columns, "group")
-	if !hasGroup && len(named) != 1 {
-		return nil, errors.New("the rows have no group: name exactly one group in the command")
-	}
-	offsets, cells, names := make([]csvOffset, 0, len(rows)), map[string]string{}, sharedNames{}
-	for i, r := range rows {
-		rows[i].cells = nil // frees the line
-		if len(r.cells) > len(columns) {
-			return nil, fmt.Errorf("line %d has %d cells: use the columns %s", r.line, len(r.cells), strings.Join(columns, ", "))
+	names, hasHeader := newSharedNames(), first.isHeader()
+	for r := first; !errors.Is(err, io.EOF); r, err = next() {
+		if err != nil {
+			return nil, nil, err
 		}
-		clear(cells)
-		for i, cell := range r.cells {
-			cells[columns[i]] = cell
+		if hasHeader && slices.Equal(r.cells, first.cells) { // concatenated files repeat the header
+			continue
 		}
-		o, err := parseRow(cells)
-		o.line = r.line
-		switch {
-		case err != nil:
-			return nil, fmt.Errorf("line %d: %w", r.line, err)
-		case !hasGroup:
-			o.group = named[0]
-		case o.group != cells["group"], slices.Contains(named, o.group): // it is marked or named, so it is exact
-		case strings.TrimSpace(o.group) == "":
-			return nil, fmt.Errorf("line %d: the group %q is blank: correct it, or name it in the command", r.line, o.group)
-		default:
-			o.isPadded = o.group != strings.TrimSpace(o.group)
+		o, err := parseOffset(r, columns, named)
+		if err != nil {
+			return nil, nil, err
 		}
 		o.group, o.topic = names.share(o.group), names.share(o.topic)
+		if err := names.checkSize(); err != nil {
+			return nil, nil, err
+		}
 		offsets = append(offsets, o)
 	}
-	return offsets, nil
+	if offsets == nil {
+		return nil, nil, errNoOffsets
+	}
+	return offsets, ignored, nil
+}
+
+var errNoOffsets = errors.New("it has no offsets")
+
+func parseOffset(r csvRow, columns, named []string) (csvOffset, error) {
+	cells := map[string]string{}
+	for i, cell := range r.cells {
+		if i < len(columns) && columns[i] != "" {
+			cells[columns[i]] = cell
+		} else if strings.TrimSpace(cell) != "" {
+			return csvOffset{}, fmt.Errorf("line %d has %d cells, and cell %d belongs to no column: %s", r.line, len(r.cells), i+1, csvForms)
+		}
+	}
+	o, err := parseRow(cells)
+	o.line = r.line
+	switch {
+	case err != nil:
+		return o, fmt.Errorf("line %d: %w", r.line, err)
+	case !slices.Contains(columns, "group"):
+		o.group = named[0]
+	case o.group != cells["group"], slices.Contains(named, o.group): // it is marked or named, so it is exact
+	case strings.TrimSpace(o.group) == "":
+		return o, fmt.Errorf("line %d: the group %q is blank: correct it, or name it in the command", r.line, o.group)
+	default:
+		o.isPadded = o.group != strings.TrimSpace(o.group)
+	}
+	return o, nil
 }
 
 func parseRow(cells map[string]string) (csvOffset, error) {
@@ -130,116 +157,66 @@ var headings = map[string]string{
 
 var nonLetters = regexp.MustCompile(`[\s_.#-]`)
 
-// findColumns returns the meaning of each column, and the rows below the header. The header is optional.
-func findColumns(rows []csvRow) (columns []string, data []csvRow, err error) {
-	if len(rows) == 0 {
-		return nil, nil, errors.New("it has no offsets")
+func heading(cell string) string {
+	return headings[nonLetters.ReplaceAllString(strings.ToLower(cell), "")]
+}
+
+var wholeNumber = regexp.MustCompile(`^\s*\d+\s*$`)
+
+// isData reports whether a row ends with a partition and an offset, as in a file without a header.
+func (r csvRow) isData() bool {
+	n := len(r.cells)
+	return n >= 3 && wholeNumber.MatchString(r.cells[n-2]) && wholeNumber.MatchString(r.cells[n-1])
+}
+
+// isHeader reports whether a row names the column of the partitions, and that of the topics or the offsets.
+func (r csvRow) isHeader() bool {
+	has := func(column string) bool {
+		return slices.ContainsFunc(r.cells, func(cell string) bool { return heading(cell) == column })
 	}
-	first := rows[0]
-	for _, cell := range first.cells {
-		columns = append(columns, headings[nonLetters.ReplaceAllString(strings.ToLower(cell), "")])
-	}
-	const forms = "use the columns topic, partition, offset, or group, topic, partition, offset"
-	if !slices.Contains(columns, "partition") || strings.ContainsAny(strings.Join(first.cells, ""), "0123456789") {
-		if n := len(first.cells); n != 3 && n != 4 {
-			return nil, nil, fmt.Errorf("line %d does not have three or four cells: %s", first.line, forms)
+	return !r.isData() && has("partition") && (has("topic") || has("offset"))
+}
+
+func (r csvRow) beginsTable() bool { return r.isData() || r.isHeader() }
+
+// findColumns returns the meaning of each cell in a table's first row. It is "" for a column that is empty in all rows
+// of the head.
+func findColumns(first csvRow, head []csvRow) (columns, ignored []string, _ error) {
+	var used []int
+	for i, cell := range first.cells {
+		if cell != "" || slices.ContainsFunc(head, func(r csvRow) bool { return i < len(r.cells) && r.cells[i] != "" }) {
+			used = append(used, i)
 		}
-		return []string{"group", "topic", "partition", "offset"}[4-len(first.cells):], rows, nil
 	}
-	for i, c := range columns {
-		if c == "" && slices.Contains(columns, "group") { // otherwise it may be the group, under another heading
-			c, columns[i] = "remark", "remark"
+	columns = make([]string, len(first.cells))
+	if !first.isHeader() {
+		if len(used) != 3 && len(used) != 4 {
+			return nil, nil, fmt.Errorf("line %d does not have three or four cells: %s", first.line, csvForms)
 		}
-		if c == "" || c != "remark" && slices.Index(columns, c) != i {
-			return nil, nil, fmt.Errorf("line %d: the column %.40q is unknown or repeated: %s", first.line, first.cells[i], forms)
+		for i, column := range []string{"group", "topic", "partition", "offset"}[4-len(used):] {
+			columns[used[i]] = column
+		}
+		return columns, nil, nil
+	}
+	hasGroup := slices.ContainsFunc(first.cells, func(cell string) bool { return heading(cell) == "group" })
+	for _, i := range used {
+		name := fmt.Sprintf("%.40q", first.cells[i])
+		if first.cells[i] == "" {
+			name = strconv.Itoa(i + 1)
+		}
+		switch column := heading(first.cells[i]); {
+		case column == "remark", column == "" && hasGroup: // otherwise it may be the group, under another heading
+			columns[i], ignored = "remark", append(ignored, name)
+		case column == "", slices.Contains(columns, column):
+			return nil, nil, fmt.Errorf("line %d: the column %s is unknown or repeated: %s", first.line, name, csvForms)
+		default:
+			columns[i] = column
 		}
 	}
 	for _, c := range []string{"topic", "offset"} {
 		if !slices.Contains(columns, c) {
-			return nil, nil, fmt.Errorf("line %d: the column %s is missing: %s", first.line, c, forms)
+			return nil, nil, fmt.Errorf("line %d: the column %s is missing: %s", first.line, c, csvForms)
 		}
 	}
-	if len(rows) == 1 {
-		return nil, nil, errors.New("it has no offsets")
-	}
-	return columns, rows[1:], nil
-}
-
-type csvRow struct {
-	line  int
-	cells []string
-}
-
-// splitRows returns the rows that are not empty, without the empty cells at their ends.
-func splitRows(text []byte) (rows []csvRow, err error) {
-	text, separator := prepareCSV(text)
-	if err := checkShape(text, byte(separator)); err != nil {
-		return nil, err
-	}
-	r := csv.NewReader(bytes.NewReader(text))
-	r.Comma, r.FieldsPerRecord = separator, -1
-	for {
-		cells, err := r.Read()
-		if errors.Is(err, io.EOF) {
-			return rows, nil
-		} else if err != nil {
-			return nil, err
-		}
-		for len(cells) > 0 && strings.TrimSpace(cells[len(cells)-1]) == "" {
-			cells = cells[:len(cells)-1]
-		}
-		if isExcelHint := len(rows) == 0 && slices.Equal(cells, []string{"sep="}); len(cells) > 0 && !isExcelHint {
-			line, _ := r.FieldPos(0)
-			rows = append(rows, csvRow{line, cells})
-		}
-	}
-}
-
-// checkShape limits the rows and cells before package csv allocates them.
-func checkShape(text []byte, separator byte) error {
-	var isQuoted bool
-	var rows, columns, cells int
-	for _, c := range text {
-		switch {
-		case c == '"':
-			isQuoted = !isQuoted
-		case isQuoted:
-		case c == separator:
-			columns++
-			cells++
-		case c == '\n':
-			rows, columns, cells = rows+1, 0, cells+1
-		}
-		if rows > csvLimit.Lines || columns >= maxColumns || cells > maxCells {
-			return textfile.Exceeded("it has more than the limit of %d rows, %d columns or %d cells", csvLimit.Lines, maxColumns, maxCells)
-		}
-	}
-	return nil
-}
-
-// prepareCSV adapts line breaks for package csv, and finds the separator. That is the last one in the first row,
-// because a row ends with numbers, while its group may contain the other separators.
-func prepareCSV(text []byte) (prepared []byte, separator rune) {
-	var isQuoted, isFound bool
-	prepared = make([]byte, 0, len(text))
-	for i := 0; i < len(text); i++ {
-		if !isQuoted && i > 0 && text[i-1] == '\n' && bytes.HasPrefix(text[i:], []byte(textfile.BOM)) { // files may have been concatenated
-			i += len(textfile.BOM) - 1
-			continue
-		}
-		c, isCRLF := text[i], bytes.HasPrefix(text[i:], []byte("\r\n"))
-		switch {
-		case c == '"':
-			isQuoted = !isQuoted
-		case isQuoted && isCRLF: // package csv removes one CR, even from a name
-			prepared = append(prepared, '\r')
-		case isQuoted, isCRLF:
-		case c == '\r', c == '\n':
-			c, isFound = '\n', separator != 0
-		case !isFound && (c == ',' || c == ';' || c == '\t'):
-			separator = rune(c)
-		}
-		prepared = append(prepared, c)
-	}
-	return prepared, cmp.Or(separator, ',')
+	return columns, ignored, nil
 }

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"bytes"
 	"encoding/csv"
 	"fmt"
 	"strings"
@@ -20,9 +21,17 @@ func TestCSVAsSpreadsheetsSaveIt(t *testing.T) {
 		"a,b;orders;0;20;;\ra,b;orders;1;7;;\r",
 		"sep=;\norders; 0; 20\norders ; 1; 7 \n",
 		"NEW-OFFSET,PARTITION,TOPIC,GROUP,Why\n20,0,orders,\"a,b\",why not\n7,1,orders,\"a,b\"\n",
+		"Offsets before the release,,\r\n,,\r\nTopic,Partition,Offset\r\norders,0,20\r\norders,1,7\r\n",
+		"Offsets of \"a,b\"; all topics, by partition\nSaved,2026-09-01,12\n\nTopic\tPartition\tOffset\norders\t0\t20\norders\t1\t7\n",
+		"Title\r\rTopic;Partition;Offset\rorders;0;20\rorders;1;7\r",
+		",,,\r\n,Topic,Partition,Offset\r\n,orders,0,20\r\n,orders,1,7\r\n",
+		";;Title\n;;Topic;;Partition;Offset\n;;orders;;0;20\n;;orders;;1;7\n",
+		",orders,0,20\n,orders,1,7\n",
+		",,\"a,b\",,orders,0,20\n,,\"a,b\",,orders,1,7\n",
+		"\ufeffTopic,Partition,Offset\norders,0,20\n\ufeffTopic,Partition,Offset\norders,1,7\n",
 		utf16("orders\t0\t20\r\norders\t1\t7\r\n"),
 	} {
-		rows, err := parseCSV(saveAndRead(t, text), []string{"a,b"})
+		rows, _, err := parseCSV(bytes.NewReader(saveAndRead(t, text)), []string{"a,b"})
 		got := ""
 		for _, r := range rows {
 			got += fmt.Sprintf("%s %s-%d=%d ", r.group, r.topic, r.partition, r.offset)
@@ -48,18 +57,32 @@ func TestCSVIsRefused(t *testing.T) {
 		"g,t,0,1\n,t,1,1\n":              `line 2: the group "" is blank`,
 		" ,t,0,1\n":                      `the group " " is blank`,
 		"g,t,0,1\n\"g,t,1,1\n":           "line 2",
-		"team,topic,partition,offset\n":  `the column "team" is unknown`,
+		"g,t,0,x\ng,t,1,1\n":             `line 1: the offset is "x"`,
+		"Title\ng,t,1,1\n":               "line 1 does not have three or four cells",
+		"g,t,0,1\ngroup,topic,partition,offset\ng,t,1,1\n":              `line 2: the partition is "partition"`,
+		",topic,partition,offset\ng,t,0,1\n":                            "the column 1 is unknown",
+		strings.Repeat(",g,t,0,1\n", headBytes/8) + "x,g,t,0,1\n":       "cell 1 belongs to no column",
+		`{"group": "g", "offsets": {"t": {"0": 3}}}`:                    "line 1 is not CSV, because a quote is misplaced or missing: use the columns topic",
+		"[\n  {\"topic\": \"t\", \"partition\": 0, \"offset\": 3}\n]\n": "use the columns topic",
+		"team,topic,partition,offset\n":                                 `the column "team" is unknown`,
 	} {
-		if _, err := parseCSV([]byte(text), nil); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: the error is %v, not %s", text, err, want)
+		if _, _, err := parseCSV(strings.NewReader(text), nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.200q: the error is %v, not %s", text, err, want)
 		}
+	}
+}
+
+func TestIgnoredColumnsAreNamed(t *testing.T) {
+	rows, ignored, err := parseCSV(strings.NewReader(",Group,,Topic,Partition,Offset,Offset for 2026,Note\n1,g,,t,0,5,7,\n"), nil)
+	if got := strings.Join(ignored, " "); err != nil || len(rows) != 1 || rows[0].offset != 5 || got != `1 "Offset for 2026" "Note"` {
+		t.Errorf("got %+v, with the ignored columns %s: %v", rows, got, err)
 	}
 }
 
 // TestExportedNames checks that no name becomes a formula, and that each one is read back unchanged.
 func TestExportedNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		id := rapid.StringOfN(rapid.RuneFrom([]rune("a1ü=+-@'\",; \t\r\n")), 0, 6, -1).Draw(t, "group")
+		id := rapid.StringOfN(rapid.RuneFrom([]rune("a1ü=+-@'\",; \t\r\n\ufeff")), 0, 6, -1).Draw(t, "group")
 		plan := &adminpb.OffsetsPlan{Group: id, Changes: []*adminpb.OffsetChange{{Topic: "-t", New: proto.Int64(5)}}}
 		text := formatCSV([]*adminpb.OffsetsPlan{plan}, true, func(s string) string { return s })
 		cells, err := csv.NewReader(strings.NewReader(text)).Read()
@@ -71,7 +94,7 @@ func TestExportedNames(t *testing.T) {
 				t.Fatalf("%q has a formula", text)
 			}
 		}
-		if rows, err := parseCSV([]byte(text), nil); err != nil || len(rows) != 1 || rows[0].group != id || rows[0].topic != "-t" {
+		if rows, _, err := parseCSV(strings.NewReader(text), nil); err != nil || len(rows) != 1 || rows[0].group != id || rows[0].topic != "-t" {
 			t.Fatalf("%q is read as %+v, %v", text, rows, err)
 		}
 	})

@@ -2,10 +2,12 @@ package offsets
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"strings"
 
@@ -19,13 +21,19 @@ import (
 // These limits leave room for a million partitions with long names. docs/reference/limits.md lists the main ones.
 var (
 	planLimit = textfile.Limit{Bytes: 512 << 20, Lines: 10 * maxChanges} // a plan in JSON is one line
-	csvLimit  = textfile.Limit{Bytes: 512 << 20, Lines: 2_000_000, LineBytes: 16 << 20}
+	csvLimit  = textfile.Limit{Bytes: 512 << 20}
+	rowLimit  = textfile.Limit{Lines: 2_000_000} // of CSV, after its line ends are converted
 )
 
 const (
 	maxChanges = 2_000_000
-	maxCells   = 20_000_000
-	maxColumns = 16384 // as in a spreadsheet
+	// readingMemory is Go's soft limit while a file is read, and maxTextBytes limits the text that stays in memory. They let a
+	// command refuse a file in a pod of 1 GiB, beside the server.
+	readingMemory = 640 << 20
+	maxTextBytes  = 64 << 20
+	maxRowBytes   = 2 << 20
+	maxCells      = 20_000_000
+	maxColumns    = 16384 // as in a spreadsheet
 	// maxTreeBytes and maxTreeEntries limit the part of a plan that is parsed at once. That is a chunk of changes, or
 	// everything outside the changes. A YAML list in brackets cannot be cut into chunks, so it must fit as a whole.
 	maxTreeBytes, maxTreeEntries = 16 << 20, 500_000
@@ -35,6 +43,8 @@ const (
 // readText passes the text of a file to the function parse. The path "-" means stdin. If parse fails, the error begins
 // with the path and the remark. If the file cannot be read, readText reports that instead.
 func readText(path, remark string, limit textfile.Limit, parse func(io.Reader) error) error {
+	debug.SetGCPercent(50) // otherwise garbage can double the memory of a large file
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), readingMemory)))
 	in := os.Stdin
 	if path != "-" {
 		file, err := os.Open(path)
@@ -46,12 +56,12 @@ func readText(path, remark string, limit textfile.Limit, parse func(io.Reader) e
 	}
 	decoded := bufio.NewReader(textfile.NewReader(limit.Reader(in)))
 	start, _ := decoded.Peek(4)
-	isSpreadsheet := string(start) == "PK\x03\x04"
+	isBinary := string(start) == "PK\x03\x04" || bytes.Contains(start, []byte{0}) // a workbook, or UTF-16 without a mark
 	text := &watchedReader{Reader: transform.NewReader(decoded, encoding.UTF8Validator)}
 	switch err := parse(text); {
 	case textfile.IsExceeded(text.err):
 		return usererror.Errorf("%s: %w", path, text.err)
-	case isSpreadsheet, errors.Is(text.err, encoding.ErrInvalidUTF8):
+	case isBinary && err != nil && !textfile.IsExceeded(err), errors.Is(text.err, encoding.ErrInvalidUTF8):
 		return usererror.Errorf("%s is not text in UTF-8: save it in this encoding", path)
 	case text.err != nil && !errors.Is(text.err, io.EOF):
 		return usererror.Mark(text.err)
@@ -87,13 +97,26 @@ func parseNumber[T int32 | int64](what, text string) (T, error) {
 }
 
 // sharedNames keeps one copy of each name in a file.
-type sharedNames map[string]string
+type sharedNames struct {
+	all  map[string]string
+	size int // of the names, and of other text that the caller keeps
+}
 
-func (s sharedNames) share(name string) string {
-	shared, ok := s[name]
+func newSharedNames() *sharedNames { return &sharedNames{all: map[string]string{}} }
+
+func (s *sharedNames) share(name string) string {
+	shared, ok := s.all[name]
 	if !ok {
 		shared = strings.Clone(name)
-		s[shared] = shared
+		s.all[shared] = shared
+		s.size += len(shared)
 	}
 	return shared
+}
+
+func (s *sharedNames) checkSize() error {
+	if s.size > maxTextBytes {
+		return textfile.Exceeded("its different names and other texts are larger than the limit of %d MiB", maxTextBytes>>20)
+	}
+	return nil
 }

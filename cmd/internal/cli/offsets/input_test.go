@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 )
@@ -25,8 +26,47 @@ func TestLimitsOfPlans(t *testing.T) {
 
 func TestLimitsOfCSV(t *testing.T) {
 	for _, text := range []string{strings.Repeat(",", 16384), strings.Repeat("\r", 2_000_001)} {
-		if _, err := parseCSV([]byte(text), nil); !strings.Contains(fmt.Sprint(err), "more than the limit") {
+		if _, _, err := parseCSV(strings.NewReader(text), nil); !strings.Contains(fmt.Sprint(err), "more than the limit") {
 			t.Errorf("%.40q: the error is %v", text, err)
+		}
+	}
+}
+
+// endlessFile repeats a line, with its number in place of %d.
+type endlessFile struct {
+	line        string
+	rest        string
+	lines, size int
+}
+
+func (f *endlessFile) Read(p []byte) (int, error) {
+	if f.size > 2*maxTextBytes {
+		return 0, io.EOF // the reader has kept too much
+	}
+	if f.rest == "" {
+		f.rest, f.lines = fmt.Sprintf(f.line, f.lines), f.lines+1
+	}
+	n := copy(p, f.rest)
+	f.rest, f.size = f.rest[n:], f.size+n
+	return n, nil
+}
+
+// TestEndlessFiles checks that the readers stop long before the limit of the file's size if they would keep its text.
+func TestEndlessFiles(t *testing.T) {
+	long := strings.Repeat("x", 30_000)
+	for _, tc := range [][3]string{
+		{"g,t,0,1\n\"", "%d,t,0,1\n", "line 2 begins a row that is longer than the limit of 2 MiB"},
+		{"", long + "%d,t,0,1\n", "limit of 64 MiB"},
+		{`{"changes":[`, `{"topic":"t","partition":%d,"metadata":"` + long + `"},`, "limit of 64 MiB"},
+	} {
+		var err error
+		if in := io.MultiReader(strings.NewReader(tc[0]), &endlessFile{line: tc[1]}); strings.HasPrefix(tc[0], "{") {
+			_, err = parsePlan(in)
+		} else {
+			_, _, err = parseCSV(in, nil)
+		}
+		if !strings.Contains(fmt.Sprint(err), tc[2]) {
+			t.Errorf("%.40q: the error is %v, not %s", tc[0]+tc[1], err, tc[2])
 		}
 	}
 }

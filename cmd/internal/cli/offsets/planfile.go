@@ -26,7 +26,7 @@ var topicID = regexp.MustCompile(`^[\w-]{22}$`)
 // parsePlan reads a plan in JSON or YAML. It takes values as they are written, because YAML would read 020 as 16, and
 // a forgotten offset as an order to delete it.
 func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
-	in, changes := bufio.NewReaderSize(text, 64<<10), changeList{names: sharedNames{}}
+	in, changes := bufio.NewReaderSize(text, 64<<10), changeList{names: newSharedNames()}
 	read := newYAMLReader
 	if start, _ := in.Peek(in.Size()); jsonStart.Match(start) {
 		read = newJSONReader
@@ -76,7 +76,7 @@ func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
 type changeList struct {
 	all   []*adminpb.OffsetChange
 	lines []int
-	names sharedNames
+	names *sharedNames
 }
 
 func (l *changeList) add(n *yaml.Node) error {
@@ -97,9 +97,13 @@ func (l *changeList) add(n *yaml.Node) error {
 	case c.TopicId != nil && !topicID.MatchString(*c.TopicId):
 		return fmt.Errorf("line %d: topic_id is %.40q: use the 22 characters that Kafka's tools show, or remove the key", n.Line, *c.TopicId)
 	}
+	if c.TopicId != nil {
+		*c.TopicId = l.names.share(*c.TopicId)
+	}
 	c.Topic, c.Partition = l.names.share(c.Topic), *partition
 	l.all, l.lines = append(l.all, c), append(l.lines, n.Line)
-	return nil
+	l.names.size += len(c.Metadata) + len(c.Note)
+	return l.names.checkSize()
 }
 
 // checkRepeats returns an error if a partition has two changes. Sorting takes less memory than a map.

@@ -23,15 +23,16 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 		return nil, usererror.Errorf("--from-file takes the partitions from the file: remove --topic")
 	}
 	var rows []csvOffset
-	err = readText(r.FromFile, "", csvLimit, func(in io.Reader) error {
-		text, err := io.ReadAll(in)
-		if err == nil {
-			rows, err = parseCSV(text, r.Groups)
-		}
+	var ignored []string
+	err = readText(r.FromFile, "", csvLimit, func(text io.Reader) (err error) {
+		rows, ignored, err = parseCSV(text, r.Groups)
 		return err
 	})
 	if err != nil {
 		return nil, err
+	}
+	if ignored != nil {
+		fmt.Fprintf(os.Stderr, "Ignored %s: %s.\n", table.Count(int64(len(ignored)), "column"), strings.Join(ignored, ", "))
 	}
 	if err := r.trimGroups(ctx, api, rows); err != nil {
 		return nil, err
