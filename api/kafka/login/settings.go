@@ -2,7 +2,10 @@
 // Errors name settings and options, but never contain a password or a token.
 package login
 
-import "strings"
+import (
+	"maps"
+	"strings"
+)
 
 // Settings are the sasl.* settings of a Kafka client. The comments give their keys.
 type Settings struct {
@@ -35,4 +38,28 @@ func (s Settings) MechanismName() string {
 		return "GSSAPI"
 	}
 	return strings.ToUpper(s.Mechanism)
+}
+
+// IsSameUser reports whether two settings differ only in their secrets. It leaves the errors in a JAAS entry to Mechanism.
+func (s Settings) IsSameUser(other Settings) bool {
+	mine, myErr := s.publicOptions()
+	theirs, theirErr := other.publicOptions()
+	return s.withoutSecrets() == other.withoutSecrets() && (myErr != nil || theirErr != nil || maps.Equal(mine, theirs))
+}
+
+func (s Settings) withoutSecrets() Settings {
+	s.Prefix, s.Mechanism, s.JAASConfig, s.Password, s.ClientSecret = "", s.MechanismName(), "", "", ""
+	return s
+}
+
+// publicOptions returns the options of the JAAS entry without its secrets.
+func (s Settings) publicOptions() (map[string]string, error) {
+	options, err := parseJAAS(s.JAASConfig)
+	if strings.EqualFold(options["tokenauth"], "true") { // a new delegation token also has a new id
+		delete(options, "username")
+	}
+	for _, secret := range []string{"password", "clientSecret", "awsRoleAccessKeyId", "awsRoleSecretAccessKey", "awsRoleSessionToken"} {
+		delete(options, secret)
+	}
+	return options, err
 }

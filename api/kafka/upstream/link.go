@@ -46,6 +46,7 @@ type link struct {
 	metadataVersion int16     // the highest version of Metadata that both sides support
 
 	mechanism   sasl.Mechanism // nil: no login
+	credentials *credentials   // of the latest attempt to log in; nil unless mechanism is a Login
 	dialed      string         // the host:port of nc, for the login
 	saslVersion int16          // the version of SaslAuthenticate; -1 if the broker does not have it
 	renewAt     time.Time      // when the session must be renewed; zero: never
@@ -176,7 +177,7 @@ func (l *link) open(ctx context.Context) error {
 			return err
 		}
 	}
-	if time.Now().Before(l.backoff.until) {
+	if time.Now().Before(l.backoff.until) && l.backoff.tried == l.newestCredentials() {
 		return l.backoff.err
 	}
 	if l.await != nil {
@@ -214,7 +215,7 @@ func (l *link) renew(ctx context.Context) error {
 }
 
 func (l *link) connect(ctx context.Context) error {
-	if err := l.start(ctx, l.fallback.versions()); err != nil {
+	if err := l.startWithEither(ctx); err != nil {
 		return err
 	}
 	if err := l.checkIdentity(ctx); err != nil {

@@ -36,6 +36,7 @@ type loginBackoff struct {
 	failures int
 	err      error
 	until    time.Time
+	tried    *credentials // the newest ones at the latest attempt; newer ones end the pause
 }
 
 // backOff starts a pause if err is a LoginError, and all brokers were tried. It returns err.
@@ -69,8 +70,12 @@ func (l *link) logIn(ctx context.Context) error {
 
 // authenticate returns the lifetime of the new session, or zero if it does not expire.
 func (l *link) authenticate(ctx context.Context) (time.Duration, error) {
-	name := l.mechanism.Name()
-	session, token, err := l.mechanism.Authenticate(ctx, cmp.Or(l.dialed, l.nc.RemoteAddr().String()))
+	mechanism := l.mechanism
+	if l.credentials != nil {
+		mechanism = l.credentials
+	}
+	name := mechanism.Name()
+	session, token, err := mechanism.Authenticate(ctx, cmp.Or(l.dialed, l.nc.RemoteAddr().String()))
 	if err != nil {
 		return 0, loginErrorf("%s: %w", name, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Change is a setting whose value has changed.
@@ -46,15 +47,17 @@ func (c Config) Reload(next Config) (Config, []Change) {
 			keys = append(keys, key)
 		}
 	}
+	keepsUsers := c.hasSameUsers(next)
 	for _, key := range keys {
 		k, _ := findKey(key)
+		reloads := k.Reloads && (keepsUsers || !k.Secret) && c.hasListenerOf(key)
 		was, is := c.setting(key), next.setting(key)
 		followed, follows := k.canFollow() && c.IsDefault(key), k.canFollow() && next.IsDefault(key)
 		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && followed != follows {
-			changes = append(changes, Change{cmp.Or(is.clientKey, was.clientKey, key), k.shown(was.Value), k.shown(is.Value), is.Source, k.Reloads, followed, follows})
+			changes = append(changes, Change{cmp.Or(is.clientKey, was.clientKey, key), k.shown(was.Value), k.shown(is.Value), is.Source, reloads, followed, follows})
 		}
 		from := c.settings
-		if k.Reloads {
+		if reloads {
 			from = next.settings
 		}
 		if s, ok := from[key]; ok {
@@ -67,6 +70,19 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	}
 	running.Ignored, running.Unsupported, running.Warnings = next.Ignored, next.Unsupported, next.Warnings
 	return running, changes
+}
+
+// hasSameUsers reports whether the account logs in as before on all listeners. Otherwise its secrets belong to another user, and
+// must wait for the restart too: open connections keep their user, and a new password does not fit the old name.
+func (c Config) hasSameUsers(next Config) bool {
+	return c.Account.SASL.IsSameUser(next.Account.SASL) && slices.EqualFunc(c.Listeners, next.Listeners, func(a, b Listener) bool {
+		return a.Name == b.Name && a.Upstream.SASL.IsSameUser(b.Upstream.SASL)
+	})
+}
+
+// hasListenerOf returns false if a key is for a listener that c lacks.
+func (c Config) hasListenerOf(key string) bool {
+	return !strings.HasPrefix(key, listenerPrefix) || slices.ContainsFunc(c.Listeners, func(l Listener) bool { return strings.HasPrefix(key, l.Prefix()) })
 }
 
 // setting returns the effective setting of a key.

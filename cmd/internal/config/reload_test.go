@@ -84,3 +84,39 @@ func TestReloadReportsFixedDefaults(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestReloadAppliesOnlyTheSecretsOfTheSameUser(t *testing.T) {
+	const jaas, own = "upstream.sasl.jaas.config=ScramLoginModule required ", "listener.name.sasl_plaintext.upstream.sasl.password="
+	const name, password = "upstream.sasl.username=", " | upstream.sasl.password="
+	settings := func(lines string) Config {
+		var flags []Setting
+		for line := range strings.SplitSeq("upstream=h:1 | upstream.security.protocol=SASL_PLAINTEXT | upstream.sasl.mechanism=SCRAM-SHA-512 | "+lines, " | ") {
+			key, value, _ := strings.Cut(line, "=")
+			flags = append(flags, Setting{Key: key, Value: value, Source: "as a flag"})
+		}
+		return load(t, Sources{Flags: flags})
+	}
+	for _, c := range []struct {
+		before, after string
+		isApplied     bool
+	}{
+		{name + "a" + password + "old-secret", name + "a" + password + "new-secret", true},
+		{name + "a | " + own + "old-secret", name + "a | " + own + "new-secret", true},
+		{jaas + "username=a password=old-secret;", jaas + `password="new-secret" username="a";`, true},
+		{jaas + "tokenauth=true username=a password=old-secret;", jaas + "tokenauth=true username=b password=new-secret;", true},
+		{name + "a" + password + "old-secret", name + "b" + password + "new-secret", false},
+		{jaas + "username=a password=old-secret;", jaas + "username=b password=new-secret;", false},
+		{name + "a", name + "a | listeners=B://h:2 | listener.security.protocol.map=B:SASL_PLAINTEXT | listener.name.b.max.connections=5 | listener.name.b.upstream.sasl.password=new-secret", false},
+	} {
+		current, changes := settings(c.before).Reload(settings(c.after))
+		login := current.Listeners[0].Upstream.SASL
+		if strings.Contains(login.Password+login.JAASConfig, "new-secret") != c.isApplied || strings.Contains(fmt.Sprint(changes), "-secret") {
+			t.Errorf("%s: %+v after %v", c.after, login, changes)
+		}
+		for _, change := range changes {
+			if change.Effective != c.isApplied {
+				t.Errorf("%s: %v", c.after, change)
+			}
+		}
+	}
+}

@@ -89,7 +89,7 @@ func accountKeys() []Key {
 		text(sasl+"mechanism", "a mechanism or empty", func(c *Config) *string { return &c.Account.SASL.Mechanism },
 			"How kcoord's own account logs in: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, `OAUTHBEARER`, `GSSAPI` or `AWS_MSK_IAM`. Clients can use every mechanism of the broker."),
 		secret(sasl+"jaas.config", "a JAAS entry or empty", func(c *Config) *string { return &c.Account.SASL.JAASConfig },
-			"The account's login, as for a Java client."),
+			"The account's login, as for a Java client. A reload applies only a new secret. Another user needs a restart."),
 		text(sasl+"username", "a name or empty", func(c *Config) *string { return &c.Account.SASL.Username },
 			"The account's name, instead of a JAAS entry."),
 		secret(sasl+"password", "a password or empty", func(c *Config) *string { return &c.Account.SASL.Password },

@@ -27,6 +27,7 @@ var reloadable = []string{
 	"group.members.max.bytes", "offset.metadata.max.bytes", "offsets.retention.minutes", "offsets.retention.check.interval.ms",
 	"transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups", "legacy.clients", "legacy.clients.ids",
 	"authorization.cache.allow.ms", "authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size",
+	"upstream.sasl.password", "upstream.sasl.jaas.config", "upstream.sasl.oauthbearer.client.credentials.client.secret",
 	"broker.groups", "broker.transactional.ids",
 	"quorum.bootstrap.servers", "quorum.node.principals", "offsets.mirror.enable", "offsets.mirror.interval.ms", "offsets.mirror.groups.per.second",
 	"history.retention.ms", "history.max.bytes", "history.sample.interval.ms",

@@ -106,7 +106,7 @@ func (s *server) findBrokers(l *clientListener) error {
 		l.brokers = s.upstream
 		return nil
 	}
-	account, err := s.openAccount(up)
+	account, err := s.openAccount(l.Name)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/kafka/login"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
@@ -76,7 +75,7 @@ func (s *server) pathListener(l *clientListener) clientpath.Listener {
 		a.TLS, tlsErr = account.Unverified(settings.SSL, s.openStores)
 	}
 	if settings.Protocol.HasSASL() {
-		a.SASL, saslErr = login.Mechanism(settings.SASL)
+		a.SASL, saslErr = s.openLogin(l.Name)
 	}
 	p.Enter = func(ctx context.Context) (*kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse, error) {
 		if err := cmp.Or(tlsErr, saslErr); err != nil {

@@ -37,7 +37,8 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 	s.systemd.reloading()
 	defer s.systemd.ready()
 	outcome := &adminpb.ReloadSettingsResponse{Errors: s.reloadFiles()}
-	next, err := s.load()
+	previous := s.currentConfig()
+	current, changes, err := s.loadAgain(previous)
 	if err != nil {
 		problem := "no setting was changed: " + usererror.OneLine(err)
 		s.log.Error().Msgf("%s: %s", cause, problem)
@@ -45,8 +46,6 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 		return outcome
 	}
 	s.mu.Lock()
-	previous := s.current
-	current, changes := previous.Reload(next)
 	s.current = current.Follow(s.brokers)
 	s.mu.Unlock()
 	s.applyLimits()
@@ -89,6 +88,16 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 		}
 	}
 	return outcome
+}
+
+// loadAgain returns the settings after a reload, and passes new passwords to the logins.
+func (s *server) loadAgain(previous config.Config) (config.Config, []config.Change, error) {
+	next, err := s.load()
+	if err != nil {
+		return previous, nil, err
+	}
+	current, changes := previous.Reload(next)
+	return current, changes, s.logins.update(previous, current)
 }
 
 func changeMessage(c config.Change) *adminpb.SettingChange {

@@ -79,6 +79,7 @@ type server struct {
 	clientListeners []*clientListener
 	stores          map[ssl.Settings]*ssl.Stores
 	watched         []*watchedFiles
+	logins          logins
 
 	brokerSettings *brokersettings.Watcher
 	differences    []config.Difference // as they were last logged

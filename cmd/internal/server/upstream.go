@@ -9,7 +9,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/account"
-	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
@@ -67,16 +66,11 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	return nil
 }
 
-// openAccount returns kcoord's own identity at a listener of the brokers.
-func (s *server) openAccount(c config.Upstream) (upstream.Account, error) {
-	return account.Open(c, s.openStores)
-}
-
 // upstreamOptions returns how to connect to the broker.
 func (s *server) upstreamOptions() (o upstream.Options, err error) {
 	c := s.config
 	o = upstream.Options{Addr: c.Upstream, Log: s.log, Refresh: c.TopicsRefresh, MaxAge: c.TopicsMaxAge}
-	if o.Account, err = s.openAccount(c.Account); err != nil {
+	if o.Account, err = s.openAccount(""); err != nil {
 		return o, err
 	}
 	if s.isGateway() || c.WatchesOnly {
@@ -91,7 +85,7 @@ func (s *server) upstreamOptions() (o upstream.Options, err error) {
 		return o, nil
 	}
 	i := slices.IndexFunc(s.clientListeners, func(l *clientListener) bool { return l.Name == shared.Name })
-	through, err := s.openAccount(account.ThroughSidecar(c.Account, shared))
+	through, err := account.Open(account.ThroughSidecar(c.Account, shared), s.openStores)
 	o.Advertised, o.HasSidecars, o.SidecarTLS = s.clientListeners[i].address(), true, through.TLS
 	return o, err
 }
