@@ -6,6 +6,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
@@ -58,6 +59,7 @@ var closeReasons = []closeReason{
 	{err: access.ErrAuthentication, label: "authentication", level: zerolog.WarnLevel},
 	{err: access.ErrExpired, label: "expired", level: zerolog.WarnLevel},
 	{err: access.ErrUndecided, label: "upstream", level: zerolog.WarnLevel},
+	{err: hostacl.ErrRefused, label: "host_acl", level: zerolog.WarnLevel},
 	{err: errOtherKcoord, label: "other_kcoord", level: zerolog.WarnLevel},
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/legacy"
@@ -69,6 +70,7 @@ type conn struct {
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
 	rights      access.Cache        // used by the reader
+	hostLimits  hostLimits          // used by the reader
 	principal   string              // empty until an audit line or the history needs it; used by the reader
 	sender      *group.Sender       // nil until Sender is called; used by the reader
 	hasFetched  bool                // see NoteFetch; used by the reader
@@ -172,7 +174,8 @@ func (c *conn) readError(err error, size int) error {
 		errors.Is(err, errVersion), errors.Is(err, errUnknownAPI), errors.Is(err, errRefused), errors.Is(err, errDenied), errors.Is(err, legacy.ErrRefused),
 		errors.Is(err, errOtherKcoord):
 		return &badRequest{err, size}
-	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided), errors.Is(err, panics.ErrRecovered):
+	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided), errors.Is(err, panics.ErrRecovered),
+		errors.Is(err, hostacl.ErrRefused):
 		return err
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause

@@ -64,7 +64,10 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	for _, key := range req.CoordinatorKeys {
 		found := noCoordinator(key, code, message)
+		hostDenial := c.hostLimits.denialOfKey(req.CoordinatorType, key)
 		switch p, isPassed := passed[key]; {
+		case hostDenial != nil && c.clientID != upstream.ProbeID:
+			found = noCoordinator(key, hostDenial.Code, hostDenial.Message)
 		case isPassed && p.Err == nil:
 			found = c.helpWithNewAddress(k, *p.Resp.(*foundCoordinator), req.CoordinatorType == groupCoordinator)
 		case isPassed:

@@ -29,6 +29,9 @@ func (c *conn) dispatch(a *call.API, h *wire.Header, n int) error {
 	if h.Version < a.Current {
 		return c.translate(a, h, n)
 	}
+	if a.Key == kmsg.Metadata && c.hostLimits.filtersMetadata() {
+		return c.own(filteredMetadata, h, n)
+	}
 	to := call.ToBroker
 	if a.Route != nil {
 		var err error

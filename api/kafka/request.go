@@ -26,6 +26,9 @@ func (c *conn) request(n int) error {
 	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
 		a = saslAPIs[key]
 	}
+	if err := c.checkHost(a, &h, n); err != nil {
+		return err
+	}
 	switch {
 	case a == nil:
 		return c.forwardOpaque(c.srv.table[unknownKey], &h, n)

@@ -169,6 +169,24 @@ func (a addresses) appendMetadata(version int16, w *wire.Walker, out []byte) []b
 	return out
 }
 
+// RewriteMetadata gives a decoded Metadata response the gateway's addresses, as Relay does for a forwarded one. The client has
+// connected to the address local.
+func (g *Gateway) RewriteMetadata(resp *kmsg.MetadataResponse, local net.Addr, extra []ExtraBroker) {
+	host, _, _ := net.SplitHostPort(local.String())
+	var brokers []kmsg.MetadataResponseBroker
+	var usable []int32
+	for _, b := range resp.Brokers {
+		if at, ok := g.Address(b.NodeID, host); ok {
+			b.Host, b.Port = at.Host, int32(at.Port)
+			brokers, usable = append(brokers, b), append(usable, b.NodeID)
+		}
+	}
+	for _, b := range extra {
+		brokers = append(brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Address.Host, Port: int32(b.Address.Port)})
+	}
+	resp.Brokers, resp.ControllerID = brokers, reachableController(resp.ControllerID, usable)
+}
+
 // appendCluster does the same as appendMetadata for a DescribeCluster response, up to the end of the list of brokers.
 func (a addresses) appendCluster(version int16, w *wire.Walker, out []byte) []byte {
 	w.SkipTags()
@@ -189,18 +207,21 @@ func (a addresses) appendCluster(version int16, w *wire.Walker, out []byte) []by
 	return out
 }
 
-// replaceController replaces the controller's id at the start of field if clients cannot reach that broker. Any broker
-// can take its place, because brokers pass admin requests on to the real controller.
+// replaceController applies reachableController to the id at the start of field.
 func replaceController(field []byte, usable []int32) {
-	id := int32(binary.BigEndian.Uint32(field))
-	if id < 0 || slices.Contains(usable, id) {
-		return
+	binary.BigEndian.PutUint32(field, uint32(reachableController(int32(binary.BigEndian.Uint32(field)), usable)))
+}
+
+// reachableController replaces the controller's id if clients cannot reach that broker. Any broker can take its place,
+// because brokers pass admin requests on to the real controller.
+func reachableController(id int32, usable []int32) int32 {
+	switch {
+	case id < 0 || slices.Contains(usable, id):
+		return id
+	case len(usable) > 0:
+		return usable[0]
 	}
-	id = -1
-	if len(usable) > 0 {
-		id = usable[0]
-	}
-	binary.BigEndian.PutUint32(field, uint32(id))
+	return -1
 }
 
 // skipToTail moves w to the tail of a response.

@@ -146,3 +146,6 @@ func (b *BrokerConn) Wait() {
 	<-b.stopped
 	b.in.Release()
 }
+
+// LocalAddr returns the address from which kcoord has connected to the broker.
+func (b *BrokerConn) LocalAddr() net.Addr { return b.nc.LocalAddr() }

@@ -49,6 +49,7 @@ type Broker struct {
 
 	groupSettings   *groupconfig.Cache
 	authorizers     authorizers
+	hostACLs        hostACLs
 	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID
 
 	// Only Broker.run uses these fields.
@@ -78,6 +79,7 @@ func Open(o Options) *Broker {
 		b.denials.log = zerolog.Nop()
 	}
 	b.nodes.Store(&nodes{})
+	b.hostACLs.init(o.WatchHostACLs)
 	b.groupSettings = groupconfig.New(groupConfigs{b, b.link()}, o.Log)
 	if o.WatchAuthorizer && b.gateway() {
 		b.authorizers.recheck = make(chan struct{}, 1)
@@ -162,6 +164,9 @@ func (b *Broker) run(ctx context.Context) {
 	defer others.Wait()
 	others.Go(func() { b.groupSettings.Run(ctx) })
 	others.Go(func() { b.answerHedges(ctx) })
+	if b.o.WatchHostACLs {
+		others.Go(func() { b.watchHostACLs(ctx) })
+	}
 	l := b.anyLink()
 	l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 		if !reflect.DeepEqual(b.Versions(), resp) { // callers compare the pointers

@@ -43,6 +43,8 @@ type broker struct {
 
 	// mark returns the error code for a marker. Without it, WriteTxnMarkers gets an empty response.
 	mark func(m kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32) int16
+	// acls answers DescribeAcls; a nil response closes the connection. Without it, the broker lacks that API.
+	acls func() kmsg.Response
 	// closesAt selects the ApiVersions requests after which the broker closes the connection. It may be nil.
 	closesAt func(version int16) bool
 }
@@ -163,7 +165,12 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		if b.producers != nil {
 			keys = append(keys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeProducers.Int16()})
 		}
+		if b.acls != nil {
+			keys = append(keys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 1})
+		}
 		resp.(*kmsg.ApiVersionsResponse).ApiKeys = keys
+	case *kmsg.DescribeACLsRequest:
+		return b.acls()
 	case *kmsg.DescribeProducersRequest:
 		if b.producers == nil {
 			return nil

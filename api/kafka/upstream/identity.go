@@ -57,6 +57,9 @@ func (g Greeting) MaxVersion(key kmsg.Key) int16 {
 // Ask sends a request on a connection to a broker, and returns the response.
 type Ask func(kmsg.Request) (kmsg.Response, error)
 
+// Ask implements access.Broker.
+func (a Ask) Ask(req kmsg.Request) (kmsg.Response, error) { return a(req) }
+
 // AskOn returns an Ask for a connection that nothing else reads. The caller must close the connection after an error.
 func AskOn(ctx context.Context, nc net.Conn, clientID string) Ask {
 	o := exchange.Options{Timeout: handshakeTimeout, MaxResponse: maxResponse, ClientID: &clientID, ExplainHead: explainAlert}

@@ -50,6 +50,8 @@ type Options struct {
 	HasNoClients bool
 	// WatchAuthorizer lets kcoord ask the brokers whether they have an authorizer. See Broker.MayHaveAuthorizer.
 	WatchAuthorizer bool
+	// WatchHostACLs lets kcoord read the ACLs. Otherwise Broker.HostACLs is empty.
+	WatchHostACLs bool
 	// HadNoAuthorizer is the answer from before the start. It applies only if no broker responds.
 	HadNoAuthorizer bool
 	// OnAuthorizer is called after a refresh if the answer is new. After an error it is called again. It may be nil.

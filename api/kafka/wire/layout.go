@@ -35,6 +35,7 @@ import (
 // @2@-4 for versions 2 to 4.
 var layouts = map[kmsg.Key][]field{
 	kmsg.Produce:                layout("s@3 h i [s@-12 u@13 [i n]]"),
+	kmsg.Metadata:               layout("[u@10 s]? z@4 z@8@-10 z@8"),
 	kmsg.OffsetCommit:           layout("s i@1 s@1 s@7 l@2@-4 [s@-9 u@10 [i l l@1@-1 i@6 s]]"),
 	kmsg.OffsetFetch:            layout("s@-7 [s [i]]?@-7 [s s@9 i@9 [s@-9 u@10 [i]]?]@8 z@7"),
 	kmsg.FindCoordinator:        layout("s@-3 z@1 [s]@4"),

@@ -1,0 +1,167 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/proxy"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/api/ssl"
+)
+
+// hostLimits has the rights that a client lacks at its own address, although the broker may grant them at kcoord's. The node that
+// has the client's socket checks each request before it handles, forwards or relays it.
+type hostLimits struct {
+	*hostacl.Limits // nil for most clients
+
+	of              *hostacl.Set // from which the limits were derived
+	hasShareSession bool         // the client has opened a share session within these limits
+}
+
+var errOldSession = fmt.Errorf("%w, so it must open a new fetch session, whose topics kcoord can check", hostacl.ErrRefused)
+
+// checkHost returns an error if an ACL for a host forbids a request of n bytes. The argument a is nil for an unknown API.
+func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
+	key := kmsg.Key(h.Key)
+	if c.isRelayed || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || !c.Authorizes() {
+		return nil
+	}
+	set, err := c.srv.o.Upstream.HostACLs(c.Context())
+	if err != nil {
+		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
+	}
+	if set != c.hostLimits.of {
+		limits, err := c.limitsIn(set)
+		if err != nil {
+			return err
+		}
+		c.hostLimits = hostLimits{Limits: limits, of: set}
+	}
+	switch l := c.hostLimits; {
+	case l.Limits == nil:
+		return nil
+	case a == nil || a.IsOpaque || h.Version < a.Min || h.Version > a.Max:
+		return l.CheckAPI(key)
+	case key == kmsg.Metadata, key == kmsg.Produce && l.CheckAPI(key) == nil: // see filteredMetadata; records are still streamed
+		return nil
+	}
+	return c.checkNames(a, *h, n)
+}
+
+// limitsIn returns the client's limits, or nil if it has none.
+func (c *conn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
+	if set.IsEmpty() {
+		return nil, nil
+	}
+	if err := c.ConnectToBroker(); err != nil {
+		return nil, err
+	}
+	caller, err := c.Caller()
+	if err != nil {
+		return nil, err
+	}
+	if caller.Principal == "" && c.session == nil && c.certificate == nil {
+		caller.Principal = ssl.Anonymous
+	}
+	return set.LimitsOf(hostacl.Client{Principal: caller.Principal, Addr: c.nc.RemoteAddr(), Via: c.broker.LocalAddr(), Broker: c.AskBroker()})
+}
+
+// checkNames reads a whole request, and leaves it in the buffer.
+func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
+	b, err := c.gather(a, &h, n)
+	if err != nil {
+		return err
+	}
+	body, isValid := b[h.Size:], true
+	elements := len(body) // the upper limit, because package wire has no layouts for most forwarded requests
+	if a.Handle != nil || a.Key == kmsg.Produce {
+		elements, isValid = wire.Validate(h.Key, h.Version, h.Version >= a.Flexible, body)
+	}
+	release, err := c.srv.memory.reserve(c.Context(), elements)
+	if err != nil {
+		return err
+	}
+	if release != nil {
+		defer release()
+	}
+	req := a.Key.Request()
+	req.SetVersion(h.Version)
+	if !isValid || req.ReadFrom(body) != nil {
+		return wire.ErrMalformed
+	}
+	if err := c.hostLimits.checkSession(req, body); err != nil {
+		return err
+	}
+	return c.hostLimits.Check(req, c.topicNames)
+}
+
+// topicNames returns the names of those ids that exist.
+func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
+	topics := c.srv.o.Upstream.Topics()
+	var unknown [][16]byte
+	for _, id := range ids {
+		if t := topics.AskedID(id); t != nil { // an id never gets another name, so the view need not be fresh
+			names = append(names, t.Name)
+		} else {
+			unknown = append(unknown, id)
+		}
+	}
+	if unknown == nil {
+		return names, nil
+	}
+	if err := topics.Ask(c.Context(), nil, unknown); err != nil {
+		return nil, fmt.Errorf("%w: %w", proxy.ErrBroker, err)
+	}
+	for _, id := range unknown {
+		if t := topics.AskedID(id); t != nil {
+			names = append(names, t.Name)
+		}
+	}
+	return names, nil
+}
+
+// checkSession keeps a client from reading topics that only its session at the broker names. Clients open a new session after
+// a closed connection.
+func (l *hostLimits) checkSession(req kmsg.Request, body []byte) error {
+	if !l.Restricts(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead) {
+		return nil
+	}
+	switch r := req.(type) {
+	case *kmsg.ShareFetchRequest: // its session ends with the connection
+		if l.hasShareSession = l.hasShareSession || r.ShareSessionEpoch == 0; !l.hasShareSession && r.ShareSessionEpoch > 0 {
+			return errOldSession
+		}
+	case *kmsg.FetchRequest: // its session outlives the connection, so the client gets none
+		if r.Version < 7 || hostacl.IsFromReplica(r) {
+			return nil
+		}
+		if r.SessionEpoch != 0 && r.SessionEpoch != -1 {
+			return errOldSession
+		}
+		epochAt := 4 + 4 + 4 + 1 + 4 // behind MaxWaitMs, MinBytes, MaxBytes, IsolationLevel and SessionId
+		if r.Version < 15 {
+			epochAt += 4 // ReplicaId
+		}
+		binary.BigEndian.PutUint32(body[epochAt:], math.MaxUint32) // -1 asks for no session
+	}
+	return nil
+}
+
+// denialOfKey returns the error for a key of FindCoordinator, or nil.
+func (l *hostLimits) denialOfKey(typ int8, key string) *access.Denial {
+	switch {
+	case typ == groupCoordinator && l.Denies(kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDescribe, key):
+		return access.GroupDescribe.Denial()
+	case typ == transactionCoordinator && l.Denies(kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationDescribe, key):
+		return access.TxnDescribe.Denial()
+	case typ == shareCoordinator && l.Denies(kmsg.ACLResourceTypeCluster, kmsg.ACLOperationClusterAction, access.Cluster):
+		return access.ClusterAction.Denial()
+	}
+	return nil
+}

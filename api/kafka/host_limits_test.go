@@ -1,0 +1,205 @@
+package kafka
+
+import (
+	"context"
+	"crypto/x509"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
+)
+
+// The broker sees all clients at kcoordHost.
+const kcoordHost, deniedHost, otherHost = "10.0.1.1", "10.0.0.7", "10.0.0.8"
+
+var aliceMayDoAll = []string{
+	"allow User:alice * all topic *", "allow User:alice * all group *", "allow User:alice * all transactionalid *", "allow User:alice * all cluster kafka-cluster",
+}
+
+// hostServer has a broker with the topics "open" and "secret", which grants all rights.
+type hostServer struct {
+	*testServer
+
+	mu        sync.Mutex
+	acls      []string
+	forwarded []kmsg.Request // on the connections of clients
+}
+
+func runWithHostACLs(t *testing.T, acls []string, test func(*testing.T, *hostServer)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &hostServer{testServer: &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{came: make(chan struct{}, 1)}}, acls: acls}
+		s.up = upstream.Open(upstream.Options{WatchHostACLs: true, Dial: func(context.Context) (net.Conn, error) { return s.dial(false), nil }})
+		defer s.up.Close()
+		<-s.up.Ready()
+		s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log)})
+		defer s.srv.Shutdown(t.Context())
+		test(t, s)
+	})
+}
+
+type socketAt struct {
+	net.Conn
+	host string
+}
+
+func (s socketAt) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(s.host)} }
+
+func (s *hostServer) dial(isClient bool) net.Conn {
+	near, far := net.Pipe()
+	go clustertest.Serve(far, func(call clustertest.Call) bool {
+		s.mu.Lock()
+		if isClient {
+			s.forwarded = append(s.forwarded, call.Request)
+		}
+		resp := s.answer(call.Request)
+		s.mu.Unlock()
+		resp.SetVersion(call.Request.GetVersion())
+		return call.Reply(resp)
+	})
+	return socketAt{near, kcoordHost}
+}
+
+func (s *hostServer) answer(req kmsg.Request) kmsg.Response {
+	switch req := req.(type) {
+	case *kmsg.ApiVersionsRequest:
+		resp := &kmsg.ApiVersionsResponse{}
+		for _, a := range served() {
+			resp.ApiKeys = append(resp.ApiKeys, apiRange(a.Key, a.Min, a.Max))
+		}
+		return resp
+	case *kmsg.MetadataRequest:
+		fake := clustertest.Broker{Nodes: []clustertest.Node{{NodeID: 1, Host: "h", Port: 1}}, Topics: map[string]clustertest.Topic{
+			"open": {ID: [16]byte{1}, Partitions: 1}, "secret": {ID: [16]byte{2}, Partitions: 1},
+		}}
+		return fake.Metadata(req)
+	case *kmsg.DescribeACLsRequest:
+		return &kmsg.DescribeACLsResponse{Resources: accesstest.ACLs(slices.Concat(aliceMayDoAll, s.acls)...)}
+	}
+	if resp, err := accesstest.Allowing(func(string) bool { return true }).Ask(req); err == nil {
+		return resp
+	}
+	return req.ResponseKind()
+}
+
+func (s *hostServer) clientAt(host string) *client {
+	near, far := net.Pipe()
+	dial := func(context.Context, int32, *x509.Certificate) (net.Conn, error) { return s.dial(true), nil }
+	s.srv.start(newConn(s.srv, relayedSocket{far, &net.TCPAddr{IP: net.ParseIP(host)}}, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
+	return &client{t: s.t, nc: near}
+}
+
+// takeForwarded returns the requests that clients have caused since the previous call.
+func (s *hostServer) takeForwarded() (all []kmsg.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all, s.forwarded = s.forwarded, nil
+	return all
+}
+
+func consumerFetch(topic string, id byte, epoch int32) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.SessionEpoch, req.Topics = epoch, []kmsg.FetchRequestTopic{{Topic: topic, TopicID: [16]byte{id}}}
+	return req
+}
+
+// TestDeniedHostGetsNothing sends all versions of all requests from a host that has no rights.
+func TestDeniedHostGetsNothing(t *testing.T) {
+	acls := []string{
+		"deny User:* 10.0.0.7 all topic *", "deny User:* 10.0.0.7 all group *", "deny User:* 10.0.0.7 all transactionalid *", "deny User:* 10.0.0.7 all cluster kafka-cluster",
+	}
+	runWithHostACLs(t, acls, func(t *testing.T, s *hostServer) {
+		names := accesstest.Names{Groups: []string{"g"}, Txns: []string{"x"}, Topics: []accesstest.Topic{{Name: "secret", ID: [16]byte{2}}}}
+		for _, req := range append(names.Requests(), consumerFetch("secret", 2, -1), &kmsg.DescribeACLsRequest{}, &kmsg.AllocateProducerIDsRequest{}) {
+			a := s.srv.table[kmsg.Key(req.Key())]
+			for v := a.Min; v <= a.Max; v++ {
+				c := s.clientAt(deniedHost)
+				if a.Key != kmsg.FindCoordinator {
+					c.send(v, req)
+					c.closed()
+				} else if got := brief(do[kmsg.Response](c, v, req)); got != "30" && got != "53" {
+					t.Errorf("FindCoordinator v%d: %q", v, got)
+				}
+			}
+		}
+		if s.coordinator.count() > 0 {
+			t.Errorf("the coordinator got %+v", s.coordinator.last())
+		}
+		s.log.await(t, `an ACL denies User:* ALL on group \"*\" from host 10.0.0.7`)
+	})
+}
+
+func TestHostKeepsItsOtherRights(t *testing.T) {
+	runWithHostACLs(t, []string{"deny User:alice 10.0.0.7 all topic secret"}, func(t *testing.T, s *hostServer) {
+		do[kmsg.Response](s.clientAt(otherHost), 13, consumerFetch("", 2, 0))
+		c := s.clientAt(deniedHost)
+		c.isServed()
+		do[kmsg.Response](c, 13, consumerFetch("", 1, 0))
+		for _, version := range []int16{0, 4, 13} {
+			if got := do[*kmsg.MetadataResponse](c, version, &kmsg.MetadataRequest{}).Topics; len(got) != 1 || *got[0].Topic != "open" {
+				t.Errorf("all topics in v%d: %+v", version, got)
+			}
+		}
+		for _, asked := range []kmsg.MetadataRequestTopic{{Topic: new("secret")}, {TopicID: [16]byte{2}}} {
+			got := do[*kmsg.MetadataResponse](c, 13, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{asked}}).Topics[0]
+			if got.ErrorCode != kerr.TopicAuthorizationFailed.Code || got.TopicID != asked.TopicID || (got.Topic == nil) != (asked.Topic == nil) || len(got.Partitions) > 0 {
+				t.Errorf("Metadata shows %+v", got)
+			}
+		}
+		c.send(13, consumerFetch("", 2, 0))
+		c.closed()
+	})
+}
+
+func TestDeniedHostCreatesNoTopic(t *testing.T) {
+	runWithHostACLs(t, []string{"deny User:alice 10.0.0.7 create topic new", "deny User:alice 10.0.0.7 create cluster kafka-cluster"}, func(t *testing.T, s *hostServer) {
+		for name, want := range map[string]bool{"new": false, "other": true} {
+			do[kmsg.Response](s.clientAt(deniedHost), 1, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+			all := s.takeForwarded()
+			if got := all[len(all)-1].(*kmsg.MetadataRequest); got.Version < 4 || got.AllowAutoTopicCreation != want {
+				t.Errorf("%s: the broker got %+v", name, got)
+			}
+		}
+	})
+}
+
+// TestNewACLEndsFetchSessions adds a denial while two clients read the topic with sessions, whose requests name no topics.
+func TestNewACLEndsFetchSessions(t *testing.T) {
+	runWithHostACLs(t, nil, func(t *testing.T, s *hostServer) {
+		consumer, shareConsumer := s.clientAt(deniedHost), s.clientAt(deniedHost)
+		do[kmsg.Response](consumer, 12, consumerFetch("secret", 0, 0))
+		do[kmsg.Response](shareConsumer, 1, &kmsg.ShareFetchRequest{})
+		if got := s.takeForwarded(); len(got) != 2 || got[0].(*kmsg.FetchRequest).SessionEpoch != 0 {
+			t.Errorf("without ACLs for hosts, the broker got %+v", got)
+		}
+		s.mu.Lock()
+		s.acls = []string{"deny User:alice 10.0.0.7 read topic secret"}
+		s.mu.Unlock()
+		time.Sleep(6 * time.Second) // fake time
+		consumer.send(12, &kmsg.FetchRequest{ReplicaID: -1, SessionID: 5, SessionEpoch: 1})
+		consumer.closed()
+		shareConsumer.send(1, &kmsg.ShareFetchRequest{ShareSessionEpoch: 1})
+		shareConsumer.closed()
+
+		c := s.clientAt(deniedHost)
+		for epoch := range int32(2) {
+			do[kmsg.Response](c, 1, &kmsg.ShareFetchRequest{ShareSessionEpoch: epoch})
+		}
+		for _, version := range []int16{7, 12, 14, 15, 18} {
+			do[kmsg.Response](c, version, consumerFetch("open", 1, 0))
+			all := s.takeForwarded()
+			if got := all[len(all)-1].(*kmsg.FetchRequest); got.SessionEpoch != -1 || got.SessionID != 0 || len(got.Topics) != 1 {
+				t.Errorf("v%d opens a session: %+v", version, got)
+			}
+		}
+	})
+}

@@ -1,0 +1,157 @@
+package hostacl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/wire"
+)
+
+// ErrRefused is wrapped by the error for a request that Kafka would refuse at the client's address.
+var ErrRefused = errors.New("the client lacks a right at its address")
+
+func refusal(key kmsg.Key, cause *ACL) error {
+	if cause == nil {
+		return nil
+	}
+	return fmt.Errorf("%w for %s: %s", ErrRefused, key.Name(), cause)
+}
+
+// CheckAPI returns an error unless the limits allow the rights of an API on all names. It replaces Check for a request that
+// is not read.
+func (l *Limits) CheckAPI(key kmsg.Key) error {
+	return refusal(key, l.concerns(needsOfAPI(key)))
+}
+
+// concerns returns an ACL because of which the client lacks one of the needs on some name, or nil.
+func (l *Limits) concerns(all []need) (cause *ACL) {
+	for _, n := range all {
+		if n.orOnCluster == 0 || !l.allowsSome(right{cluster, n.orOnCluster}) {
+			cause = cmp.Or(cause, l.causes[n.right], l.causes[right{cluster, n.orOnCluster}])
+		}
+	}
+	return cause
+}
+
+// Check returns an error if the limits do not allow a request. The function topicNames returns the names of those ids that exist.
+func (l *Limits) Check(req kmsg.Request, topicNames func(ids [][16]byte) ([]string, error)) error {
+	key, all := kmsg.Key(req.Key()), l.needsOf(req)
+	if l.concerns(all) == nil {
+		return nil
+	}
+	found := namesIn(req)
+	if len(found.topicIDs) > 0 {
+		names, err := topicNames(found.topicIDs)
+		if err != nil {
+			return err
+		}
+		found.add(topic, names...)
+	}
+	for _, n := range all {
+		if n.isOnAll {
+			if cause := l.onAll(n); cause != nil {
+				return refusal(key, cause)
+			}
+			continue
+		}
+		for _, name := range found.names[n.resource] {
+			if cause := l.onName(n, name); cause != nil {
+				return refusal(key, cause)
+			}
+		}
+	}
+	return nil
+}
+
+// DeniesCreation reports whether the client may not create a topic.
+func (l *Limits) DeniesCreation(name string) bool {
+	return l.onName(on(topic, create).or(create), name) != nil
+}
+
+// resources has the resources that a request names.
+type resources struct {
+	names    map[kmsg.ACLResourceType][]string
+	topicIDs [][16]byte
+}
+
+// fields has the type of resource that each field of kmsg's requests names.
+var fields = map[string]kmsg.ACLResourceType{
+	"Topic": topic, "TopicNames": topic, "SubscribedTopicNames": topic, "SourceTopics": topic, "RepartitionSinkTopics": topic,
+	"Group": group, "Groups": group, "GroupID": group, "GroupIDs": group,
+	"TransactionID": txn, "TransactionalID": txn, "TransactionalIDs": txn,
+}
+
+func namesIn(req kmsg.Request) *resources {
+	found := &resources{names: map[kmsg.ACLResourceType][]string{}}
+	switch r := req.(type) {
+	case *kmsg.DescribeConfigsRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest: // only some of them concern the cluster
+		found.walk(reflect.ValueOf(req), "")
+		return found
+	case *kmsg.OffsetFetchRequest:
+		if r.Version >= 8 { // the field Group is not in use, and "" is a valid name
+			found.walk(reflect.ValueOf(r.Groups), "")
+			return found
+		}
+	case *kmsg.CreateDelegationTokenRequest:
+		if r.OwnerPrincipalType != nil && r.OwnerPrincipalName != nil {
+			found.add(user, *r.OwnerPrincipalType+":"+*r.OwnerPrincipalName)
+		}
+	}
+	found.add(cluster, access.Cluster)
+	found.walk(reflect.ValueOf(req), "")
+	return found
+}
+
+func (r *resources) add(resource kmsg.ACLResourceType, names ...string) {
+	for _, name := range names {
+		if name != "" || resource != topic { // versions with ids leave the topic's name empty
+			r.names[resource] = append(r.names[resource], wire.RepairString(name))
+		}
+	}
+}
+
+// walk adds the resources in a field of a request.
+func (r *resources) walk(v reflect.Value, field string) {
+	switch v.Kind() {
+	case reflect.String:
+		if resource, isName := fields[field]; isName {
+			r.add(resource, v.String())
+		}
+	case reflect.Array:
+		if field == "TopicID" && !v.IsZero() {
+			r.topicIDs = append(r.topicIDs, v.Interface().([16]byte))
+		}
+	case reflect.Pointer:
+		r.walk(v.Elem(), field)
+	case reflect.Slice:
+		if kind := v.Type().Elem().Kind(); field != "Partitions" && (kind == reflect.String || kind == reflect.Struct) {
+			for i := range v.Len() {
+				r.walk(v.Index(i), field)
+			}
+		}
+	case reflect.Struct:
+		if field == "Resources" {
+			r.addConfigResource(kmsg.ConfigResourceType(v.FieldByName("ResourceType").Int()), v.FieldByName("ResourceName").String())
+			return
+		}
+		for i := range v.NumField() {
+			r.walk(v.Field(i), v.Type().Field(i).Name)
+		}
+	}
+}
+
+func (r *resources) addConfigResource(kind kmsg.ConfigResourceType, name string) {
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		r.add(topic, name)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		r.add(group, name)
+	default:
+		r.add(cluster, access.Cluster)
+	}
+}

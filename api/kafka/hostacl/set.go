@@ -1,0 +1,175 @@
+package hostacl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access"
+	brokers "github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/metadataversion"
+)
+
+// Set has all ACLs of a cluster, or none if no ACL names a host. It never changes.
+type Set struct {
+	all         []*ACL // sorted
+	ofPrincipal map[string][]*ACL
+	byPattern   map[indexKey][]*ACL
+
+	longestPrefix int // in bytes
+}
+
+type indexKey struct {
+	principal string
+	pattern
+}
+
+// ErrHidden means that the broker has refused to list its ACLs. The error also wraps the broker's reason.
+var ErrHidden = errors.New("the broker does not show its ACLs")
+
+// Read asks a broker with these versions for its ACLs. That needs DESCRIBE on the cluster.
+func Read(b access.Broker, versions *kmsg.ApiVersionsResponse) (*Set, error) {
+	last := brokers.MaxVersion(versions, kmsg.DescribeACLs)
+	if last < 1 {
+		return &Set{}, nil
+	}
+	answer, err := b.Ask(&kmsg.DescribeACLsRequest{
+		Version: min(last, 3), ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	})
+	if err != nil {
+		return nil, err
+	}
+	resp := answer.(*kmsg.DescribeACLsResponse)
+	if resp.ErrorCode != 0 && resp.ErrorCode != kerr.SecurityDisabled.Code {
+		return nil, fmt.Errorf("%w: %w", ErrHidden, kerr.ErrorForCode(resp.ErrorCode))
+	}
+	return newSet(resp.Resources, matchesRanges(versions)), nil
+}
+
+// matchesRanges reports whether a broker understands hosts such as 10.0.0.0/8, as Kafka does since 4.4 (KIP-1276).
+func matchesRanges(versions *kmsg.ApiVersionsResponse) bool {
+	return slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == metadataversion.FeatureName && f.MaxVersion >= metadataversion.V4_4_IV0.Level()
+	})
+}
+
+func newSet(resources []kmsg.DescribeACLsResponseResource, hasRanges bool) *Set {
+	s := &Set{ofPrincipal: map[string][]*ACL{}, byPattern: map[indexKey][]*ACL{}}
+	for _, r := range resources {
+		p := pattern{r.ResourceType, r.ResourceName, r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed}
+		for _, e := range r.ACLs {
+			a := &ACL{pattern: p, Principal: e.Principal, Host: e.Host, IsDenial: e.PermissionType == kmsg.ACLPermissionTypeDeny, operation: e.Operation}
+			if a.Host != wildcard {
+				a.addresses = parseHost(a.Host, hasRanges)
+			}
+			if a.Host == wildcard || a.addresses.IsValid() {
+				s.all = append(s.all, a)
+			}
+		}
+	}
+	if s.WithHosts() == nil {
+		return &Set{}
+	}
+	slices.SortFunc(s.all, compareACLs)
+	for _, a := range s.all {
+		key := indexKey{a.Principal, a.pattern}
+		s.ofPrincipal[a.Principal], s.byPattern[key] = append(s.ofPrincipal[a.Principal], a), append(s.byPattern[key], a)
+		if a.isPrefix {
+			s.longestPrefix = max(s.longestPrefix, len(a.name))
+		}
+	}
+	return s
+}
+
+func compareACLs(a, b *ACL) int {
+	rank := func(is bool) int {
+		if is {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(strings.Compare(a.Principal, b.Principal), strings.Compare(a.Host, b.Host), rank(a.IsDenial)-rank(b.IsDenial),
+		cmp.Compare(a.resource, b.resource), strings.Compare(a.name, b.name), rank(a.isPrefix)-rank(b.isPrefix), cmp.Compare(a.operation, b.operation))
+}
+
+// IsEmpty reports whether no ACL names a host.
+func (s *Set) IsEmpty() bool { return len(s.all) == 0 }
+
+// Equal reports whether two sets have the same ACLs.
+func (s *Set) Equal(other *Set) bool {
+	return slices.EqualFunc(s.all, other.all, func(a, b *ACL) bool { return *a == *b })
+}
+
+// WithHosts returns the ACLs that name a host, sorted by principal and host. It leaves out those that Kafka applies to no address.
+func (s *Set) WithHosts() (found []*ACL) {
+	for _, a := range s.all {
+		if a.Host != wildcard {
+			found = append(found, a)
+		}
+	}
+	return found
+}
+
+// IsLostAt reports whether a client at an address lacks some of the rights that a grant gives to its own host.
+func (s *Set) IsLostAt(grant *ACL, addr netip.Addr) bool {
+	return slices.ContainsFunc(grant.rights(), func(r right) bool {
+		isAllowed, _ := s.decide(grant.Principal, addr, r, grant.sample())
+		return !isAllowed
+	})
+}
+
+// of returns the ACLs that apply to a principal.
+func (s *Set) of(principal string) []*ACL {
+	return slices.Concat(s.ofPrincipal[principal], s.ofPrincipal[anyUser])
+}
+
+// matching returns the ACLs that decide a right of a principal on one resource, whatever their hosts.
+func (s *Set) matching(principal string, r right, name string) iter.Seq[*ACL] {
+	return func(yield func(*ACL) bool) {
+		visit := func(name string, isPrefix bool) bool {
+			for _, who := range [...]string{principal, anyUser} {
+				for _, a := range s.byPattern[indexKey{who, pattern{r.resource, name, isPrefix}}] {
+					if a.covers(r.operation) && !yield(a) {
+						return false
+					}
+				}
+			}
+			return true
+		}
+		hasMore := visit(name, false) && visit(wildcard, false)
+		for n := 1; hasMore && n <= min(len(name), s.longestPrefix); n++ {
+			hasMore = visit(name[:n], true)
+		}
+	}
+}
+
+// decide reports whether an ACL grants a right to a client at an address, and none denies it. If not, cause is the ACL for a
+// host that can make the broker decide otherwise. Without a cause, the broker's decision holds for this client.
+func (s *Set) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
+	var denial, grantElsewhere *ACL
+	for a := range s.matching(principal, r, name) {
+		switch applies := a.AppliesAt(addr); {
+		case a.IsDenial && a.Host == wildcard:
+			return false, nil
+		case a.IsDenial && applies:
+			denial = a
+		case a.IsDenial:
+		case applies:
+			isAllowed = true
+		default:
+			grantElsewhere = a
+		}
+	}
+	if isAllowed && denial == nil {
+		return true, nil
+	}
+	return false, cmp.Or(denial, grantElsewhere)
+}

@@ -1,0 +1,139 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// The pause between two reads of the ACLs is aclPauseFactor times as long as a read, within these limits.
+const (
+	minACLPause    = 5 * time.Second
+	maxACLPause    = 30 * time.Second
+	aclPauseFactor = 100
+)
+
+// Brokers log each refused read. An operator may grant a missing right soon, but an authorizer without ACLs stays.
+const (
+	deniedACLPause      = time.Minute
+	unsupportedACLPause = 10 * time.Minute
+)
+
+// maxACLFailures is how many reads in a row a running broker may leave unanswered before that counts as a refusal.
+const maxACLFailures = 3
+
+// hostACLs has the latest ACLs that a broker has shown.
+type hostACLs struct {
+	set     atomic.Pointer[hostacl.Set]   // nil until a broker has answered
+	wake    chan struct{}                 // a client waits for the first answer
+	attempt atomic.Pointer[chan struct{}] // closed when the current or next read has ended
+
+	// Only watchHostACLs uses these fields.
+	failures int
+	isHidden bool
+}
+
+func (h *hostACLs) init(isWatched bool) {
+	h.wake = make(chan struct{}, 1)
+	h.attempt.Store(new(make(chan struct{})))
+	if !isWatched {
+		h.set.Store(&hostacl.Set{})
+	}
+}
+
+var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)
+
+// HostACLs returns the latest ACLs. It returns the same pointer until they change. It waits only if no broker has answered yet.
+//
+// If the account may never read the ACLs, the set is empty. Refusing all clients instead would also stop the clusters that have no
+// ACLs for hosts.
+func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
+	h := &b.hostACLs
+	if set := h.set.Load(); set != nil {
+		return set, nil
+	}
+	if ended := *h.attempt.Load(); h.set.Load() == nil { // otherwise a read has just ended, and the next one is not due
+		wait.Signal(h.wake)
+		if err := b.await(ctx, ended); err != nil {
+			return nil, err
+		}
+	}
+	if set := h.set.Load(); set != nil {
+		return set, nil
+	}
+	return nil, errACLsUnknown
+}
+
+// watchHostACLs has its own goroutine and link, so that a long list does not delay the questions about topics.
+func (b *Broker) watchHostACLs(ctx context.Context) {
+	h, l := &b.hostACLs, b.link()
+	l.await, l.timeout = b.awaitClusterID, markerTimeout // with ZooKeeper, a broker gets ready only after requests through its sidecar
+	defer l.close()
+	ready := b.ready
+	for pause := minACLPause; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ready:
+			ready = nil
+		case <-h.wake:
+		case <-time.After(pause):
+		}
+		if b.o.WatchAuthorizer && !b.MayHaveAuthorizer() {
+			l.close()
+		} else {
+			pause = b.readHostACLs(ctx, l)
+		}
+		close(*h.attempt.Swap(new(make(chan struct{}))))
+	}
+}
+
+// readHostACLs returns the pause before the next read. After a failure, the previous ACLs stay in use.
+func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
+	h := &b.hostACLs
+	if l.open(ctx) != nil { // the refreshes log that
+		return minACLPause
+	}
+	began := time.Now()
+	set, err := hostacl.Read(Ask(func(req kmsg.Request) (kmsg.Response, error) {
+		resp := req.ResponseKind()
+		return resp, l.ask(ctx, req, resp)
+	}), l.versions)
+	if err == nil {
+		h.failures, h.isHidden = 0, false
+		b.storeHostACLs(set)
+		return min(max(aclPauseFactor*time.Since(began), minACLPause), maxACLPause)
+	}
+	if h.failures++; ctx.Err() != nil || !errors.Is(err, hostacl.ErrHidden) && h.failures < maxACLFailures {
+		return minACLPause
+	}
+	h.set.CompareAndSwap(nil, &hostacl.Set{})
+	if !h.isHidden {
+		h.isHidden = true
+		b.o.Log.Warn().Err(err).Msg("kcoord cannot read the ACLs, so an ACL for a host may not hold through kcoord: grant its account Describe on the cluster, and run kcoord check")
+	}
+	l.close()
+	if errors.Is(err, hostacl.ErrHidden) && !errors.Is(err, kerr.ClusterAuthorizationFailed) && h.set.Load().IsEmpty() {
+		return unsupportedACLPause
+	}
+	return deniedACLPause
+}
+
+func (b *Broker) storeHostACLs(set *hostacl.Set) {
+	old := b.hostACLs.set.Load()
+	if old != nil && old.Equal(set) {
+		return
+	}
+	b.hostACLs.set.Store(set)
+	if !set.IsEmpty() && (old == nil || old.IsEmpty()) {
+		b.o.Log.Info().Msg("some ACLs name a host, so kcoord applies them to the addresses of its clients; kcoord check explains each one")
+	}
+}

@@ -1,0 +1,72 @@
+package upstream
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+)
+
+func showing(code int16, acls ...string) func() kmsg.Response {
+	return func() kmsg.Response {
+		return &kmsg.DescribeACLsResponse{Version: 1, ErrorCode: code, Resources: accesstest.ACLs(acls...)}
+	}
+}
+
+const hostDenial, plainGrant = "deny User:bob 10.0.0.7 read topic a", "allow User:bob * read topic a"
+
+func TestHostACLsOutlastFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		b.down, b.acls = true, showing(0, hostDenial, plainGrant)
+		up := b.open(t, Options{WatchHostACLs: true})
+		if set, err := up.HostACLs(t.Context()); err == nil {
+			t.Fatalf("the ACLs are %v, although no broker has answered", set)
+		}
+		b.with(func() { b.down = false })
+		<-up.Ready()
+		first, err := up.HostACLs(t.Context())
+		if err != nil || first.IsEmpty() {
+			t.Fatal(first, err)
+		}
+		for _, answer := range []func() kmsg.Response{showing(0, plainGrant, hostDenial), showing(kerr.ClusterAuthorizationFailed.Code), func() kmsg.Response { return nil }} {
+			b.with(func() { b.acls = answer })
+			time.Sleep(5 * time.Minute) // fake time
+			if set, _ := up.HostACLs(t.Context()); set != first {
+				t.Errorf("the ACLs have changed to %v", set)
+			}
+		}
+		b.with(func() { b.acls = showing(0, plainGrant) })
+		time.Sleep(2 * time.Minute) // fake time
+		if set, _ := up.HostACLs(t.Context()); !set.IsEmpty() {
+			t.Error("a removed ACL still applies")
+		}
+	})
+}
+
+// TestHiddenACLsStopNoClient checks that kcoord warns once, and rarely asks again.
+func TestHiddenACLsStopNoClient(t *testing.T) {
+	for _, answer := range []func() kmsg.Response{showing(kerr.ClusterAuthorizationFailed.Code), showing(kerr.UnknownServerError.Code), func() kmsg.Response { return nil }} {
+		synctest.Test(t, func(t *testing.T) {
+			b, reads := newBroker(), 0
+			b.acls = func() kmsg.Response { reads++; return answer() }
+			var log lines
+			up := b.open(t, Options{WatchHostACLs: true, Log: zerolog.New(&log)})
+			time.Sleep(10 * time.Minute) // fake time
+			set, err := up.HostACLs(t.Context())
+			warnings := slices.DeleteFunc(log.next(), func(line string) bool { return !strings.Contains(line, "cannot read the ACLs") })
+			b.with(func() {
+				if err != nil || !set.IsEmpty() || len(warnings) != 1 || reads > 15 {
+					t.Errorf("%v after %d reads, log %q", err, reads, warnings)
+				}
+			})
+		})
+	}
+}
