@@ -1,0 +1,73 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
+)
+
+// hostACLs names each ACL for a host, and says what changes behind kcoord. The broker sees all clients at kcoord's address.
+func (c *checker) hostACLs(context.Context) {
+	const unknown = "so ACLs for hosts would not hold through kcoord: a denial for a client's host has no effect, and a grant for kcoord's host admits all hosts."
+	set, err := hostacl.Read(c.conn, c.conn.Versions)
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		c.add(Warn, "kcoord's account may not read the ACLs, %s It needs Describe on the cluster.", unknown)
+		c.addGrant("Describe", onCluster)
+		return
+	case err != nil:
+		c.add(Warn, "The broker's ACLs cannot be read (%s), %s If the authorizer has rules for hosts, use a firewall instead.", ShortError(err), unknown)
+		return
+	case set.IsEmpty():
+		if c.hasAuthorizer {
+			c.add(OK, "No ACL depends on a client's host.")
+		}
+		return
+	}
+	type finding struct{ subject, effect string }
+	var findings []finding
+	rights := map[finding][]string{}
+	for _, a := range set.WithHosts() {
+		verb := "allow"
+		if a.IsDenial {
+			verb = "deny"
+		}
+		f := finding{fmt.Sprintf("ACLs %s %q from host %s", verb, a.Principal, a.Host), c.effectOf(set, a)}
+		if rights[f] == nil {
+			findings = append(findings, f)
+		}
+		rights[f] = append(rights[f], a.Right())
+	}
+	for _, f := range findings {
+		c.add(Warn, "%s: %s. %s", f.subject, strings.Join(rights[f], ", "), f.effect)
+	}
+	if !c.conn.Serves(kmsg.CreateDelegationToken) {
+		c.add(Warn, "This broker does not tell kcoord who a client is. So kcoord applies each user's ACLs for hosts to all clients that log in. Upgrade to Kafka 3.6 or later.")
+	}
+}
+
+// effectOf says how an ACL works differently behind kcoord.
+func (c *checker) effectOf(set *hostacl.Set, a *hostacl.ACL) string {
+	const refusal = "It mostly closes the connection, where Kafka answers with an error."
+	own := c.conn.LocalIP
+	switch {
+	case a.IsDenial && a.AppliesAt(own):
+		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it denies this to all hosts. Use a firewall or another user instead.", own)
+	case !a.IsDenial && set.IsLostAt(a, own):
+		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it refuses these clients. Add the same ACLs for the address of each kcoord, "+
+			"once all of them run this version. kcoord then refuses the other hosts.", own)
+	case !c.config.Authorize && !c.config.AuthorizesIfNeeded():
+		return "With authorization.enable=false, kcoord ignores the host. Remove that setting."
+	case a.IsDenial:
+		return "kcoord refuses such requests from there. " + refusal
+	case a.Principal == c.principal:
+		return "This is kcoord's account, which also connects through the other sidecars. So it needs these rights from the address of each kcoord."
+	}
+	return "kcoord refuses such requests from hosts that no ACL allows. " + refusal
+}

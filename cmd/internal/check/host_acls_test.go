@@ -1,0 +1,38 @@
+package check
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+)
+
+func TestACLsForHosts(t *testing.T) {
+	check := func(code int16, acls []string, settings ...string) []Finding {
+		b := startBroker(t)
+		b.ControlKey(kmsg.DescribeACLs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			b.KeepControl()
+			return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: code, Resources: accesstest.ACLs(acls...)}, nil, true
+		})
+		return run(t, append(settings, "upstream="+b.ListenAddrs()[0], "listen=127.0.0.1:0", "data="+t.TempDir())...)
+	}
+	acls := []string{
+		"deny User:bob 10.0.0.7 read topic a", "deny User:bob 10.0.0.7 all group b*", "deny User:eve 127.0.0.1 read topic a",
+		"allow User:app 10.0.0.8 write topic a", "allow User:app 10.0.0.8 write topic b", "allow User:app 127.0.0.1 write topic b",
+	}
+	all := check(0, acls)
+	for _, want := range []string{
+		`ACLs deny "User:bob" from host 10.0.0.7: READ on topic "a", ALL on group prefix "b". kcoord refuses such requests from there.`,
+		`ACLs deny "User:eve" from host 127.0.0.1: READ on topic "a". The broker sees every client of this kcoord at 127.0.0.1, so it denies this to all hosts.`,
+		`ACLs allow "User:app" from host 10.0.0.8: WRITE on topic "a". The broker sees every client of this kcoord at 127.0.0.1, so it refuses these clients.`,
+		`ACLs allow "User:app" from host 10.0.0.8: WRITE on topic "b". kcoord refuses such requests from hosts that no ACL allows.`,
+		`ACLs allow "User:app" from host 127.0.0.1: WRITE on topic "b". kcoord refuses`,
+	} {
+		expect(t, all, Warn, want)
+	}
+	expect(t, check(0, acls[:1], "authorization.enable=false"), Warn, "kcoord ignores the host")
+	expect(t, check(kerr.ClusterAuthorizationFailed.Code, nil), Warn, "may not read the ACLs, so ACLs for hosts would not hold")
+	expect(t, check(kerr.UnknownServerError.Code, nil), Warn, "ACLs cannot be read")
+}
