@@ -50,3 +50,18 @@ func TestAuthorizerAppears(t *testing.T) {
 	k.addACL(t, kmsg.ACLPermissionTypeAllow, "alice", rig.OnGroup("private", kmsg.ACLOperationAll), kmsg.ACLResourcePatternTypeLiteral)
 	rig.Await(t, "a refused commit", func() bool { return errors.Is(commit(), kerr.GroupAuthorizationFailed) })
 }
+
+// TestACLsForHostsWithoutLogin has a broker that allows everyone on resources without ACLs. That must not look like a super user.
+func TestACLsForHostsWithoutLogin(t *testing.T) {
+	k := newCluster(t, 1, rig.Settings{"allow.everyone.if.no.acl.found": "true", "super.users": "User:admin"})
+	k.hasACLs = false
+	k.start(t).createTopics(t, 1, "open", "secret")
+	k.addACLs(t, "allow User:* * read topic secret", "deny User:* "+nearHost+" read topic secret")
+	n := start(t, rig.Settings{"upstream": k.at["PLAINTEXT"], "listeners": "PLAINTEXT://" + freeport.Address(), "gateway.listen": k.gatewayPorts()})
+	mayRead := func(host, topic string) bool {
+		return isAuthorized(identity{listener: "PLAINTEXT"}.connectFrom(t, host, n.at), requestsAbout(topic)[0])
+	}
+	if mayRead(nearHost, "secret") || !mayRead(nearHost, "open") || !mayRead(farHost, "secret") {
+		t.Errorf("the denial does not apply to just its host and its topic:\n%s", n.Log())
+	}
+}
