@@ -38,23 +38,25 @@ type hostACLs struct {
 
 	// Only watchHostACLs uses these fields.
 	failures int
-	isHidden bool
+	advice   string // of the latest warning; empty after a successful read
 }
 
 func (h *hostACLs) init(isWatched bool) {
 	h.wake = make(chan struct{}, 1)
 	h.attempt.Store(new(make(chan struct{})))
 	if !isWatched {
-		h.set.Store(&hostacl.Set{})
+		h.set.Store(noACLs)
 	}
 }
+
+var noACLs = &hostacl.Set{}
 
 var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)
 
 // HostACLs returns the latest ACLs. It returns the same pointer until they change. It waits only if no broker has answered yet.
 //
-// If the account may never read the ACLs, the set is empty. Refusing all clients instead would also stop the clusters that have no
-// ACLs for hosts.
+// If the account cannot log in or lacks the right, HostACLs returns the last ACLs that kcoord has read. After a start, that set
+// is empty. An error would stop all clients, even in a cluster without ACLs for hosts.
 func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	h := &b.hostACLs
 	if set := h.set.Load(); set != nil {
@@ -69,8 +71,13 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	if set := h.set.Load(); set != nil {
 		return set, nil
 	}
+	if b.lacksAuthorizer() { // the caller may have checked that before the first refresh
+		return noACLs, nil
+	}
 	return nil, errACLsUnknown
 }
+
+func (b *Broker) lacksAuthorizer() bool { return b.o.WatchAuthorizer && !b.MayHaveAuthorizer() }
 
 // watchHostACLs has its own goroutine and link, so that a long list does not delay the questions about topics.
 func (b *Broker) watchHostACLs(ctx context.Context) {
@@ -87,7 +94,7 @@ func (b *Broker) watchHostACLs(ctx context.Context) {
 		case <-h.wake:
 		case <-time.After(pause):
 		}
-		if b.o.WatchAuthorizer && !b.MayHaveAuthorizer() {
+		if b.lacksAuthorizer() {
 			l.close()
 		} else {
 			pause = b.readHostACLs(ctx, l)
@@ -99,7 +106,10 @@ func (b *Broker) watchHostACLs(ctx context.Context) {
 // readHostACLs returns the pause before the next read. After a failure, the previous ACLs stay in use.
 func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 	h := &b.hostACLs
-	if l.open(ctx) != nil { // the refreshes log that
+	if err := l.open(ctx); err != nil {
+		if isLoginError(err) { // the broker is up, and clients have their own logins
+			b.keepHostACLs(err, "correct its account's login")
+		}
 		return minACLPause
 	}
 	began := time.Now()
@@ -108,23 +118,29 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		return resp, l.ask(ctx, req, resp)
 	}), l.versions)
 	if err == nil {
-		h.failures, h.isHidden = 0, false
+		h.failures, h.advice = 0, ""
 		b.storeHostACLs(set)
 		return min(max(aclPauseFactor*time.Since(began), minACLPause), maxACLPause)
 	}
 	if h.failures++; ctx.Err() != nil || !errors.Is(err, hostacl.ErrHidden) && h.failures < maxACLFailures {
 		return minACLPause
 	}
-	h.set.CompareAndSwap(nil, &hostacl.Set{})
-	if !h.isHidden {
-		h.isHidden = true
-		b.o.Log.Warn().Err(err).Msg("kcoord cannot read the ACLs, so an ACL for a host may not hold through kcoord: grant its account Describe on the cluster, and run kcoord check")
-	}
+	b.keepHostACLs(err, "grant its account Describe on the cluster")
 	l.close()
 	if errors.Is(err, hostacl.ErrHidden) && !errors.Is(err, kerr.ClusterAuthorizationFailed) && h.set.Load().IsEmpty() {
 		return unsupportedACLPause
 	}
 	return deniedACLPause
+}
+
+// keepHostACLs lets clients continue with the previous ACLs, or with none. It warns once for each advice.
+func (b *Broker) keepHostACLs(cause error, advice string) {
+	h := &b.hostACLs
+	h.set.CompareAndSwap(nil, noACLs)
+	if h.advice != advice {
+		h.advice = advice
+		b.o.Log.Warn().Err(cause).Msgf("kcoord cannot read the ACLs, so an ACL for a host may not hold through kcoord: %s, and run kcoord check", advice)
+	}
 }
 
 func (b *Broker) storeHostACLs(set *hostacl.Set) {

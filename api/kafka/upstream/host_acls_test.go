@@ -70,3 +70,42 @@ func TestHiddenACLsStopNoClient(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedLoginStopsNoClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		b.password, b.acls = "other", showing(0, hostDenial)
+		var log lines
+		up := b.open(t, Options{WatchHostACLs: true, Account: withPassword("mine"), Log: zerolog.New(&log)})
+		if set, err := up.HostACLs(t.Context()); err != nil || !set.IsEmpty() {
+			t.Fatal(set, err)
+		}
+		time.Sleep(time.Minute) // fake time
+		if logged := strings.Join(log.next(), ""); strings.Count(logged, "cannot read the ACLs") != 1 {
+			t.Error(logged)
+		}
+		b.with(func() { b.password = "mine" })
+		time.Sleep(maxLoginBackoff + minACLPause) // fake time
+		first, err := up.HostACLs(t.Context())
+		if err != nil || first.IsEmpty() {
+			t.Fatal("after the login:", first, err)
+		}
+		b.with(func() { b.password = "other" })
+		b.hangUp()
+		time.Sleep(time.Minute) // fake time
+		if set, _ := up.HostACLs(t.Context()); set != first {
+			t.Errorf("the ACLs have changed to %v", set)
+		}
+	})
+}
+
+func TestNoAuthorizerMeansNoACLs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		up := newBroker().open(t, Options{WatchHostACLs: true, WatchAuthorizer: true})
+		<-up.Ready()
+		synctest.Wait()
+		if set, err := up.HostACLs(t.Context()); err != nil || !set.IsEmpty() {
+			t.Fatal(set, err)
+		}
+	})
+}
