@@ -1,7 +1,9 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/rs/zerolog"
@@ -11,14 +13,14 @@ import (
 )
 
 // Login is a mechanism whose password can change while kcoord runs. The brokers and kcoord never get a new password at the same
-// moment. So a link that is refused with the newest password tries the previous one, and open connections stay open.
+// moment. So a link that is refused with the newest password tries older ones, and open connections stay open.
 type Login struct {
 	log zerolog.Logger
 
 	mu       sync.Mutex
 	newest   *credentials
-	previous *credentials // the latest ones before newest that a broker has accepted; nil if there are none
-	accepted *credentials // by the latest login of a link; nil before the first one
+	older    []*credentials // empty before the first Replace; the slice never changes
+	accepted *credentials   // of the latest successful login; nil before the first one
 }
 
 // credentials is one version of a Login.
@@ -36,16 +38,19 @@ func NewLogin(m sasl.Mechanism, log zerolog.Logger) *Login {
 func (g *Login) Replace(m sasl.Mechanism) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.newest.hasWorked || g.previous == nil { // a mistyped password must not displace the one that works
-		g.previous = g.newest
+	// The brokers may still have the password that worked last, or they may already have the replaced one.
+	proven := g.newest
+	if g.older != nil {
+		proven = g.older[0]
 	}
+	g.older = slices.Compact([]*credentials{cmp.Or(g.accepted, proven), g.newest})
 	g.newest = &credentials{Mechanism: m}
 }
 
-func (g *Login) both() (newest, previous *credentials) {
+func (g *Login) all() (newest *credentials, older []*credentials) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.newest, g.previous
+	return g.newest, g.older
 }
 
 // noteAccepted records a successful login. The argument refusal is the error of the newest credentials, or nil.
@@ -56,7 +61,7 @@ func (g *Login) noteAccepted(c *credentials, refusal error) {
 	case refusal != nil && !g.newest.hasWarned:
 		g.newest.hasWarned = true
 		g.log.Warn().Err(refusal).Msg("the account's new password does not work yet, so kcoord uses the previous one: change it at the brokers before kcoord restarts")
-	case c == g.newest && g.previous != nil && !c.hasWorked:
+	case c == g.newest && g.older != nil && !c.hasWorked:
 		g.log.Info().Msg("a broker has accepted the account's new password")
 	}
 	c.hasWorked, g.accepted = true, c
@@ -64,11 +69,11 @@ func (g *Login) noteAccepted(c *credentials, refusal error) {
 
 // Name implements sasl.Mechanism.
 func (g *Login) Name() string {
-	newest, _ := g.both()
+	newest, _ := g.all()
 	return newest.Name()
 }
 
-// Authenticate implements sasl.Mechanism for franz-go, which cannot try two passwords. It uses the one with which dialChecked
+// Authenticate implements sasl.Mechanism for franz-go, which can try only one password. It uses the one with which dialChecked
 // has just logged in.
 func (g *Login) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
 	g.mu.Lock()
@@ -83,31 +88,31 @@ func (g *Login) Authenticate(ctx context.Context, addr string) (sasl.Session, []
 // newestCredentials returns nil unless the link has a Login.
 func (l *link) newestCredentials() (newest *credentials) {
 	if g, ok := l.mechanism.(*Login); ok {
-		newest, _ = g.both()
+		newest, _ = g.all()
 	}
 	return newest
 }
 
-// startWithEither is like start, but tries both passwords of a Login. The link renews its session with the one that has worked.
-func (l *link) startWithEither(ctx context.Context) error {
+// startWithAnyPassword is like start, but tries each password of a Login. The link renews its session with the one that has worked.
+func (l *link) startWithAnyPassword(ctx context.Context) error {
 	g, ok := l.mechanism.(*Login)
 	if !ok {
 		return l.start(ctx, l.fallback.versions())
 	}
-	newest, previous := g.both()
+	newest, older := g.all()
 	addr := l.addr
-	l.credentials, l.backoff.tried = newest, newest
-	err := l.start(ctx, l.fallback.versions())
-	if err == nil {
-		g.noteAccepted(newest, nil)
+	l.backoff.tried = newest
+	var refusal error // of the newest password
+	for _, c := range append([]*credentials{newest}, older...) {
+		l.credentials, l.addr = c, addr // ask the same broker
+		err := l.start(ctx, l.fallback.versions())
+		if err == nil {
+			g.noteAccepted(c, refusal)
+			return nil
+		}
+		if refusal = cmp.Or(refusal, err); !isLoginError(err) || exchange.WasClosed(err) {
+			break
+		}
 	}
-	if previous == nil || !isLoginError(err) || exchange.WasClosed(err) {
-		return err
-	}
-	l.credentials, l.addr = previous, addr // ask the same broker
-	if l.start(ctx, l.fallback.versions()) != nil {
-		return err
-	}
-	g.noteAccepted(previous, err)
-	return nil
+	return refusal
 }

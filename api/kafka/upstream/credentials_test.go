@@ -61,3 +61,24 @@ func TestNewPassword(t *testing.T) {
 		works("at once after a late reload", "third")
 	})
 }
+
+// TestTwoReloadsWithoutLogin checks that kcoord keeps a password that no link has tried yet.
+func TestTwoReloadsWithoutLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		b.password = "first"
+		login := NewLogin(withPassword("first").SASL, zerolog.Nop())
+		up := b.open(t, Options{Account: Account{SASL: login}})
+		<-up.Ready()
+		login.Replace(withPassword("second").SASL)
+		synctest.Wait()
+		login.Replace(withPassword("third").SASL)
+		login.Replace(withPassword("fourth").SASL)
+		b.with(func() { b.password = "third" })
+		b.hangUp()
+		time.Sleep(10 * time.Second) // fake time
+		if err := up.Down(); err != nil {
+			t.Error(err)
+		}
+	})
+}

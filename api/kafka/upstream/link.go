@@ -215,7 +215,7 @@ func (l *link) renew(ctx context.Context) error {
 }
 
 func (l *link) connect(ctx context.Context) error {
-	if err := l.startWithEither(ctx); err != nil {
+	if err := l.startWithAnyPassword(ctx); err != nil {
 		return err
 	}
 	if err := l.checkIdentity(ctx); err != nil {
