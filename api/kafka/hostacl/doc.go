@@ -7,9 +7,12 @@
 // The result only takes rights away: the broker still decides all other requests. A client that an ACL allows only at its own
 // address needs a second ACL for kcoord's address.
 //
-// A request is refused if it needs a right that the client lacks at its address, and an ACL for a host is a reason for
-// that. This does not depend on kcoord's own address, which a NAT may change. Only requests that list all names use that
-// address, because the broker filters a list correctly unless kcoord's address has more rights than the client's.
+// kcoord refuses a request if an ACL for a host withholds a necessary right at the client's address. This decision does not use
+// kcoord's own address, which a NAT may change.
 //
-// allow.everyone.if.no.acl.found does not matter, because it applies only to resources without ACLs.
+// Requests that list all names are an exception. The broker filters such a list for kcoord's address. So kcoord refuses the
+// request only if that address may see more names than the client's.
+//
+// Some requests need a right either on the cluster or on a topic. With allow.everyone.if.no.acl.found=true, a resource without
+// ACLs gives that right. kcoord finds out about the setting by testing a right on such a resource.
 package hostacl

@@ -107,6 +107,8 @@ func TestSuperUserHasNoLimits(t *testing.T) {
 	}{
 		{[]string{denial, "allow User:kcoord * clusteraction cluster kafka-cluster", "allow User:* * all topic *"}, true},
 		{[]string{denial}, true},
+		{[]string{denial, "allow User:* * all topic *", "deny User:* * write topic b"}, true},
+		{[]string{denial, "allow User:* * write topic *"}, true},
 		// The ACLs explain each right of these users.
 		{[]string{denial, "allow User:* * all topic *"}, false},
 		{[]string{denial, "allow User:bob * all topic *", "allow User:bob 192.0.2.1 all cluster kafka-cluster"}, false},
@@ -208,5 +210,55 @@ func fill(v reflect.Value) {
 		v.Index(0).SetUint(1)
 	case reflect.String:
 		v.SetString("name")
+	}
+}
+
+// TestResourcesWithoutACLs has a broker with allow.everyone.if.no.acl.found=true, and one without that setting.
+func TestResourcesWithoutACLs(t *testing.T) {
+	const onCluster = "allow User:* 10.0.1.1 all cluster kafka-cluster"
+	createA := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "a"}}}
+	for _, c := range []struct {
+		acls      []string
+		req       kmsg.Request
+		isAllowed bool // with the setting
+	}{
+		{[]string{onCluster}, &kmsg.InitProducerIDRequest{}, true},
+		{[]string{onCluster}, &kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "a"}}}, true},
+		{[]string{onCluster}, createA, true},
+		{[]string{onCluster}, &kmsg.DescribeLogDirsRequest{}, false},
+		{[]string{onCluster, "allow User:eve * read topic a*"}, createA, false},
+		{[]string{onCluster, "allow User:eve * read topic *"}, createA, false},
+		{[]string{onCluster, "allow User:eve localhost read topic a"}, createA, false},
+		{[]string{"allow User:bob 10.0.1.1 all topic *"}, createA, true}, // the cluster has no ACLs
+	} {
+		s := setOf(c.acls...)
+		for _, hasSetting := range []bool{false, true} {
+			b := accesstest.Allowing(func(name string) bool {
+				if name == "kafka-cluster" {
+					return hasSetting && !s.hasACLs(cluster, name)
+				}
+				return hasSetting && !s.hasACLs(topic, name)
+			})
+			if err := limitsOf(t, s, "User:bob", here, b).Check(c.req, nil); (err == nil) != (hasSetting && c.isAllowed) {
+				t.Errorf("%q, %T, setting %t: %v", c.acls, c.req, hasSetting, err)
+			}
+		}
+	}
+}
+
+// TestUnknownPrincipalMayBeABroker checks that an ACL for another user's host does not stop replication.
+func TestUnknownPrincipalMayBeABroker(t *testing.T) {
+	l := limitsOf(t, setOf("allow User:kcoord 10.0.1.1 all cluster kafka-cluster"), "", here, ordinary)
+	for _, req := range []kmsg.Request{
+		&kmsg.FetchRequest{Version: 12, ReplicaID: 2, Topics: []kmsg.FetchRequestTopic{{Topic: "a"}}},
+		&kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "a"}}},
+		&kmsg.WriteTxnMarkersRequest{},
+	} {
+		if err := l.Check(req, nil); err != nil {
+			t.Error(err)
+		}
+	}
+	if l.Check(&kmsg.CreateACLsRequest{}, nil) == nil {
+		t.Error("the other rights on the cluster have no limits")
 	}
 }

@@ -25,15 +25,18 @@ type Limits struct {
 	addr, via  netip.Addr
 	principals []string       // the client is one of them
 	causes     map[right]*ACL // for each right that the client lacks on some name
+
+	isUnnamed       bool // the broker does not name the client's principal
+	isOpenByDefault bool // the broker allows everything on resources without ACLs
 }
 
-// LimitsOf returns nil if the broker's decisions hold for a client. It may ask the broker whether the client is a super user.
+// LimitsOf returns nil if the broker's decisions hold for a client. It may test some rights on the client's connection.
 func (s *Set) LimitsOf(c Client) (*Limits, error) {
-	l := &Limits{set: s, addr: ipOf(c.Addr), via: ipOf(c.Via), principals: []string{c.Principal}, causes: map[right]*ACL{}}
+	l := &Limits{set: s, addr: ipOf(c.Addr), via: ipOf(c.Via), principals: []string{c.Principal}, causes: map[right]*ACL{}, isUnnamed: c.Principal == ""}
 	if l.addr == l.via {
 		return nil, nil
 	}
-	if c.Principal == "" {
+	if l.isUnnamed {
 		l.principals = slices.DeleteFunc(slices.Sorted(maps.Keys(s.ofPrincipal)), func(p string) bool { return !l.gainsAny(p) })
 	}
 	for _, principal := range l.principals {
@@ -43,6 +46,10 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 		return nil, nil
 	}
 	if isSuperUser, err := s.isSuperUser(c); isSuperUser || err != nil {
+		return nil, err
+	}
+	var err error
+	if l.isOpenByDefault, err = s.isOpenByDefault(c.Broker); err != nil {
 		return nil, err
 	}
 	return l, nil
@@ -59,16 +66,16 @@ func (l *Limits) addCauses(principal string) {
 			continue
 		}
 		for _, r := range a.rights() {
-			if _, cause := l.set.decide(principal, l.addr, r, a.sample()); cause != nil {
+			if _, cause := l.decide(principal, l.addr, r, a.sample()); cause != nil {
 				l.causes[r] = cause
 			}
 		}
 	}
 }
 
-// superUserProbes has a right that kcoord can test for each type of resource. The cluster comes first, because a grant there
+// probes has the rights that kcoord tests at the broker. The cluster comes first, because a grant there
 // is the least likely to be newer than the set.
-var superUserProbes = []struct {
+var probes = []struct {
 	right
 	probe access.Right
 }{
@@ -76,18 +83,21 @@ var superUserProbes = []struct {
 	{right{topic, write}, access.TopicWrite},
 	{right{group, read}, access.GroupRead},
 	{right{txn, write}, access.TxnWrite},
+	{right{topic, read}, access.TopicRead},
 }
 
-// isSuperUser reports whether the broker ignores the ACLs for a client. Brokers hide super.users. But only a super user has a
-// right on a resource that has ACLs, if none of them grants that right.
+// isSuperUser reports whether the broker ignores the ACLs for a client. Brokers hide super.users, so kcoord tests a right
+// that the ACLs refuse at every address. Only a super user passes that test. If there is no such right, the result is false.
+//
+// A right that the ACLs refuse only at Client.Via proves nothing, because a NAT may give kcoord another address.
 func (s *Set) isSuperUser(c Client) (bool, error) {
 	principals := []string{c.Principal}
 	if c.Principal == "" {
 		principals = slices.Collect(maps.Keys(s.ofPrincipal))
 	}
-	for _, p := range superUserProbes {
+	for _, p := range probes {
 		for _, a := range s.all {
-			if a.resource == p.resource && !slices.ContainsFunc(principals, func(who string) bool { return s.grantsAnywhere(who, p.right, a.sample()) }) {
+			if a.resource == p.resource && !slices.ContainsFunc(principals, func(who string) bool { return s.mayAllow(who, p.right, a.sample()) }) {
 				return access.Allowed(c.Broker, p.probe, a.sample())
 			}
 		}
@@ -95,13 +105,25 @@ func (s *Set) isSuperUser(c Client) (bool, error) {
 	return false, nil
 }
 
-func (s *Set) grantsAnywhere(principal string, r right, name string) bool {
+// mayAllow reports whether an ACL grants a right for some host, and none denies it for all hosts.
+func (s *Set) mayAllow(principal string, r right, name string) (hasGrant bool) {
 	for a := range s.matching(principal, r, name) {
-		if !a.IsDenial {
-			return true
+		if a.IsDenial && a.Host == wildcard {
+			return false
+		}
+		hasGrant = hasGrant || !a.IsDenial
+	}
+	return hasGrant
+}
+
+// isOpenByDefault reports whether the broker has allow.everyone.if.no.acl.found=true. It tests a resource without ACLs.
+func (s *Set) isOpenByDefault(b access.Broker) (bool, error) {
+	for _, p := range probes {
+		if name := (pattern{resource: p.resource, name: wildcard}).sample(); !s.hasACLs(p.resource, name) {
+			return access.Allowed(b, p.probe, name)
 		}
 	}
-	return false
+	return false, nil
 }
 
 // Restricts reports whether the client lacks an operation on some resources of a type.
@@ -114,17 +136,17 @@ func (l *Limits) Denies(resource kmsg.ACLResourceType, op kmsg.ACLOperation, nam
 	return l.Restricts(resource, op) && l.onName(need{right: right{resource, op}}, name) != nil
 }
 
-// onName returns the ACL because of which the client lacks a need on one resource, or nil.
+// onName checks a need on one resource. It returns the ACL for a host that causes a refusal, or nil.
 func (l *Limits) onName(n need, name string) *ACL {
 	for _, principal := range l.principals {
-		if _, cause := l.set.decideNeed(principal, l.addr, n, name); cause != nil {
+		if _, cause := l.decideNeed(principal, l.addr, n, name); cause != nil {
 			return cause
 		}
 	}
 	return nil
 }
 
-// onAll returns the ACL because of which the broker would list a resource that the client must not see, or nil.
+// onAll checks whether the broker could list a resource that the client must not see. It returns the responsible ACL, or nil.
 func (l *Limits) onAll(n need) *ACL {
 	for _, principal := range l.principals {
 		if cause := l.gains(principal, n); cause != nil {
@@ -134,11 +156,11 @@ func (l *Limits) onAll(n need) *ACL {
 	return nil
 }
 
-// gains returns an ACL because of which kcoord's address meets a need on some name, and the client's does not.
+// gains looks for a name that is allowed at kcoord's address, but not at the client's. It returns the responsible ACL, or nil.
 func (l *Limits) gains(principal string, n need) *ACL {
 	for _, name := range l.set.samples(principal, n.resource) {
-		_, cause := l.set.decideNeed(principal, l.addr, n, name)
-		if isAllowed, _ := l.set.decideNeed(principal, l.via, n, name); isAllowed && cause != nil {
+		_, cause := l.decideNeed(principal, l.addr, n, name)
+		if isAllowed, _ := l.decideNeed(principal, l.via, n, name); isAllowed && cause != nil {
 			return cause
 		}
 	}
@@ -158,7 +180,7 @@ func (l *Limits) gainsAny(principal string) bool {
 func (l *Limits) allowsSome(r right) bool {
 	return !slices.ContainsFunc(l.principals, func(principal string) bool {
 		return !slices.ContainsFunc(l.set.samples(principal, r.resource), func(name string) bool {
-			isAllowed, _ := l.set.decide(principal, l.addr, r, name)
+			isAllowed, _ := l.decide(principal, l.addr, r, name)
 			return isAllowed
 		})
 	})
@@ -175,12 +197,24 @@ func (s *Set) samples(principal string, resource kmsg.ACLResourceType) []string 
 	return names
 }
 
+// decide is like Set.decide, but also uses what the broker has shown about itself and the client.
+func (l *Limits) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
+	switch {
+	case l.isOpenByDefault && !l.set.hasACLs(r.resource, name):
+		return true, nil
+	case l.isUnnamed && r == right{cluster, clusterAction}: // the client may be a broker, and another user's ACL must not stop replication
+		isAllowed, _ = l.set.decide(principal, l.via, r, name)
+		return isAllowed, nil
+	}
+	return l.set.decide(principal, addr, r, name)
+}
+
 // decideNeed is like decide, but also accepts the need's operation on the cluster.
-func (s *Set) decideNeed(principal string, addr netip.Addr, n need, name string) (isAllowed bool, cause *ACL) {
-	if isAllowed, cause = s.decide(principal, addr, n.right, name); isAllowed || n.orOnCluster == 0 {
+func (l *Limits) decideNeed(principal string, addr netip.Addr, n need, name string) (isAllowed bool, cause *ACL) {
+	if isAllowed, cause = l.decide(principal, addr, n.right, name); isAllowed || n.orOnCluster == 0 {
 		return isAllowed, cause
 	}
-	isAllowed, onCluster := s.decide(principal, addr, right{cluster, n.orOnCluster}, access.Cluster)
+	isAllowed, onCluster := l.decide(principal, addr, right{cluster, n.orOnCluster}, access.Cluster)
 	if isAllowed || cause == nil {
 		return isAllowed, onCluster
 	}

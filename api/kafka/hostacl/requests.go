@@ -28,7 +28,7 @@ func (l *Limits) CheckAPI(key kmsg.Key) error {
 	return refusal(key, l.concerns(needsOfAPI(key)))
 }
 
-// concerns returns an ACL because of which the client lacks one of the needs on some name, or nil.
+// concerns returns an ACL for a host that can make one of the needs fail. It returns nil if the names do not matter.
 func (l *Limits) concerns(all []need) (cause *ACL) {
 	for _, n := range all {
 		if n.orOnCluster == 0 || !l.allowsSome(right{cluster, n.orOnCluster}) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ type Set struct {
 	all         []*ACL // sorted
 	ofPrincipal map[string][]*ACL
 	byPattern   map[indexKey][]*ACL
+	patterns    map[pattern]bool // also of the ACLs that apply to no address
 
 	longestPrefix int // in bytes
 }
@@ -62,10 +64,14 @@ func matchesRanges(versions *kmsg.ApiVersionsResponse) bool {
 }
 
 func newSet(resources []kmsg.DescribeACLsResponseResource, hasRanges bool) *Set {
-	s := &Set{ofPrincipal: map[string][]*ACL{}, byPattern: map[indexKey][]*ACL{}}
+	s := &Set{ofPrincipal: map[string][]*ACL{}, byPattern: map[indexKey][]*ACL{}, patterns: map[pattern]bool{}}
 	for _, r := range resources {
 		p := pattern{r.ResourceType, r.ResourceName, r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed}
+		if p.isPrefix {
+			s.longestPrefix = max(s.longestPrefix, len(p.name))
+		}
 		for _, e := range r.ACLs {
+			s.patterns[p] = true
 			a := &ACL{pattern: p, Principal: e.Principal, Host: e.Host, IsDenial: e.PermissionType == kmsg.ACLPermissionTypeDeny, operation: e.Operation}
 			if a.Host != wildcard {
 				a.addresses = parseHost(a.Host, hasRanges)
@@ -82,9 +88,6 @@ func newSet(resources []kmsg.DescribeACLsResponseResource, hasRanges bool) *Set 
 	for _, a := range s.all {
 		key := indexKey{a.Principal, a.pattern}
 		s.ofPrincipal[a.Principal], s.byPattern[key] = append(s.ofPrincipal[a.Principal], a), append(s.byPattern[key], a)
-		if a.isPrefix {
-			s.longestPrefix = max(s.longestPrefix, len(a.name))
-		}
 	}
 	return s
 }
@@ -105,7 +108,7 @@ func (s *Set) IsEmpty() bool { return len(s.all) == 0 }
 
 // Equal reports whether two sets have the same ACLs.
 func (s *Set) Equal(other *Set) bool {
-	return slices.EqualFunc(s.all, other.all, func(a, b *ACL) bool { return *a == *b })
+	return maps.Equal(s.patterns, other.patterns) && slices.EqualFunc(s.all, other.all, func(a, b *ACL) bool { return *a == *b })
 }
 
 // WithHosts returns the ACLs that name a host, sorted by principal and host. It leaves out those that Kafka applies to no address.
@@ -131,22 +134,37 @@ func (s *Set) of(principal string) []*ACL {
 	return slices.Concat(s.ofPrincipal[principal], s.ofPrincipal[anyUser])
 }
 
+// patternsOf returns the patterns that can match a resource.
+func (s *Set) patternsOf(resource kmsg.ACLResourceType, name string) iter.Seq[pattern] {
+	return func(yield func(pattern) bool) {
+		hasMore := yield(pattern{resource, name, false}) && yield(pattern{resource, wildcard, false})
+		for n := 1; hasMore && n <= min(len(name), s.longestPrefix); n++ {
+			hasMore = yield(pattern{resource, name[:n], true})
+		}
+	}
+}
+
+// hasACLs reports whether a resource has an ACL, for any principal and operation.
+func (s *Set) hasACLs(resource kmsg.ACLResourceType, name string) bool {
+	for p := range s.patternsOf(resource, name) {
+		if s.patterns[p] {
+			return true
+		}
+	}
+	return false
+}
+
 // matching returns the ACLs that decide a right of a principal on one resource, whatever their hosts.
 func (s *Set) matching(principal string, r right, name string) iter.Seq[*ACL] {
 	return func(yield func(*ACL) bool) {
-		visit := func(name string, isPrefix bool) bool {
+		for p := range s.patternsOf(r.resource, name) {
 			for _, who := range [...]string{principal, anyUser} {
-				for _, a := range s.byPattern[indexKey{who, pattern{r.resource, name, isPrefix}}] {
+				for _, a := range s.byPattern[indexKey{who, p}] {
 					if a.covers(r.operation) && !yield(a) {
-						return false
+						return
 					}
 				}
 			}
-			return true
-		}
-		hasMore := visit(name, false) && visit(wildcard, false)
-		for n := 1; hasMore && n <= min(len(name), s.longestPrefix); n++ {
-			hasMore = visit(name[:n], true)
 		}
 	}
 }
