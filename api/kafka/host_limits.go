@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
@@ -48,7 +49,9 @@ func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 		return nil
 	case a == nil || a.IsOpaque || h.Version < a.Min || h.Version > a.Max:
 		return l.CheckAPI(key)
-	case key == kmsg.Metadata, key == kmsg.Produce && l.CheckAPI(key) == nil: // see filteredMetadata; records are still streamed
+	case key == kmsg.Metadata: // filteredMetadata applies the limits
+		return nil
+	case key == kmsg.Produce && l.CheckAPI(key) == nil: // no limit concerns it, so kcoord need not buffer the records
 		return nil
 	}
 	return c.checkNames(a, *h, n)
@@ -101,27 +104,35 @@ func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 	return c.hostLimits.Check(req, c.topicNames)
 }
 
-// topicNames returns the names of those ids that exist.
+var errHiddenTopic = fmt.Errorf("%w, and the broker does not name a topic whose id the request has", hostacl.ErrRefused)
+
+// topicNames returns the names of the topics with these ids. It skips an id only if the broker does not know it.
 func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
-	topics := c.srv.o.Upstream.Topics()
-	var unknown [][16]byte
+	req, pending := &kmsg.MetadataRequest{Version: 12}, map[[16]byte]bool{}
 	for _, id := range ids {
-		if t := topics.AskedID(id); t != nil { // an id never gets another name, so the view need not be fresh
+		if t := c.srv.o.Upstream.Topics().AskedID(id); t != nil { // an id never gets another name, so the view need not be fresh
 			names = append(names, t.Name)
-		} else {
-			unknown = append(unknown, id)
+		} else if !pending[id] {
+			pending[id], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{TopicID: id})
 		}
 	}
-	if unknown == nil {
+	if len(pending) == 0 {
 		return names, nil
 	}
-	if err := topics.Ask(c.Context(), nil, unknown); err != nil {
-		return nil, fmt.Errorf("%w: %w", proxy.ErrBroker, err)
+	answer, err := c.AskBroker().Ask(req) // the client may see topics that kcoord's account does not
+	if err != nil {
+		return nil, err
 	}
-	for _, id := range unknown {
-		if t := topics.AskedID(id); t != nil {
-			names = append(names, t.Name)
+	for _, t := range answer.(*kmsg.MetadataResponse).Topics {
+		if t.Topic != nil && *t.Topic != "" {
+			names = append(names, *t.Topic)
+		} else if t.ErrorCode != kerr.UnknownTopicID.Code {
+			continue
 		}
+		delete(pending, t.TopicID)
+	}
+	if len(pending) > 0 {
+		return nil, errHiddenTopic
 	}
 	return names, nil
 }

@@ -61,7 +61,7 @@ func (s *hostServer) dial(isClient bool) net.Conn {
 		if isClient {
 			s.forwarded = append(s.forwarded, call.Request)
 		}
-		resp := s.answer(call.Request)
+		resp := s.answer(call.Request, isClient)
 		s.mu.Unlock()
 		resp.SetVersion(call.Request.GetVersion())
 		return call.Reply(resp)
@@ -69,7 +69,7 @@ func (s *hostServer) dial(isClient bool) net.Conn {
 	return socketAt{near, kcoordHost}
 }
 
-func (s *hostServer) answer(req kmsg.Request) kmsg.Response {
+func (s *hostServer) answer(req kmsg.Request, isClient bool) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := &kmsg.ApiVersionsResponse{}
@@ -81,7 +81,16 @@ func (s *hostServer) answer(req kmsg.Request) kmsg.Response {
 		fake := clustertest.Broker{Nodes: []clustertest.Node{{NodeID: 1, Host: "h", Port: 1}}, Topics: map[string]clustertest.Topic{
 			"open": {ID: [16]byte{1}, Partitions: 1}, "secret": {ID: [16]byte{2}, Partitions: 1},
 		}}
-		return fake.Metadata(req)
+		if isClient && req.Topics != nil { // kcoord's account does not see this topic
+			fake.Topics["private"] = clustertest.Topic{ID: [16]byte{3}, Partitions: 1}
+		}
+		resp := fake.Metadata(req)
+		for i, t := range resp.Topics {
+			if t.TopicID == [16]byte{4} { // nobody sees this one
+				resp.Topics[i].ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}
+		}
+		return resp
 	case *kmsg.DescribeACLsRequest:
 		return &kmsg.DescribeACLsResponse{Resources: accesstest.ACLs(slices.Concat(aliceMayDoAll, s.acls)...)}
 	}
@@ -200,6 +209,35 @@ func TestNewACLEndsFetchSessions(t *testing.T) {
 			if got := all[len(all)-1].(*kmsg.FetchRequest); got.SessionEpoch != -1 || got.SessionID != 0 || len(got.Topics) != 1 {
 				t.Errorf("v%d opens a session: %+v", version, got)
 			}
+		}
+	})
+}
+
+func TestDenialHoldsForTopicThatKcoordCannotSee(t *testing.T) {
+	for denied, refusedIDs := range map[string][]byte{"private": {3, 4}, "secret": {4}} {
+		runWithHostACLs(t, []string{"deny User:alice 10.0.0.7 read topic " + denied}, func(t *testing.T, s *hostServer) {
+			for _, id := range []byte{3, 4, 5} { // no topic has the id 5
+				c := s.clientAt(deniedHost)
+				c.send(13, consumerFetch("", id, 0))
+				if _, _, err := c.raw(); (err != nil) != slices.Contains(refusedIDs, id) {
+					t.Errorf("id %d with a denial for %s: %v", id, denied, err)
+				}
+			}
+		})
+	}
+}
+
+func TestProducerPausesWhileACLsAreUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &hostServer{testServer: &testServer{t: t}}
+		s.up = upstream.Open(upstream.Options{WatchHostACLs: true, Addr: "broker:9092", Dial: func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }})
+		defer s.up.Close()
+		s.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: noTransactions{}, Upstream: s.up})
+		defer s.srv.Shutdown(t.Context())
+		c, began := s.clientAt(otherHost), time.Now()
+		c.send(7, &kmsg.ProduceRequest{Acks: 1})
+		if _, err := c.nc.Read(make([]byte, 1)); err == nil || time.Since(began) < maxProducePause {
+			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // request handles one request of n bytes.
-func (c *conn) request(n int) error {
+func (c *conn) request(n int) (err error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
 	var h wire.Header
@@ -26,6 +26,11 @@ func (c *conn) request(n int) error {
 	if c.session != nil && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
 		a = saslAPIs[key]
 	}
+	defer func() {
+		if key == kmsg.Produce && errors.Is(err, proxy.ErrBroker) {
+			c.pauseProducer()
+		}
+	}()
 	if err := c.checkHost(a, &h, n); err != nil {
 		return err
 	}
@@ -63,11 +68,7 @@ func (c *conn) request(n int) error {
 		}
 		defer c.port.gate.Leave()
 	}
-	err := c.dispatch(a, &h, n)
-	if key == kmsg.Produce && errors.Is(err, proxy.ErrBroker) {
-		c.pauseProducer()
-	}
-	return err
+	return c.dispatch(a, &h, n)
 }
 
 // unsupported is the error of a request with an unknown API or version.
