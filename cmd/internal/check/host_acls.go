@@ -54,20 +54,20 @@ func (c *checker) hostACLs(context.Context) {
 
 // effectOf says how an ACL works differently behind kcoord.
 func (c *checker) effectOf(set *hostacl.Set, a *hostacl.ACL) string {
-	const refusal = "It mostly closes the connection, where Kafka answers with an error."
+	const refusal = "For most requests, kcoord closes the connection instead of returning Kafka's error."
 	own := c.conn.LocalIP
 	switch {
+	case !c.config.Authorize && !c.config.AuthorizesIfNeeded():
+		return "With authorization.enable=false, kcoord ignores the host. Remove that setting."
 	case a.IsDenial && a.AppliesAt(own):
 		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it denies this to all hosts. Use a firewall or another user instead.", own)
 	case !a.IsDenial && set.IsLostAt(a, own):
 		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it refuses these clients. Add the same ACLs for the address of each kcoord, "+
 			"once all of them run this version. kcoord then refuses the other hosts.", own)
-	case !c.config.Authorize && !c.config.AuthorizesIfNeeded():
-		return "With authorization.enable=false, kcoord ignores the host. Remove that setting."
 	case a.IsDenial:
-		return "kcoord refuses such requests from there. " + refusal
+		return "kcoord refuses these operations to clients on that host. " + refusal
 	case a.Principal == c.principal:
 		return "This is kcoord's account, which also connects through the other sidecars. So it needs these rights from the address of each kcoord."
 	}
-	return "kcoord refuses such requests from hosts that no ACL allows. " + refusal
+	return "kcoord refuses these operations to clients on hosts that no ACL allows. " + refusal
 }

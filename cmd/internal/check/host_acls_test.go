@@ -24,15 +24,16 @@ func TestACLsForHosts(t *testing.T) {
 	}
 	all := check(0, acls)
 	for _, want := range []string{
-		`ACLs deny "User:bob" from host 10.0.0.7: READ on topic "a", ALL on group prefix "b". kcoord refuses such requests from there.`,
+		`ACLs deny "User:bob" from host 10.0.0.7: READ on topic "a", ALL on group prefix "b". kcoord refuses these operations to clients on that host.`,
 		`ACLs deny "User:eve" from host 127.0.0.1: READ on topic "a". The broker sees every client of this kcoord at 127.0.0.1, so it denies this to all hosts.`,
 		`ACLs allow "User:app" from host 10.0.0.8: WRITE on topic "a". The broker sees every client of this kcoord at 127.0.0.1, so it refuses these clients.`,
-		`ACLs allow "User:app" from host 10.0.0.8: WRITE on topic "b". kcoord refuses such requests from hosts that no ACL allows.`,
+		`ACLs allow "User:app" from host 10.0.0.8: WRITE on topic "b". kcoord refuses these operations to clients on hosts that no ACL allows.`,
 		`ACLs allow "User:app" from host 127.0.0.1: WRITE on topic "b". kcoord refuses`,
 	} {
 		expect(t, all, Warn, want)
 	}
 	expect(t, check(0, acls[:1], "authorization.enable=false"), Warn, "kcoord ignores the host")
+	expect(t, check(0, acls[3:4], "authorization.enable=false"), Warn, "kcoord ignores the host")
 	expect(t, check(kerr.ClusterAuthorizationFailed.Code, nil), Warn, "may not read the ACLs, so ACLs for hosts would not hold")
 	expect(t, check(kerr.UnknownServerError.Code, nil), Warn, "ACLs cannot be read")
 }
