@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"strings"
 	"time"
@@ -17,24 +18,32 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/localuser"
 )
 
 // Access says who may call the API. With tokens, each call needs one, and its role applies. Otherwise, with mutual TLS,
 // each call needs a certificate, which has the role write. The zero value allows everything.
 type Access struct {
-	TLS      *tls.Config // nil: no TLS
-	Tokens   *Tokens     // may be nil
-	ReadOnly bool        // refuses changes if there are neither tokens nor mutual TLS
+	TLS    *tls.Config // nil: no TLS
+	Tokens *Tokens     // may be nil
+	// AsksKernel gives the role write to the operators of this machine, unless a token or a certificate can have that role. It refuses all
+	// other callers without credentials. The connections must come from localuser.Listen.
+	AsksKernel bool
 
 	// OnAdmit gets the remote address of each call that passes authentication. It may be nil.
 	OnAdmit func(net.Addr)
-	// OnReceive gets the remote address of a call before a request is read, and done is called afterwards. It may be nil.
-	OnReceive func(net.Addr) (done func())
 }
 
-// Identifies reports whether callers must prove who they are.
-func (a Access) Identifies() bool {
-	return a.Tokens != nil || a.TLS != nil && a.TLS.ClientAuth != tls.NoClientCert
+// HasCredentials reports whether callers can identify themselves with tokens or certificates.
+func (a Access) HasCredentials() bool { return a.Tokens != nil || a.NeedsCertificates() }
+
+// NeedsCertificates reports whether the API uses mutual TLS.
+func (a Access) NeedsCertificates() bool { return a.TLS != nil && a.TLS.ClientAuth != tls.NoClientCert }
+
+// AdmitsOperators reports whether the operators of this machine need no credentials. They keep their access if the only
+// tokens are those of readers, such as Prometheus.
+func (a Access) AdmitsOperators() bool {
+	return a.AsksKernel && !a.NeedsCertificates() && (a.Tokens == nil || !a.Tokens.hasWriter())
 }
 
 // serverOptions turns on TLS, and limits the memory and the time that an unauthenticated connection can use.
@@ -43,18 +52,16 @@ func (a Access) serverOptions() []grpc.ServerOption {
 	if a.TLS != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(a.TLS)))
 	}
-	if a.Identifies() {
+	if a.HasCredentials() || a.AsksKernel {
 		options = append(options, grpc.MaxConcurrentStreams(128))
-	} else if a.ReadOnly {
-		// Without a static window, gRPC would let each stream buffer up to 16 MiB.
-		options = append(options, grpc.MaxConcurrentStreams(8), grpc.MaxRecvMsgSize(256<<10), grpc.StaticStreamWindowSize(64<<10))
 	}
 	return options
 }
 
 // identity is the result of authentication.
 type identity struct {
-	principal   string // "" for an anonymous caller
+	principal   string         // of a token or a certificate; otherwise ""
+	local       localuser.User // the zero value unless the kernel has identified the caller
 	mayWrite    bool
 	isForwarded bool // another node has checked the caller
 }
@@ -72,31 +79,58 @@ var (
 	errNoCertificate = status.Error(codes.Unauthenticated, "the admin API needs a client certificate that it trusts: set --tls-cert")
 )
 
-// authenticate identifies a client. The returned context ends when the client's token is revoked.
+// Admit returns an error of gRPC unless the caller has the role read. The context must be like that of a call.
+func (a Access) Admit(ctx context.Context) error {
+	_, _, err := a.identify(ctx)
+	return err
+}
+
+// authenticate identifies the client of a call. The returned context ends when the client's token is revoked.
 func (a Access) authenticate(ctx context.Context) (id identity, valid context.Context, err error) {
+	if id, valid, err = a.identify(ctx); err == nil && a.OnAdmit != nil {
+		client, _ := peer.FromContext(ctx)
+		a.OnAdmit(client.Addr)
+	}
+	return id, valid, err
+}
+
+func (a Access) identify(ctx context.Context) (identity, context.Context, error) {
 	client, _ := peer.FromContext(ctx)
-	id, valid = identity{mayWrite: !a.ReadOnly}, context.Background()
-	if a.Tokens != nil {
-		scheme, secret, _ := strings.Cut(header(ctx, "authorization"), " ")
-		if !strings.EqualFold(scheme, "Bearer") || secret == "" {
-			return identity{}, nil, errNoToken
+	scheme, secret, _ := strings.Cut(header(ctx, "authorization"), " ")
+	switch hasToken := strings.EqualFold(scheme, "Bearer") && secret != ""; {
+	case a.Tokens != nil && hasToken:
+		if t, ok := a.Tokens.find(secret); ok {
+			return t.identity, t.valid, nil
 		}
-		t, ok := a.Tokens.find(secret)
-		if !ok {
-			return identity{}, nil, errUnknownToken
+		return identity{}, nil, errUnknownToken
+	case a.AdmitsOperators():
+		u, err := localuser.OperatorAt(client.Addr)
+		if err != nil {
+			return identity{}, nil, a.refusal(err)
 		}
-		id, valid = t.identity, t.valid
-	} else if a.Identifies() {
+		return identity{local: u, mayWrite: true}, context.Background(), nil
+	case a.Tokens != nil:
+		return identity{}, nil, errNoToken
+	case a.NeedsCertificates():
 		info, _ := client.AuthInfo.(credentials.TLSInfo)
 		if len(info.State.VerifiedChains) == 0 {
 			return identity{}, nil, errNoCertificate
 		}
-		id = identity{principal: ssl.Principal(info.State.VerifiedChains[0][0]), mayWrite: true}
+		return identity{principal: ssl.Principal(info.State.VerifiedChains[0][0]), mayWrite: true}, context.Background(), nil
 	}
-	if a.OnAdmit != nil {
-		a.OnAdmit(client.Addr)
+	return identity{mayWrite: true}, context.Background(), nil
+}
+
+// refusal tells a caller who is no operator how to get access.
+func (a Access) refusal(cause error) error {
+	_, isKnown := errors.AsType[localuser.NotOperatorError](cause)
+	switch {
+	case isKnown:
+		return status.Error(codes.Unauthenticated, cause.Error())
+	case a.Tokens != nil:
+		return errNoToken
 	}
-	return id, valid, nil
+	return status.Errorf(codes.Unauthenticated, "%s, so it needs a token: see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md#create-tokens", cause)
 }
 
 // header returns the first value of a key in a call's metadata, or "".
@@ -156,11 +190,8 @@ var readMethods = map[string]bool{
 
 // checkWrite returns an error if the caller may not change anything.
 func (id identity) checkWrite() error {
-	switch {
-	case id.mayWrite:
+	if id.mayWrite {
 		return nil
-	case id.principal == "":
-		return status.Error(codes.PermissionDenied, "this kcoord refuses changes, because it cannot identify callers: start it with admin.tokens.file or admin.ssl.client.auth=required")
 	}
 	return status.Errorf(codes.PermissionDenied, "%s may only read: use a token with the role write", id.principal)
 }
@@ -168,9 +199,19 @@ func (id identity) checkWrite() error {
 // UserKey is the key of the gRPC metadata in which kcoord's commands send the name of their user.
 const UserKey = "kcoord-user-bin"
 
+// userOf returns the user of the operating system behind a call. The kernel's answer replaces the client's own, unless that client
+// could also forge the log. So a command that runs under sudo keeps the name of its person.
+func userOf(ctx context.Context) string {
+	claimed, verified := header(ctx, UserKey), identityOf(ctx).local
+	if verified.Name == "" || verified.OwnsData() && claimed != "" {
+		return claimed
+	}
+	return verified.Name
+}
+
 // auditCaller returns the client of a gRPC call, as audit lines show it.
 func auditCaller(ctx context.Context) audit.Caller {
-	c := audit.Caller{Principal: identityOf(ctx).principal, User: header(ctx, UserKey)}
+	c := audit.Caller{Principal: identityOf(ctx).principal, User: userOf(ctx)}
 	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
 		c.Address = p.Addr.String()
 	}

@@ -293,7 +293,7 @@ func (t *transactions) applyEnd(ctx context.Context, plan *adminpb.AbortPlan, co
 func (t *transactions) endByID(ctx context.Context, plan *adminpb.AbortPlan, commit bool) (err error) {
 	id := plan.GetTransactionalId()
 	only := txn.Producer{ID: txn.ProducerID(plan.GetProducerId()), Epoch: txn.Epoch(plan.GetProducerEpoch())}
-	req := txn.ForceEnd{Client: caller(ctx), User: header(ctx, UserKey), TransactionalID: id, Only: &only, Commit: commit}
+	req := txn.ForceEnd{Client: caller(ctx), User: userOf(ctx), TransactionalID: id, Only: &only, Commit: commit}
 	if plan.StartedMs != nil {
 		req.Started = time.UnixMilli(plan.GetStartedMs())
 	}

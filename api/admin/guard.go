@@ -3,13 +3,11 @@ package admin
 import (
 	"context"
 	"errors"
-	"net"
 	"path"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -27,8 +25,7 @@ type guard struct {
 	*grpc.Server
 	inProcess    *inprocess.Conn // also gets the services; may be nil
 	authenticate func(context.Context) (id identity, valid context.Context, err error)
-	onReceive    func(net.Addr) (done func()) // may be nil
-	router       Router                       // nil if kcoord runs alone
+	router       Router // nil if kcoord runs alone
 	log          zerolog.Logger
 	refusals     zerolog.Logger // sampled, because anyone can cause these lines
 	watchesOnly  bool
@@ -61,7 +58,7 @@ func (g guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 
 func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.StreamHandler {
 	return func(_ any, stream grpc.ServerStream) error {
-		call := &guardedCall{ServerStream: stream, ctx: stream.Context(), isChange: !readMethods[method], onReceive: g.onReceive}
+		call := &guardedCall{ServerStream: stream, ctx: stream.Context(), isChange: !readMethods[method]}
 		err := panics.Try(func() error { return g.run(call, serve) })
 		if errors.Is(err, panics.ErrRecovered) {
 			err = status.Error(codes.Internal, err.Error())
@@ -107,19 +104,15 @@ func (g guard) run(call *guardedCall, serve func(grpc.ServerStream) error) error
 // guardedCall is a call of an authenticated client.
 type guardedCall struct {
 	grpc.ServerStream
-	ctx       context.Context
-	valid     context.Context
-	isChange  bool
-	onReceive func(net.Addr) (done func())
+	ctx      context.Context
+	valid    context.Context
+	isChange bool
 }
 
 func (c *guardedCall) Context() context.Context { return c.ctx }
 
 // RecvMsg checks the client again, because it can begin a call long before it sends the request.
 func (c *guardedCall) RecvMsg(req any) error {
-	if client, ok := peer.FromContext(c.ctx); ok && c.onReceive != nil {
-		defer c.onReceive(client.Addr)()
-	}
 	if err := c.ServerStream.RecvMsg(req); err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func (t *transactions) endDoubt(ctx context.Context, plan *adminpb.AbortPlan, co
 	}
 	if x.TransactionalID != "" { // the decision counts even without its event
 		_, _ = inspect.AskTxn[txn.Result](ctx, t.coordinator,
-			txn.DoubtEnded{Client: caller(ctx), User: header(ctx, UserKey), TransactionalID: x.TransactionalID, Producer: x.Producer, Commit: commit})
+			txn.DoubtEnded{Client: caller(ctx), User: userOf(ctx), TransactionalID: x.TransactionalID, Producer: x.Producer, Commit: commit})
 	}
 	return nil
 }

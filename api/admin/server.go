@@ -135,7 +135,7 @@ func New(o Options) *Server {
 	recordService := &records{node: o.node, watchesOnly: o.Node.GetWatchesOnly(), draining: s.draining, listing: make(chan struct{}, maxListing)}
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
 	for _, g := range []guard{
-		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate, onReceive: o.Access.OnReceive},
+		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate},
 		{Server: s.followers, authenticate: trustFollower},
 		{Server: grpc.NewServer(), inProcess: s.reader, authenticate: trustReader}, // this server gets no listener
 	} {

@@ -19,6 +19,8 @@ type Tokens struct {
 
 	mu     sync.Mutex
 	byHash map[tokenHash]token
+	// hadWriter stays true until a restart. Otherwise a revocation or an unreadable file would let in the operators of this machine.
+	hadWriter bool
 }
 
 type tokenHash = [sha256.Size]byte
@@ -64,6 +66,7 @@ func (t *Tokens) Reload() (changed bool, err error) {
 		}
 	}
 	for hash, id := range listed {
+		t.hadWriter = t.hadWriter || id.mayWrite
 		if _, isKept := next[hash]; !isKept {
 			valid, revoke := context.WithCancel(context.Background())
 			next[hash], changed = token{id, valid, revoke}, true
@@ -80,6 +83,12 @@ func (t *Tokens) find(secret string) (token, bool) {
 	defer t.mu.Unlock()
 	found, ok := t.byHash[hash]
 	return found, ok
+}
+
+func (t *Tokens) hasWriter() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.hadWriter
 }
 
 // readTokens returns the valid lines and the first error. Errors never quote a line: it may contain a token by mistake.

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// Caller is the client that asked for a change. Only Principal is verified; the client chooses the other names.
+// Caller is the client that asked for a change. The client chooses ClientID. It also chooses User, unless the kernel has identified it.
 type Caller struct {
 	Address   string // host:port
 	Principal string // authenticated identity, such as "User:alice"; empty without authentication

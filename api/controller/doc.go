@@ -6,7 +6,8 @@
 // returns it through Deliver.
 //
 // A node can read and change all data. So the port needs TLS, unless it is on loopback, and it recognizes nodes by their
-// certificates. The same rules apply to the connections that it opens. No broker takes part in this, so replication and
+// certificates. Without TLS, the kernel must say that the other side is one of kcoord's operators: see package localuser.
+// The same rules apply to the connections that it opens. No broker takes part in this, so replication and
 // auto-join work while the brokers are down.
 //
 // Other clients are tools, and get only Kafka's requests. The port asks a broker about a tool's rights, on a connection

@@ -1,14 +1,15 @@
 package controller
 
 import (
-	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"syscall"
 
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/localuser"
 )
 
 var (
@@ -27,12 +28,16 @@ func (p *Port) checkAddress(_, address string, _ syscall.RawConn) error {
 // SetNodes replaces Options.Nodes for new connections.
 func (p *Port) SetNodes(principals []string) { p.nodes.Store(&principals) }
 
-// checkNode returns an error unless the other side of a connection may act as a node. The certificate must be verified
-// already. It is nil if the peer has none.
-func (p *Port) checkNode(peer *x509.Certificate) error {
-	if p.options.TLS == nil {
+// checkNode returns an error unless the other side of a connection may act as a node. With TLS, the handshake must be complete.
+func (p *Port) checkNode(conn net.Conn) error {
+	secure, hasTLS := conn.(*ssl.Conn)
+	if !hasTLS {
+		if _, err := localuser.Operator(conn); err != nil {
+			return fmt.Errorf("%w: run all nodes as the same user, or set quorum.ssl.* (%w)", errNoNode, err)
+		}
 		return nil
 	}
+	peer := secure.Peer()
 	if peer == nil {
 		return fmt.Errorf("%w: it has no certificate from an authority in quorum.ssl.truststore.location", errNoNode)
 	}

@@ -125,7 +125,7 @@ func (p *Port) route(raw net.Conn, s *session) error {
 		return err
 	}
 	service, isService := parseService(first)
-	nodeErr := p.checkNode(s.peer)
+	nodeErr := p.checkNode(conn)
 	switch {
 	case !isService:
 		p.kafkaClients.add(conn)

@@ -9,7 +9,7 @@ import (
 	"net"
 
 	"github.com/kcoord/kcoord/api/internal/liveness"
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/localuser"
 )
 
 // Service is a protocol between the nodes of a quorum. Its number is sent over the network.
@@ -40,13 +40,11 @@ func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, err
 	}
 	conn = liveness.CloseWhenSilent(conn.(*net.TCPConn), func() {})
-	if p.options.TLS != nil {
-		if conn, err = p.secure(ctx, conn, address); err != nil {
-			if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) {
-				p.refusals.Warn().Err(err).Msgf("refused the certificate of the node at %s", address)
-			}
-			return nil, fmt.Errorf("connecting to %s: %w", address, err)
+	if conn, err = p.secure(ctx, conn, address); err != nil {
+		if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) && !errors.Is(err, localuser.ErrUnknown) {
+			p.refusals.Warn().Err(err).Msgf("refused the node at %s", address)
 		}
+		return nil, fmt.Errorf("connecting to %s: %w", address, err)
 	}
 	if _, err := conn.Write(append([]byte(servicePrefix), byte(Raft))); err != nil {
 		conn.Close()
@@ -55,15 +53,16 @@ func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, nil
 }
 
-// secure runs the TLS handshake with another node. If that fails, it closes the connection.
-func (p *Port) secure(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.options.AuthenticationTimeout)
-	defer cancel()
-	conn, err := p.options.TLS.Connect(ctx, raw, address)
-	if err != nil {
-		return nil, err
+// secure runs the TLS handshake, if TLS is on, and checks that the other side is a node. If that fails, it closes the connection.
+func (p *Port) secure(ctx context.Context, conn net.Conn, address string) (_ net.Conn, err error) {
+	if p.options.TLS != nil {
+		ctx, cancel := context.WithTimeout(ctx, p.options.AuthenticationTimeout)
+		defer cancel()
+		if conn, err = p.options.TLS.Connect(ctx, conn, address); err != nil {
+			return nil, err
+		}
 	}
-	if err := p.checkNode(conn.(*ssl.Conn).Peer()); err != nil {
+	if err := p.checkNode(conn); err != nil {
 		conn.Close()
 		return nil, err
 	}

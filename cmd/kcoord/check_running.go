@@ -16,17 +16,17 @@ import (
 )
 
 // runningProblems returns the problems for which the running kcoord sends operators to this check. They are warnings, because the
-// exit code is about the planned settings. It ignores a kcoord with another upstream, unless that asks for a token.
+// exit code is about the planned settings. It ignores a kcoord with another upstream, unless that refuses the caller.
 func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
 	var status *adminpb.DescribeStatusResponse
-	var code codes.Code
+	var refusal *grpcstatus.Status
 	_ = cli.AdminOf(planned).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		status, err = api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
-		code = grpcstatus.Code(err)
+		refusal = grpcstatus.Convert(err)
 		return err
 	})
-	if code == codes.Unauthenticated {
-		return []check.Finding{{Level: check.Warn, Text: "The kcoord on " + planned.Admin + " needs a token before it reports its problems. Put one into KCOORD_TOKEN."}}
+	if refusal.Code() == codes.Unauthenticated {
+		return []check.Finding{{Level: check.Warn, Text: "The kcoord on " + planned.Admin + " does not report its problems, because " + refusal.Message() + "."}}
 	}
 	if status.GetNode().GetUpstream() != planned.Upstream {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/embedded"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/server"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
@@ -73,7 +74,7 @@ func checkDevSettings(c config.Config) error {
 
 // startEmbedded starts the embedded broker. It keeps its topics in the data folder, next to the coordinator's log.
 func startEmbedded(c config.Config, advertised string, log zerolog.Logger) (*embedded.Broker, error) {
-	folder := filepath.Join(c.Data, "dataplane")
+	folder := filepath.Join(c.Data, datafolder.EmbeddedFolder)
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return nil, err
 	}

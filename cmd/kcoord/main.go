@@ -59,7 +59,10 @@ type commands struct {
 	PercentEncoded cli.PercentEncoded `hidden:""`
 }
 
-func main() { os.Exit(run(os.Args[1:])) }
+func main() {
+	syscall.Umask(0o077) // all that kcoord writes can have names and offsets that Kafka's ACLs hide
+	os.Exit(run(os.Args[1:]))
+}
 
 func newParser() *kong.Kong {
 	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"), kong.PostBuild(addAliases),

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -29,6 +30,7 @@ func (t *tokenCreateCommand) Run() error {
 		return usererror.Mark(err)
 	}
 	old, err := textfile.Settings.ReadFile(t.File)
+	isNew := errors.Is(err, fs.ErrNotExist)
 	if textfile.IsExceeded(err) { // a missing or unreadable file may still be writable
 		return usererror.Errorf("cannot add the token: %w", err)
 	}
@@ -43,7 +45,10 @@ func (t *tokenCreateCommand) Run() error {
 	if text := textfile.Decode(old); text != "" && !strings.HasSuffix(text, "\n") {
 		line = "\n" + line
 	}
-	f, err := os.OpenFile(t.File, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644) // hashes of random tokens are not secret
+	f, err := os.OpenFile(t.File, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err == nil && isNew { // kcoord's user must read the file, and hashes of random tokens are not secret
+		_ = f.Chmod(0o644) // some file systems have no modes
+	}
 	if err == nil {
 		_, err = f.WriteString(line + "\n")
 		err = errors.Join(err, f.Close())

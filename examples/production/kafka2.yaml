@@ -1,6 +1,7 @@
 data: /var/lib/kcoord
 properties: /etc/kafka/server.properties
 admin: 127.0.0.1:9094
+admin.tokens.file: /etc/kcoord/tokens
 http: 0.0.0.0:9095
 
 # For clients. The listener has the name of the broker's listener.

@@ -15,7 +15,7 @@ upstream.bootstrap.servers: 127.0.0.1:9092
 listen: 127.0.0.1:9192
 #advertise: kc1.example.com:9192
 
-# The admin API, for commands such as `kcoord groups list`.
+# The admin API, for commands such as `kcoord groups list`. It admits root and the members of the group kcoord.
 admin: 127.0.0.1:9094
 # The page, /metrics, /livez and /readyz.
 http: 127.0.0.1:9095

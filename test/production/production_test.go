@@ -39,6 +39,7 @@ func TestPage(t *testing.T) {
 			t.Log(section.title)
 			if section.title == upgradeSection {
 				o.checkMetrics()
+				o.checkStrangers()
 				rig.Output(t, exec.Command("cp", filepath.Join(packages, "new/kcoord.deb"), s.laptop))
 			}
 			for _, b := range section.blocks {
@@ -111,13 +112,32 @@ func (o *operator) run(m *machine, c command) {
 
 // checkMetrics asks the targets of Prometheus from another machine.
 func (o *operator) checkMetrics() {
-	leaders := 0
+	leaders, token := 0, strings.TrimSpace(read(o.t, filepath.Join(o.site.laptop, "prometheus.token")))
 	for _, target := range regexp.MustCompile(`[\w.]+:9095`).FindAllString(read(o.t, examples+"prometheus.yml"), -1) {
-		metrics := rig.Output(o.t, exec.Command("curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "http://"+target+"/metrics"))
+		metrics := rig.Output(o.t, exec.Command("curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "--oauth2-bearer", token, "http://"+target+"/metrics"))
 		leaders += strings.Count(metrics, "\nkcoord_quorum_leader 1\n")
 	}
 	if leaders != 1 {
 		o.t.Errorf("the targets of Prometheus report %d leaders", leaders)
+	}
+}
+
+// checkStrangers tries each way in from another machine, and as a user of kafka1 who is no operator.
+func (o *operator) checkStrangers() {
+	const routes = `for path in livez readyz metrics debug/pprof/heap '' group; do %s curl -so /dev/null --noproxy '*' -w '%%{http_code} ' %s:9095/$path; done`
+	const nobody = "sudo -u nobody"
+	ctx, kafka1 := o.t.Context(), o.site.machines[0]
+	for want, cmd := range map[string]*exec.Cmd{
+		"200 200 401 403 403 403":          o.site.onLaptop(ctx, fmt.Sprintf(routes, "", kafka1.host())),
+		"200 200 401 401 401 401":          kafka1.command(ctx, fmt.Sprintf(routes, nobody, "localhost")),
+		"200 200 200 200 200":              kafka1.command(ctx, fmt.Sprintf(routes, "", "localhost")),
+		"add the user to the group kcoord": kafka1.command(ctx, "! "+nobody+" kcoord groups list 2>&1"),
+		"Permission denied":                kafka1.command(ctx, "! "+nobody+" ls /var/lib/kcoord/coordinator 2>&1"),
+		"Failed to connect":                o.site.onLaptop(ctx, "! curl --noproxy '*' "+kafka1.host()+":9094 2>&1"),
+	} {
+		if got := rig.Output(o.t, cmd); !strings.Contains(got, want) {
+			o.t.Errorf("%s: got %q, want %q", cmd.Args[len(cmd.Args)-1], got, want)
+		}
 	}
 }
 

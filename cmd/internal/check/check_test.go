@@ -239,6 +239,6 @@ func TestUnsafeSettings(t *testing.T) {
 	all := run(t, broker, "admin=:0", "listeners=SSL://127.0.0.1:0", "ssl.client.auth=required",
 		"ssl.keystore.location="+ca.Issue(t, "server").Keystore, "ssl.truststore.location="+ca.Truststore)
 	expect(t, all, Warn, "sees all clients of listener SSL as User:ANONYMOUS")
-	expect(t, all, Fail, "would be open to the network")
+	expect(t, all, Fail, "cannot identify callers from the network")
 	expect(t, run(t, broker, "listen=127.0.0.1:0", "admin.tokens.file="+t.TempDir()), Fail, "admin.tokens.file")
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/account"
@@ -45,22 +44,6 @@ func (c *checker) port(ctx context.Context, l config.Listener) {
 	}
 	if host, _, err := net.SplitHostPort(advertisedBy(l)); l.GatewayListen.Empty() && (err != nil || host == "" || net.ParseIP(host).IsUnspecified()) {
 		c.add(Fail, "Clients cannot connect to %s. Set the address at which they reach this machine with --advertise HOST:PORT.", advertisedBy(l))
-	}
-}
-
-// adminAPI checks that the admin API is protected if it listens beyond loopback. Otherwise kcoord does not start.
-func (c *checker) adminAPI() {
-	if c.config.AdminTokens != "" {
-		if _, err := admin.OpenTokens(c.config.AdminTokens); err != nil {
-			c.add(Fail, "%v.", err)
-		}
-		return
-	}
-	if c.config.Admin == "" || c.config.AdminSSL.HasKeystore() {
-		return
-	}
-	if at, err := net.ResolveTCPAddr("tcp", c.config.Admin); err == nil && !at.IP.IsLoopback() {
-		c.add(Fail, "The admin API on %s would be open to the network. Use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location.", c.config.Admin)
 	}
 }
 

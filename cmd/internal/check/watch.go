@@ -37,7 +37,7 @@ func Watch(ctx context.Context, planned config.Config, cluster string) []Finding
 	}
 	defer c.conn.Close()
 	defer c.admin.Close()
-	c.run(ctx, c.allBrokers, c.watchRights, c.offsetsCleanup, c.brokerClocks)
+	c.run(ctx, c.allBrokers, c.watchRights, c.metrics, c.offsetsCleanup, c.brokerClocks)
 	return c.found
 }
 

@@ -59,7 +59,7 @@ func securityKeys() []Key {
 			Doc:     "The largest request in bytes before a client has logged in.",
 		},
 		path("admin.tokens.file", func(c *Config) *string { return &c.AdminTokens },
-			"The file with the admin API's tokens, one `ROLE NAME TOKEN-HASH` per line. If it is set, each call needs a token. `kcoord token create` adds one. Changes to the file apply within seconds."),
+			"The file with the admin API's tokens, one `ROLE NAME TOKEN-HASH` per line. If it has a token with the role `write`, or if `admin` is not on loopback, each call needs a token. `kcoord token create` adds one. Changes to the file apply within seconds."),
 	})
 }
 

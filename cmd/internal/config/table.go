@@ -99,7 +99,7 @@ func ownKeys() []Key {
 		address("advertise", "", func(c *Config) *string { return &c.Advertise },
 			"The address that kcoord gives to clients. Empty: the value of `listen`."),
 		address("admin", "", func(c *Config) *string { return &c.Admin },
-			"The address of the gRPC admin API. An address other than loopback needs `admin.ssl.*` or `admin.tokens.file`. Empty: off. The default for `dev` and `watch` is `127.0.0.1:9094`."),
+			"The address of the gRPC admin API. An address other than loopback needs `admin.tokens.file` or mutual TLS. Empty: off. The default for `dev` and `watch` is `127.0.0.1:9094`."),
 		address("http", "", func(c *Config) *string { return &c.HTTP },
 			"The address of the page, `/metrics`, `/livez`, `/readyz` and `/debug/pprof/`. Empty: off. If it is not set, `dev` and `watch` serve only the page, on a free loopback port."),
 		boolean("http.page.enable", true, func(c *Config) *bool { return &c.HasPage },

@@ -25,6 +25,8 @@ const (
 	LogFolder = "coordinator"
 	// DowngradesFolder contains the checkpoints and reports of downgrades.
 	DowngradesFolder = "downgrades"
+	// EmbeddedFolder contains the topics of kcoord dev.
+	EmbeddedFolder = "dataplane"
 	// epochFile contains the latest coordinator epoch.
 	epochFile = "coordinator.epoch"
 	// prefersClusterFile exists if the log has upgrade.Finalized.PrefersCluster.

@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/localuser"
 	"github.com/kcoord/kcoord/internal/strangers"
 )
 
@@ -16,16 +17,15 @@ const (
 	// maxStrangerBytes is how much it may send. HTTP/2 lets a client send 64 KiB of each request without waiting.
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
-	// maxAnonymousBytes limits unfinished requests if everyone may read. gRPC's limit does not count the frames, and a
-	// request in frames of one byte takes 40 times its size.
-	maxAnonymousBytes = 320 << 10
 	// strangerPatience is short, because a flood of connections would close a waiting one as the most silent.
 	strangerPatience = 250 * time.Millisecond
 )
 
 // openAdminAccess loads the certificates and tokens of the admin API, and checks that they suffice for its address.
-func (s *server) openAdminAccess(at net.Addr) (a admin.Access, err error) {
+// The HTTP port uses them too, even if the admin API is off and its listener is nil.
+func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	c := s.config
+	a.AsksKernel = localuser.IsSupported || !s.isEmbedded // the embedded broker has no ACLs to protect
 	if c.AdminSSL.HasKeystore() {
 		stores, err := s.openStores(c.AdminSSL)
 		if err != nil {
@@ -39,33 +39,28 @@ func (s *server) openAdminAccess(at net.Addr) (a admin.Access, err error) {
 		}
 		s.watched = append(s.watched, &watchedFiles{setting: "admin.tokens.file", reload: a.Tokens.Reload, afterError: "only the tokens in valid lines work"})
 	}
-	if a.Identifies() && c.Quorum.Listen != "" && !c.Quorum.SSL.HasKeystore() {
-		s.log.Warn().Msg("users of this machine can bypass the admin API's authentication through the quorum port: set quorum.ssl.*")
+	if l == nil || l.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		return a, nil
 	}
-	switch tcp, ok := at.(*net.TCPAddr); {
-	case ok && tcp.IP.IsLoopback():
+	a.AsksKernel = a.Tokens == nil // tokens for the network are not only for Prometheus, and may guard against a local proxy
+	switch {
 	case a.TLS == nil && a.Tokens == nil:
-		return a, usererror.Errorf("the admin API on %s would be open to the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)", c.Admin)
+		return a, usererror.Errorf("the admin API on %s cannot identify callers from the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)", c.Admin)
 	case a.TLS == nil:
 		s.log.Warn().Msg("the admin API has no TLS, so its tokens cross the network unencrypted: set admin.ssl.keystore.location")
-	case !a.Identifies():
-		a.ReadOnly = true
-		s.log.Warn().Msg("the admin API cannot identify callers, so it lets everyone read and refuses all changes: set admin.tokens.file or admin.ssl.client.auth=required")
+	case !a.HasCredentials():
+		s.log.Warn().Msg("the admin API refuses all callers from the network, because it cannot identify them: set admin.tokens.file or admin.ssl.client.auth=required")
 	}
 	return a, nil
 }
 
 // limitAdmin limits the connections of the admin API, and the memory of callers without credentials.
 func limitAdmin(l net.Listener, connections int, a *admin.Access) net.Listener {
-	limited := limitConnections(l, connections)
-	switch {
-	case a.Identifies():
-		limited.maxStrangerBytes, a.OnAdmit = maxStrangerBytes, limited.trust
-	case a.ReadOnly:
-		limited.maxRequestBytes, a.OnReceive = maxAnonymousBytes, limited.receive
-	default: // on loopback, everyone has all rights
+	limited := limitConnections(localuser.Listen(l), connections)
+	if !a.HasCredentials() && !a.AsksKernel {
 		return limited
 	}
+	limited.maxStrangerBytes, a.OnAdmit = maxStrangerBytes, limited.trust
 	limited.strangers = strangers.NewLimit(maxStrangers, strangerPatience)
 	return limited
 }

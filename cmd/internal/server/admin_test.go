@@ -14,9 +14,11 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin"
 )
@@ -70,17 +72,17 @@ func TestAdminMemoryOfStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tc := range map[string]struct {
-		isAnonymous bool
-		sent        []byte
+		hasTokens bool
+		sent      []byte
 	}{
-		"many calls":     {false, unfinishedCalls(130, 0, 5)},
-		"large requests": {false, unfinishedCalls(4, 60_000, 16<<10)},
-		"anonymous":      {true, unfinishedCalls(8, 60_000, 16<<10)},
+		"many calls":     {true, unfinishedCalls(130, 0, 5)},
+		"large requests": {true, unfinishedCalls(4, 60_000, 16<<10)},
+		"without tokens": {false, unfinishedCalls(8, 60_000, 16<<10)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				access := admin.Access{ReadOnly: true}
-				if !tc.isAnonymous {
+				access := admin.Access{AsksKernel: true}
+				if tc.hasTokens {
 					access = admin.Access{Tokens: must(admin.OpenTokens(file))}
 				}
 				listener, connections, before := make(pipes), maxReserved/4, memoryInUse()
@@ -109,7 +111,8 @@ func TestAdminMemoryOfStrangers(t *testing.T) {
 				client := must(grpc.NewClient("passthrough:///admin", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials())))
 				defer client.Close()
 				ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer secret")
-				if _, err := grpc_health_v1.NewHealthClient(client).Check(ctx, &grpc_health_v1.HealthCheckRequest{}); err != nil {
+				want := map[bool]codes.Code{true: codes.OK, false: codes.Unauthenticated}[tc.hasTokens]
+				if _, err := grpc_health_v1.NewHealthClient(client).Check(ctx, &grpc_health_v1.HealthCheckRequest{}); status.Code(err) != want {
 					t.Error(err)
 				}
 			})

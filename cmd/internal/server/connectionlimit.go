@@ -24,8 +24,6 @@ type limitedListener struct {
 	limit int
 	// maxStrangerBytes limits how much a connection may send before it is trusted. 0 means no limit.
 	maxStrangerBytes int
-	// maxRequestBytes limits how much a connection may send while it has unfinished requests. See receive.
-	maxRequestBytes int
 	// strangers limits the connections that are read before they are trusted. nil means no limit.
 	strangers *strangers.Limit
 
@@ -77,24 +75,6 @@ func (l *limitedListener) trust(remote net.Addr) {
 	}
 }
 
-// receive marks a request as unfinished until done is called. The address has the same meaning as for trust.
-func (l *limitedListener) receive(remote net.Addr) (done func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c := l.find(func(c *limitedConn) bool { return c.RemoteAddr() == remote })
-	if c == nil {
-		return func() {}
-	}
-	c.requests++
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if c.requests--; c.requests == 0 {
-			c.requestBytes = 0
-		}
-	}
-}
-
 var errStrangerBytes = errors.New("the client has sent too much without authentication")
 
 // limitedConn is a connection of a limitedListener.
@@ -107,8 +87,6 @@ type limitedConn struct {
 	// listener.mu protects these fields.
 	isTrusted     bool
 	strangerBytes int
-	requests      int // unfinished ones
-	requestBytes  int // since there was no unfinished request
 }
 
 func (c *limitedConn) leave() {
@@ -128,11 +106,6 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 		c.listener.open.MoveToBack(c.element) // does nothing if the connection was removed
 		if limit := c.listener.maxStrangerBytes; limit > 0 && !c.isTrusted {
 			if c.strangerBytes += n; c.strangerBytes > limit {
-				return 0, errStrangerBytes
-			}
-		}
-		if c.requests > 0 {
-			if c.requestBytes += n; c.requestBytes > c.listener.maxRequestBytes {
 				return 0, errStrangerBytes
 			}
 		}

@@ -44,7 +44,7 @@ func TestHalfSentRequests(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const limit = 5
 				listener := make(pipes)
-				server := newHTTP(monitoringRoutes(metricsHandler{gatherer: prometheus.NewRegistry()}, func() error { return nil }, func() error { return nil }, func() string { return "" }))
+				server := newHTTP(monitoringRoutes(metricsHandler{gatherer: prometheus.NewRegistry()}, profileRoutes(), func() error { return nil }, func() error { return nil }, func() string { return "" }))
 				go server.Serve(limitConnections(listener, limit))
 				start := time.Now()
 				livez := func() {
@@ -138,28 +138,4 @@ func TestStrangersCannotDisplaceTrustedConnections(t *testing.T) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
-}
-
-func TestOnlyUnfinishedRequestsCount(t *testing.T) {
-	l := limitConnections(must(net.Listen("tcp", "127.0.0.1:0")), 0)
-	defer l.Close()
-	l.maxRequestBytes = 4
-	client, accepted := must(net.Dial("tcp", l.Addr().String())), must(l.Accept())
-	defer client.Close()
-	defer accepted.Close()
-	send := func(text string, want error) {
-		t.Helper()
-		must(io.WriteString(client, text))
-		if _, err := io.ReadFull(accepted, make([]byte, len(text))); !errors.Is(err, want) {
-			t.Errorf("got %v, want %v", err, want)
-		}
-	}
-	done := l.receive(accepted.RemoteAddr())
-	send("123", nil)
-	done()
-	send("12345", nil)
-	l.receive(accepted.RemoteAddr())
-	send("123", nil)
-	l.receive(accepted.RemoteAddr())()
-	send("45", errStrangerBytes)
 }

@@ -25,42 +25,41 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/extras/web"
 	"github.com/kcoord/kcoord/cmd/internal/health"
+	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
 // serveHTTP serves the HTTP port, or else the port for the page of kcoord dev.
-func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) error {
-	socket, mux := l.page, http.NewServeMux()
-	if l.http != nil {
-		socket, mux = l.http, monitoringRoutes(s.metricsHandler(broker), s.checkAlive, s.checkReady, s.readinessWarning)
-	}
+func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
+	socket, mux := cmp.Or(l.http, l.page), http.NewServeMux()
 	if socket == nil {
-		return nil
+		return
 	}
-	socket = limitConnections(socket, s.fileLimits.http)
+	access := httpaccess.Access{Access: s.adminAccess}
+	if l.admin != nil {
+		access.Address = l.admin.Addr().(*net.TCPAddr).AddrPort()
+		access.Host, _, _ = net.SplitHostPort(s.config.Admin)
+	}
+	if l.http != nil {
+		mux = monitoringRoutes(access.GuardMetrics(s.mayHideNames, s.metricsHandler(broker)), access.Guard("the profiler", profileRoutes()),
+			s.checkAlive, s.checkReady, s.readinessWarning)
+	}
 	if s.config.HasPage {
-		access := web.Access{Access: s.adminAccess}
-		if l.admin != nil {
-			access.Address = l.admin.Addr().(*net.TCPAddr).AddrPort()
-			access.Host, _, _ = net.SplitHostPort(s.config.Admin)
-		}
-		if access.TLS != nil {
-			stores, err := s.openStores(s.config.AdminSSL)
-			if err != nil {
-				return err
-			}
-			socket = web.WithHTTPS(socket, stores)
-		}
 		status := &health.Recent{Reader: s.statusReader(a)}
 		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Status: status.Get, Health: s.problem})
 		page.Register(mux)
 		s.onClose(func(context.Context) error { page.Close(); return nil })
 	}
 	h := newHTTP(mux)
-	s.onClose(func(context.Context) error { return h.Close() }) // does not wait for requests: monitoring repeats them
-	s.serve("http", func() error { return h.Serve(socket) })
-	return nil
+	// Close does not wait for requests, because monitoring repeats them. With HTTPS, it closes the socket twice, and reports that.
+	s.onClose(func(context.Context) error { _ = h.Close(); return nil })
+	s.serve("http", func() error { return access.Serve(h, limitConnections(socket, s.fileLimits.http)) })
+}
+
+// mayHideNames reports whether Kafka may refuse to show a client some groups or topics.
+func (s *server) mayHideNames() bool {
+	return s.config.Authorize || s.config.AuthorizesIfNeeded() && s.upstream.MayHaveAuthorizer()
 }
 
 // pageURL returns the address of the page for a browser on this machine, or "" if the page is off.
@@ -110,7 +109,7 @@ func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {
 
 // monitoringRoutes returns the routes for metrics, health checks and profiles. The checks return why /livez and /readyz
 // fail, or nil. The function warning returns a less serious problem, or "".
-func monitoringRoutes(metrics http.Handler, checkAlive, checkReady func() error, warning func() string) *http.ServeMux {
+func monitoringRoutes(metrics, profiles http.Handler, checkAlive, checkReady func() error, warning func() string) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
@@ -136,6 +135,12 @@ func monitoringRoutes(metrics http.Handler, checkAlive, checkReady func() error,
 		}
 		fmt.Fprintln(w, "ok")
 	})
+	mux.Handle("/debug/pprof/", profiles)
+	return mux
+}
+
+func profileRoutes() http.Handler {
+	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index) // without pprof.Cmdline: the command line may contain passwords
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)

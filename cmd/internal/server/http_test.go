@@ -32,7 +32,7 @@ func TestPageOfAFollower(t *testing.T) {
 func TestLivenessWaitsForTheShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got, hang := httptest.NewRecorder(), make(chan struct{})
-		go monitoringRoutes(http.NotFoundHandler(), func() error { <-hang; return nil }, nil, nil).ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), "GET", "/livez", nil))
+		go monitoringRoutes(http.NotFoundHandler(), profileRoutes(), func() error { <-hang; return nil }, nil, nil).ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), "GET", "/livez", nil))
 		synctest.Wait()
 		during := got.Body.String()
 		close(hang)

@@ -26,10 +26,10 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	if err != nil {
 		return err
 	}
-	if l.admin != nil {
-		if s.adminAccess, err = s.openAdminAccess(l.admin.Addr()); err != nil {
-			return err
-		}
+	if s.adminAccess, err = s.openAdminAccess(l.admin); err != nil && l.admin != nil {
+		return err
+	} else if err != nil {
+		s.log.Warn().Err(err).Msg("the HTTP port accepts no tokens")
 	}
 	var advertised string
 	if l.kafka != nil {
@@ -97,6 +97,9 @@ func (s *server) openStorage(ctx context.Context) error {
 	}
 	if err := quorumsetup.Check(s.config, m); err != nil {
 		return err
+	}
+	if err := datafolder.Protect(s.config.Data); err != nil {
+		s.log.Warn().Err(err).Msg("other users of this machine may be able to read kcoord's data: let kcoord's user own the data folder")
 	}
 	isNew := !datafolder.IsUsed(s.config.Data)
 	if m == nil {
@@ -195,9 +198,7 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	s.lags.SetRules(s.config.LagRules)
 	s.kafka = s.newKafka()
 	a := s.serveAdmin(l, broker, advertised)
-	if err := s.serveHTTP(l, broker, a); err != nil {
-		return err
-	}
+	s.serveHTTP(l, broker, a)
 	s.onClose(func(ctx context.Context) error { s.drainClients(ctx); return nil })
 	for _, l := range s.clientListeners {
 		s.serve(l.Name, func() error { return s.kafka.Serve(l.socket, &l.Listener) })

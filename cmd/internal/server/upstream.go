@@ -21,8 +21,8 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	if err != nil {
 		return err
 	}
-	o.HasNoClients, o.WatchAuthorizer = s.config.WatchesOnly, s.config.AuthorizesIfNeeded() && !s.config.WatchesOnly
-	o.WatchHostACLs = o.WatchAuthorizer || s.config.Authorize && !s.config.WatchesOnly && !s.isEmbedded
+	o.HasNoClients, o.WatchAuthorizer = s.config.WatchesOnly, s.config.AuthorizesIfNeeded()
+	o.WatchHostACLs = (o.WatchAuthorizer || s.config.Authorize) && !s.config.WatchesOnly && !s.isEmbedded
 	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // so that groups work after a start without a broker
 	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail

@@ -13,5 +13,5 @@ admin:
 settings:
   offsets.retention.minutes: 20160
   history.max.bytes: 2147483648
-serviceMonitor: {enabled: true}
+serviceMonitor: {enabled: true, tokenSecretName: kcoord-prometheus}
 prometheusRule: {enabled: true}

@@ -105,6 +105,9 @@ extraVolumeMounts: []
 # These two need the Prometheus Operator. Its Prometheus selects them by their labels.
 serviceMonitor:
   enabled: false
+  # Brokers with TLS, SASL or ACLs need this Secret. Its key token has the output of `kcoord token create read prometheus --file tokens`,
+  # and its key tokens has that file. If you set admin.tokensSecretName, add the token to the file in that Secret instead.
+  tokenSecretName: ""
   labels: {}
 prometheusRule:
   enabled: false

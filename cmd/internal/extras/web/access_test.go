@@ -16,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
 )
 
 var allPaths = []string{"/", "/group?id=a", "/events", "/transactions", "/versions", "/records?group=a", "/page.js", "/page.css", "/icon.svg"}
@@ -65,7 +66,8 @@ func TestAccess(t *testing.T) {
 	}
 	var (
 		open       = admin.Access{}
-		onlyTLS    = admin.Access{TLS: &tls.Config{}, ReadOnly: true}
+		onlyTLS    = admin.Access{TLS: &tls.Config{}}
+		byKernel   = admin.Access{AsksKernel: true}
 		onlyTokens = admin.Access{Tokens: tokens}
 		tokensTLS  = admin.Access{TLS: &tls.Config{}, Tokens: tokens}
 		mutual     = admin.Access{TLS: &tls.Config{ClientAuth: tls.VerifyClientCertIfGiven}}
@@ -88,6 +90,7 @@ func TestAccess(t *testing.T) {
 		{loopback, open, "rebound", 403, "loopback name"},
 		{loopback, open, "other-site", 403, "other sites"},
 		{loopback, open, "other-site link", 200, ""},
+		{loopback, byKernel, "", 403, "needs a token"}, // no socket is involved, so the visitor is unknown
 		{loopback, onlyTokens, "", 401, "needs a token"},
 		{loopback, onlyTokens, "token", 200, ""},
 		{loopback, onlyTokens, "remote token", 403, "own machine"},
@@ -112,7 +115,7 @@ func TestAccess(t *testing.T) {
 		{everywhere, both, "remote certificate token", 200, ""},
 	} {
 		address, _ := netip.ParseAddrPort(c.address)
-		h := newHarness(t, Access{Access: c.access, Address: address})
+		h := newHarness(t, httpaccess.Access{Access: c.access, Address: address})
 		for _, path := range allPaths {
 			r := request(path)
 			for name := range strings.FieldsSeq(c.visitor) {
@@ -163,7 +166,7 @@ func TestHTTPSBesideHTTP(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	server := &http.Server{Handler: h.mux}
-	go server.Serve(WithHTTPS(l, stores))
+	go a.Serve(server, l)
 	defer server.Close()
 	address := l.Addr().String()
 	silent, err := net.Dial("tcp", address) // must not block the others
@@ -197,7 +200,7 @@ func TestHTTPSBesideHTTP(t *testing.T) {
 
 func TestCommandsReachThisKcoord(t *testing.T) {
 	tokens, secret, _ := newTokens(t)
-	for want, a := range map[string]Access{
+	for want, a := range map[string]httpaccess.Access{
 		"find-hanging Copy":                         onLoopback,
 		"find-hanging --admin '[::1]:7' Copy":       {Address: netip.MustParseAddrPort("[::1]:7"), Host: "::1"},
 		"find-hanging --admin kc.example:7 Copy":    {Access: admin.Access{Tokens: tokens}, Address: netip.MustParseAddrPort("[::]:7"), Host: "0.0.0.0"},

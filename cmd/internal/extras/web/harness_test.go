@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/health"
+	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
 )
 
 // answer is the fake of one method of the admin API.
@@ -51,9 +52,9 @@ type harness struct {
 	condition   *adminpb.NodeCondition // is added to the node's condition
 }
 
-var onLoopback = Access{Address: netip.MustParseAddrPort("127.0.0.1:9094"), Host: "127.0.0.1"}
+var onLoopback = httpaccess.Access{Address: netip.MustParseAddrPort("127.0.0.1:9094"), Host: "127.0.0.1"}
 
-func newHarness(t *testing.T, a Access) *harness {
+func newHarness(t *testing.T, a httpaccess.Access) *harness {
 	server := admin.New(admin.Options{Access: a.Access, Node: &adminpb.DescribeNodeResponse{Advertised: "secret-host:9092"}})
 	h := &harness{t: t, mux: http.NewServeMux(), guard: server.InProcess(), answers: map[string]answer{
 		"DescribeQuorum": failure(codes.FailedPrecondition, "alone"),

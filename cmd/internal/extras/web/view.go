@@ -19,6 +19,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shell"
 )
@@ -49,9 +50,9 @@ type view struct {
 func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeResponse) *view {
 	isUpdate := r.Header.Get("Kcoord-Update") != ""
 	return &view{
-		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil,
+		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil && !p.Access.AdmitsOperators(),
 		api: p.api, query: r.URL.Query(), isUpdate: isUpdate, canWait: isUpdate || r.URL.Query().Has("wait"),
-		admin: p.Access.addressFor(r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
+		admin: addressFor(p.Access, r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
 	}
 }
 
@@ -175,10 +176,10 @@ func (v *view) adminFlags() string {
 }
 
 // addressFor returns the address at which the sender of a request reaches the admin API.
-func (a Access) addressFor(r *http.Request) string {
+func addressFor(a httpaccess.Access, r *http.Request) string {
 	host := a.Host
 	if a.Address.Addr().Unmap().IsUnspecified() {
-		host = hostOf(r)
+		host = httpaccess.HostOf(r)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(a.Address.Port())))
 }

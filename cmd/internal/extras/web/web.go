@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -27,7 +28,7 @@ var templates = sync.OnceValue(func() *template.Template {
 // Options configures a Page.
 type Options struct {
 	Admin  grpc.ClientConnInterface // from admin.Server.InProcess
-	Access Access
+	Access httpaccess.Access
 	// Status returns what needs attention. It must end by itself.
 	Status func(context.Context) (*adminpb.DescribeStatusResponse, error)
 	// Health returns what /readyz reports about this node, or "" if all is well.

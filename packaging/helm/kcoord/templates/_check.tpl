@@ -16,6 +16,10 @@
 {{- if and .Values.watch (or .Values.clients.tls.secretName $brokers.tls.issuerSecretName) }}
 {{- fail "a watch has no clients: remove clients.tls and brokers.tls.issuerSecretName" }}
 {{- end }}
+{{- $isSecured := or $brokers.tls.enabled $brokers.sasl.mechanism .Values.clients.tls.secretName }}
+{{- if and .Values.serviceMonitor.enabled $isSecured (not .Values.serviceMonitor.tokenSecretName) }}
+{{- fail "the metrics of a secured cluster need a token: set serviceMonitor.tokenSecretName" }}
+{{- end }}
 {{- if and .Values.prometheusRule.enabled (not .Values.serviceMonitor.enabled) }}
 {{- fail "prometheusRule.enabled needs the labels that the ServiceMonitor gives the metrics: set serviceMonitor.enabled=true" }}
 {{- end }}

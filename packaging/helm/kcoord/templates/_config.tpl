@@ -11,7 +11,7 @@ quorum: {name: {{ .Values.quorum.tls.secretName | default (print (include "kcoor
   (list "clients" .Values.clients.tls.secretName $pair)
   (list "clients-ca" .Values.clients.tls.caSecretName (list "ca.crt"))
   (list "admin" .Values.admin.tls.secretName $pair)
-  (list "admin-tokens" .Values.admin.tokensSecretName (list "tokens")) }}
+  (list "admin-tokens" (.Values.admin.tokensSecretName | default .Values.serviceMonitor.tokenSecretName) (list "tokens")) }}
 {{- if index . 1 }}
 {{ index . 0 }}: {name: {{ index . 1 | quote }}, keys: {{ index . 2 | toJson }}}
 {{- end }}
@@ -62,7 +62,7 @@ upstream.ssl.truststore.location: /etc/kcoord-secrets/brokers-ca/ca.crt
 ssl.truststore.location: /etc/kcoord-secrets/clients-ca/ca.crt
 listener.name.{{ lower $protocol }}.ssl.client.auth: required
 {{- end }}
-{{- if .Values.admin.tokensSecretName }}
+{{- if hasKey $secrets "admin-tokens" }}
 admin.tokens.file: /etc/kcoord-secrets/admin-tokens/tokens
 {{- end }}
 {{- end }}

@@ -12,7 +12,11 @@ spec:
     matchLabels: {{- include "kcoord.selector" . | nindent 6 }}
       app.kubernetes.io/component: nodes
   endpoints:
-    - {port: http, path: /metrics}
+    - port: http
+      path: /metrics
+      {{- with .Values.serviceMonitor.tokenSecretName }}
+      authorization: {credentials: {name: {{ quote . }}, key: token}}
+      {{- end }}
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
 {{- /* Each metric gets the labels of this release's ServiceMonitor, so that the rules ignore other releases. */}}

@@ -1,0 +1,40 @@
+package localuser
+
+import (
+	"net"
+	"sync"
+)
+
+// Listen returns a listener whose connections have remote addresses for OperatorAt. gRPC and net/http pass these on to their handlers.
+func Listen(l net.Listener) net.Listener { return listener{l} }
+
+type listener struct{ net.Listener }
+
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return conn{nc, &address{nc.RemoteAddr(), sync.OnceValues(func() (User, error) { return Operator(nc) })}}, nil
+}
+
+type conn struct {
+	net.Conn
+	remote *address
+}
+
+func (c conn) RemoteAddr() net.Addr { return c.remote }
+
+type address struct {
+	net.Addr
+	operator func() (User, error)
+}
+
+// OperatorAt is like Operator, for the remote address of a connection from Listen. It asks only once for each connection.
+// Any other address counts as remote.
+func OperatorAt(remote net.Addr) (User, error) {
+	if a, ok := remote.(*address); ok {
+		return a.operator()
+	}
+	return User{}, ErrRemote
+}

@@ -1,0 +1,87 @@
+// Package localuser asks Linux which user of this machine is at the other end of a TCP connection.
+//
+// kcoord's operators are root, the user that kcoord runs as, and the members of that user's own group.
+package localuser
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"runtime"
+	"slices"
+	"strconv"
+)
+
+// IsSupported reports whether the operating system tells who owns a socket.
+const IsSupported = runtime.GOOS == "linux"
+
+// The reasons why a connection has no user.
+var (
+	ErrRemote  = errors.New("the caller is not on kcoord's machine")
+	ErrUnknown = errors.New("the operating system does not tell which user calls")
+)
+
+// User is a user of this machine.
+type User struct {
+	ID   int
+	Name string // "uid 1234" if the user has no name
+}
+
+// ByID returns the user with an id.
+func ByID(id int) User {
+	if u, err := user.LookupId(strconv.Itoa(id)); err == nil {
+		return User{id, u.Username}
+	}
+	return User{id, fmt.Sprint("uid ", id)}
+}
+
+// OwnsData reports whether the user could also change kcoord's files and its log.
+func (u User) OwnsData() bool { return u.ID == 0 || u.ID == os.Geteuid() }
+
+// IsOperator reports whether the user may use kcoord without credentials.
+func (u User) IsOperator() bool {
+	if u.OwnsData() {
+		return true
+	}
+	account, err := user.LookupId(strconv.Itoa(u.ID))
+	if err != nil || OperatorGroup() == "" {
+		return false
+	}
+	groups, _ := account.GroupIds() // empty after an error
+	return slices.Contains(groups, strconv.Itoa(os.Getegid()))
+}
+
+// OperatorGroup returns the name of this process's group, or "" unless its user has the same name. Any other group, such as
+// "users" or "nogroup", may have members who are not meant to operate kcoord.
+func OperatorGroup() string {
+	if g, err := user.LookupGroupId(strconv.Itoa(os.Getegid())); err == nil && g.Name == ByID(os.Geteuid()).Name {
+		return g.Name
+	}
+	return ""
+}
+
+// NotOperatorError is the refusal of a known user.
+type NotOperatorError struct{ User }
+
+func (e NotOperatorError) Error() string {
+	text := fmt.Sprintf("the user %q may not use this kcoord: use sudo", e.Name)
+	if group := OperatorGroup(); group != "" && group != "root" {
+		text += fmt.Sprintf(", or add the user to the group %s", group)
+	}
+	return text
+}
+
+// Operator returns the user at the other end of a connection, and an error unless that is an operator.
+func Operator(nc net.Conn) (User, error) {
+	id, err := peerID(addressOf(nc.LocalAddr()), addressOf(nc.RemoteAddr()))
+	if err != nil {
+		return User{}, err
+	}
+	u := ByID(id)
+	if !u.IsOperator() {
+		return u, NotOperatorError{u}
+	}
+	return u, nil
+}

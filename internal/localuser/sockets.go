@@ -1,0 +1,87 @@
+package localuser
+
+import (
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/prometheus/procfs"
+)
+
+func addressOf(a net.Addr) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(a.String()) // no socket has the zero value
+	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
+}
+
+type socket struct{ local, remote netip.AddrPort }
+
+// isLocal reports whether both ends are on this machine.
+func (s socket) isLocal() bool {
+	return s.remote.Addr().IsLoopback() || s.remote.IsValid() && s.remote.Addr() == s.local.Addr()
+}
+
+// pauses precede the searches for one socket. A search can miss a socket while others open or close. And a socket has no owner
+// until its server has accepted it.
+var pauses = []time.Duration{0, 5 * time.Millisecond, 250 * time.Millisecond}
+
+func peerID(own, peer netip.AddrPort) (int, error) {
+	if !(socket{own, peer}).isLocal() {
+		return 0, ErrRemote
+	}
+	for _, pause := range pauses {
+		time.Sleep(pause)
+		for _, t := range tables {
+			if id, ok := t.currentOwners()[socket{peer, own}]; ok {
+				return id, nil
+			}
+		}
+	}
+	return 0, ErrUnknown
+}
+
+// table is one of the kernel's lists of sockets. A search reads all of it, and any local user can cause one. So only one
+// runs at a time, and it answers all callers that have waited for it.
+type table struct {
+	read func(procfs.FS) (procfs.NetTCP, error)
+
+	mu     sync.Mutex
+	began  time.Time      // of the latest search
+	owners map[socket]int // its result
+}
+
+// Java uses sockets of IPv6 for IPv4 too, so an address does not tell its table.
+var tables = []*table{{read: procfs.FS.NetTCP}, {read: procfs.FS.NetTCP6}}
+
+// currentOwners returns the result of a search that has begun after the call.
+func (t *table) currentOwners() map[socket]int {
+	asked := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.began.After(asked) {
+		t.began = time.Now()
+		t.owners = t.search()
+	}
+	return t.owners
+}
+
+// search returns the users of the connections within this machine. It leaves out the sockets that no process holds. They
+// have no inode, and can show the user 0.
+func (t *table) search() map[socket]int {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return nil
+	}
+	rows, _ := t.read(proc) // empty after an error, as when IPv6 is off
+	at := func(ip net.IP, port uint64) netip.AddrPort {
+		address, _ := netip.AddrFromSlice(ip)
+		return netip.AddrPortFrom(address.Unmap(), uint16(port))
+	}
+	owners := map[socket]int{}
+	for _, row := range rows {
+		if s := (socket{at(row.LocalAddr, row.LocalPort), at(row.RemAddr, row.RemPort)}); row.Inode != 0 && s.isLocal() {
+			owners[s] = int(row.UID)
+		}
+	}
+	return owners
+}
