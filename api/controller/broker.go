@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
 const (
@@ -25,6 +26,8 @@ type DialFunc func(ctx context.Context, node int32, client *x509.Certificate) (n
 type Brokers struct {
 	SASL        DialFunc // the broker expects a login
 	Certificate DialFunc // the broker gets a certificate with the tool's subject
+
+	HostACLs func(context.Context) (*hostacl.Set, error) // must be set if one of the others is
 }
 
 // brokerConn implements access.Broker.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
 var errBroker = errors.New("cannot ask a broker about the client's rights")
@@ -52,6 +53,9 @@ func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg
 	}
 	key := kmsg.Key(req.Key())
 	isAllowed, err := access.Allowed(s.broker, rights[key], access.Cluster)
+	if isAllowed {
+		isAllowed, err = s.isAllowedAtHost(ctx, rights[key])
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -63,6 +67,25 @@ func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg
 		return nil, err
 	}
 	return nil, nil
+}
+
+// operations has the operation of each right in the table rights.
+var operations = map[access.Right]kmsg.ACLOperation{
+	access.ClusterDescribe: kmsg.ACLOperationDescribe, access.ClusterAlter: kmsg.ACLOperationAlter, access.ClusterAction: kmsg.ACLOperationClusterAction,
+}
+
+// isAllowedAtHost applies the ACLs for hosts, because the broker sees kcoord's address instead of the tool's.
+func (s *session) isAllowedAtHost(ctx context.Context, r access.Right) (bool, error) {
+	set, err := s.brokers.HostACLs(ctx)
+	if err != nil || set.IsEmpty() {
+		return err == nil, err
+	}
+	principal, err := access.Principal(s.broker)
+	if err != nil {
+		return false, err
+	}
+	limits, err := set.LimitsOf(hostacl.Client{Principal: principal, Addr: s.conn.RemoteAddr(), Via: s.broker.conn.LocalAddr(), Broker: s.broker})
+	return err == nil && !limits.Denies(kmsg.ACLResourceTypeCluster, operations[r], access.Cluster), err
 }
 
 func refuse(req kmsg.Request, reason string) kmsg.Response {

@@ -9,8 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
 // test/securitytest tests the decisions of a real broker.
@@ -39,13 +43,13 @@ func TestRightsWithoutABroker(t *testing.T) {
 		want    string
 	}{
 		"unsecured":                    {want: "served"},
-		"loopback without a login":     {Options{Authorize: true}, Brokers{down, down}, anonymous, "refused"},
+		"loopback without a login":     {Options{Authorize: true}, Brokers{SASL: down, Certificate: down}, anonymous, "refused"},
 		"no certificate":               {Options{TLS: stores}, Brokers{}, anonymous, "refused"},
 		"any trusted certificate":      {Options{TLS: stores}, Brokers{}, alice, "served"},
 		"not in the list":              {Options{TLS: stores, Nodes: []string{"User:CN=node"}}, Brokers{}, alice, "refused"},
-		"a node":                       {Options{TLS: stores, Authorize: true}, Brokers{down, down}, node, "served"},
+		"a node":                       {Options{TLS: stores, Authorize: true}, Brokers{SASL: down, Certificate: down}, node, "served"},
 		"no listener for certificates": {Options{TLS: stores, Authorize: true}, Brokers{SASL: down}, alice, "refused"},
-		"the broker is down":           {Options{TLS: stores, Authorize: true}, Brokers{down, down}, alice, "closed"},
+		"the broker is down":           {Options{TLS: stores, Authorize: true}, Brokers{SASL: down, Certificate: down}, alice, "closed"},
 	} {
 		p, _ := openWith(t, tc.options, tc.brokers)
 		for _, api := range apis[1:] {
@@ -58,6 +62,34 @@ func TestRightsWithoutABroker(t *testing.T) {
 			if got != tc.want {
 				t.Errorf("%s: %s was %s, want %s", name, kmsg.NameForKey(api.ApiKey), got, tc.want)
 			}
+		}
+	}
+}
+
+func TestACLsForHostsApplyToTools(t *testing.T) {
+	ca := ssltest.NewCA(t, "ca")
+	node := ca.Settings(t, "node")
+	node.ClientAuth = ssl.ClientAuthRequested
+	stores := ssltest.Open(t, node)
+	dial := func(context.Context, int32, *x509.Certificate) (net.Conn, error) {
+		near, far := net.Pipe()
+		go clustertest.Serve(far, func(call clustertest.Call) bool {
+			resp, err := accesstest.Allowing(func(string) bool { return true }).Ask(call.Request)
+			return err == nil && call.Reply(resp)
+		})
+		return near, nil
+	}
+	for host, isRefused := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
+		acls := accesstest.ACLs("allow User:alice * all cluster kafka-cluster", "deny User:alice "+host+" describe cluster kafka-cluster")
+		show := upstream.Ask(func(kmsg.Request) (kmsg.Response, error) { return &kmsg.DescribeACLsResponse{Resources: acls}, nil })
+		versions := &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 1}}}
+		p, _ := openWith(t, Options{TLS: stores, Authorize: true}, Brokers{
+			Certificate: dial, HostACLs: func(context.Context) (*hostacl.Set, error) { return hostacl.Read(show, versions) },
+		})
+		resp, err := connectTool(t, p, ca.Settings(t, "alice")).Ask(&kmsg.DescribeQuorumRequest{})
+		check(t, err)
+		if got := resp.(*kmsg.DescribeQuorumResponse).ErrorCode; (got == 31) != isRefused {
+			t.Errorf("with a denial for %s, the error code is %d", host, got)
 		}
 	}
 }

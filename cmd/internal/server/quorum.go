@@ -140,6 +140,7 @@ func (q *quorumNode) serve(a *admin.Server) {
 
 // toolBrokers lets tools on the quorum port authenticate as on the first listener with SASL or with mutual TLS.
 func (q *quorumNode) toolBrokers() (b controller.Brokers) {
+	b.HostACLs = q.s.upstream.HostACLs
 	for _, l := range slices.Backward(q.s.clientListeners) {
 		switch {
 		case !l.Authorize:
