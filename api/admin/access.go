@@ -26,8 +26,7 @@ import (
 type Access struct {
 	TLS    *tls.Config // nil: no TLS
 	Tokens *Tokens     // may be nil
-	// AsksKernel gives the role write to the operators of this machine, unless a token or a certificate can have that role. It refuses all
-	// other callers without credentials. The connections must come from localuser.Listen.
+	// AsksKernel refuses callers without credentials, except as AdmitsOperators says. The connections must come from localuser.Listen.
 	AsksKernel bool
 
 	// OnAdmit gets the remote address of each call that passes authentication. It may be nil.
@@ -40,7 +39,7 @@ func (a Access) HasCredentials() bool { return a.Tokens != nil || a.NeedsCertifi
 // NeedsCertificates reports whether the API uses mutual TLS.
 func (a Access) NeedsCertificates() bool { return a.TLS != nil && a.TLS.ClientAuth != tls.NoClientCert }
 
-// AdmitsOperators reports whether the operators of this machine need no credentials. They keep their access if the only
+// AdmitsOperators reports whether the operators of this machine have the role write without credentials. They keep their access if the only
 // tokens are those of readers, such as Prometheus.
 func (a Access) AdmitsOperators() bool {
 	return a.AsksKernel && !a.NeedsCertificates() && (a.Tokens == nil || !a.Tokens.hasWriter())
@@ -199,8 +198,8 @@ func (id identity) checkWrite() error {
 // UserKey is the key of the gRPC metadata in which kcoord's commands send the name of their user.
 const UserKey = "kcoord-user-bin"
 
-// userOf returns the user of the operating system behind a call. The kernel's answer replaces the client's own, unless that client
-// could also forge the log. So a command that runs under sudo keeps the name of its person.
+// userOf returns the user of the operating system behind a call. It prefers the kernel's answer. But root and kcoord's user may
+// name someone else, as they do under sudo. They could edit the log anyway.
 func userOf(ctx context.Context) string {
 	claimed, verified := header(ctx, UserKey), identityOf(ctx).local
 	if verified.Name == "" || verified.OwnsData() && claimed != "" {

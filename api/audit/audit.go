@@ -13,7 +13,8 @@ import (
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// Caller is the client that asked for a change. The client chooses ClientID. It also chooses User, unless the kernel has identified it.
+// Caller is the client that asked for a change. Principal is verified. User is verified if the kernel has identified
+// the client, and that is neither root nor kcoord's user.
 type Caller struct {
 	Address   string // host:port
 	Principal string // authenticated identity, such as "User:alice"; empty without authentication

@@ -32,6 +32,9 @@ func (p *Port) SetNodes(principals []string) { p.nodes.Store(&principals) }
 func (p *Port) checkNode(conn net.Conn) error {
 	secure, hasTLS := conn.(*ssl.Conn)
 	if !hasTLS {
+		if !localuser.IsSupported && !p.options.Authorize { // macOS is meant for trials, such as the demo
+			return nil
+		}
 		if _, err := localuser.Operator(conn); err != nil {
 			return fmt.Errorf("%w: run all nodes as the same user, or set quorum.ssl.* (%w)", errNoNode, err)
 		}

@@ -45,7 +45,7 @@ func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg
 	}
 	if s.broker == nil {
 		if s.peer == nil || s.brokers.Certificate == nil {
-			return refuse(req, "kcoord cannot identify the client: authenticate as on kcoord's listeners, or use a node's certificate."), nil
+			return refuse(req, "kcoord cannot identify the client: authenticate as on kcoord's listeners, or use a node's certificate. If the cluster has neither TLS nor SASL, use sudo."), nil
 		}
 		if s.broker, err = dialBroker(ctx, s.brokers.Certificate, s.peer); err != nil {
 			return nil, err

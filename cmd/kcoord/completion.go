@@ -125,7 +125,7 @@ func storedNames(argument string, words []string) (names []string) {
 	if _, err := kong.Must(&a, kong.Vars{"admin": cli.DefaultAdmin}).Parse(flags); err != nil { // also reads the environment
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	_ = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error { // the shell cannot show errors
 		switch argument {

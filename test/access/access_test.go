@@ -304,6 +304,20 @@ func TestOperatorsLendNoRights(t *testing.T) {
 	}
 }
 
+func TestMetricsOfASecuredWatch(t *testing.T) {
+	t.Parallel()
+	broker := rig.NewDev(t, nil)
+	broker.Start()
+	http := freeport.Address()
+	rig.Background(t, "watch", exec.Command(rig.Executable(t), "watch", "--upstream", string(broker.Address), "--data", t.TempDir(),
+		"--admin", freeport.Address(), "--http", http, "--set", "authorization.enable=true"))
+	n := &rig.Node{Settings: rig.Settings{"http": http}}
+	rig.Retry(t, "the watch", func() error { return n.Probe("/readyz") })
+	if (visitor{user: nobody}).mayGet(t, n, "/metrics") {
+		t.Error("the metrics are open")
+	}
+}
+
 func TestMetricsWithoutACLsAreOpen(t *testing.T) {
 	t.Parallel()
 	n, _ := start(t, nil)

@@ -78,7 +78,7 @@ var rules = []rule{
 		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "api/kafka/internal/firstbatch", "coordinator/txn", "coordinator/txn/state", "storage/recordbatch", "internal/entity", "internal/heldsocket", "internal/ownership"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
-	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/internal/liveness", "api/kafka/access", "api/kafka/wire", "api/ssl", "internal/localuser", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},
+	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/internal/liveness", "api/kafka/access", "api/kafka/hostacl", "api/kafka/wire", "api/ssl", "internal/localuser", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},
 	{of: []string{"api/ssl"}, only: []string{"internal/nowait", "internal/strangers", "internal/textfile"}, why: "all listeners and clients share it"},
 	{of: []string{"api/leader"}, only: []string{"coordinator", "coordinator/group", "coordinator/txn", "internal/features", "internal/ownership", "internal/panics", "internal/relay", "internal/wait"}, std: true, why: "a session needs only a connection and the coordinator's requests"},
 	{of: []string{"api/kafka/...", "coordinator/..."}, never: []string{"storage/quorum/...", "storage/raftlog", "api/controller", "api/leader"}, why: "only cmd/internal/server connects them to a quorum"},

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -69,7 +70,13 @@ func securedGateways(s *workload) {
 	secured.GrantDefaults(s.t)
 	secured.Grant(s.t, "kcoord", rig.OnGroup("*", kmsg.ACLOperationAll), rig.OnTransaction("*", kmsg.ACLOperationAll),
 		rig.OnCluster(kmsg.ACLOperationDescribeConfigs))
+	tokens := filepath.Join(s.t.TempDir(), "tokens") // the test reads the metrics from another host
+	token, err := rig.Run(s.t, "token", "create", "read", "test", "--file", tokens)
+	rig.Check(s.t, err)
 	for _, n := range s.Kcoord.Nodes {
+		if s.network != nil {
+			n.Settings["admin.tokens.file"], n.Token = tokens, strings.TrimSpace(token)
+		}
 		delete(n.Settings, "listen")
 		maps.Copy(n.Settings, rig.Settings{
 			"listeners": "SASL_PLAINTEXT://" + string(n.Address), "upstream.security.protocol": "SASL_PLAINTEXT",

@@ -42,13 +42,18 @@ func (c *checker) needsCertificates() bool {
 	return c.config.AdminSSL.HasKeystore() && c.config.AdminSSL.ChecksClients()
 }
 
-// operators warns if the person behind "sudo -u kcoord kcoord check" is no operator. Root does not know kcoord's user.
+// operators warns if the person behind "sudo -u kcoord kcoord check" is no operator. As root, the check cannot tell which user
+// kcoord runs as.
 func (c *checker) operators() {
-	person, err := user.Lookup(os.Getenv("SUDO_USER"))
-	if group := localuser.OperatorGroup(); err == nil && os.Geteuid() != 0 && group != "" {
+	if name, group := os.Getenv("SUDO_USER"), localuser.OperatorGroup(); name != "" && group != "" && os.Geteuid() != 0 {
+		person, err := user.Lookup(name)
+		if err != nil {
+			c.add(Warn, "The user %s needs sudo or a token for kcoord's commands, because kcoord finds the members of its group only in /etc/passwd and /etc/group.", name)
+			return
+		}
 		if id, _ := strconv.Atoi(person.Uid); !localuser.ByID(id).IsOperator() {
-			c.add(Warn, "The user %s needs sudo for kcoord's commands, and cannot open its page. Add each operator to kcoord's group:", person.Username)
-			c.addCommands(shell.Command("sudo usermod -aG %s %s", group, person.Username))
+			c.add(Warn, "The user %s needs sudo for kcoord's commands, and cannot open its page. Add each operator to kcoord's group:", name)
+			c.addCommands(shell.Command("sudo usermod -aG %s %s", group, name))
 			return
 		}
 	}
@@ -57,9 +62,9 @@ func (c *checker) operators() {
 
 // metrics says whether Prometheus needs a token. It must follow the checks that look for an authorizer.
 func (c *checker) metrics(context.Context) {
-	switch needsToken := c.config.Authorize || c.config.AuthorizesIfNeeded() && c.hasAuthorizer; {
+	switch needsToken := c.config.IsSecured() || c.config.AuthorizesIfNeeded() && c.hasAuthorizer; {
 	case c.config.HTTP == "" || !needsToken:
-	case c.config.AdminTokens == "" && !c.needsCertificates() && isOnNetwork(c.config.HTTP):
+	case c.config.AdminTokens == "" && !c.needsCertificates():
 		c.add(Warn, "Prometheus gets no metrics, because they need a token in a secured cluster, and admin.tokens.file is not set. See %s#protect-the-metrics", securityPage)
 	default:
 		c.add(OK, "The cluster is secured, so Prometheus must send a token for the metrics.")

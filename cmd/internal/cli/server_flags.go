@@ -31,7 +31,7 @@ func (f *ServerFlags) Load(defaults []config.Setting, more ...config.Setting) (c
 	return f.load(config.Sources{Defaults: defaults}, more)
 }
 
-// LoadForStart is Load for the start of kcoord serve. See config.Sources.MustStart.
+// LoadForStart is Load for the commands on which the start of a node depends. See config.Sources.MustStart.
 func (f *ServerFlags) LoadForStart(more ...config.Setting) (config.Config, error) {
 	return f.load(config.Sources{MustStart: true}, more)
 }
@@ -102,7 +102,7 @@ type FolderFlags struct {
 // LoadWith is StorageFlags.Load with the value of --config.
 func (f *FolderFlags) LoadWith(configFile string) (config.Config, error) {
 	flags := ServerFlags{Data: f.Data, Properties: f.Properties, Config: configFile, Set: f.Set}
-	c, err := flags.Load(nil)
+	c, err := flags.LoadForStart() // a pod runs kcoord storage format before each start
 	PrintWarnings(c.Warnings)
 	if err == nil && c.Data == "" {
 		err = usererror.Errorf("set the data folder with --data DIR")

@@ -142,7 +142,7 @@ func Load(sources Sources) (Config, error) {
 		return c, refusal
 	}
 	c, err := sources.load(textReader{isLenient: true})
-	c.Warnings = append(c.Warnings, fmt.Sprintf("%v; until then, kcoord may misread the value, and refuses to reload its settings", refusal))
+	c.Warnings = append(c.Warnings, fmt.Sprintf("%v; until you do, kcoord may misread the value, and refuses to reload its settings", refusal))
 	return c, err
 }
 
@@ -213,6 +213,7 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 	}
 	c.setPrefixes()
 	if watchesOnly {
+		c.Authorize = c.needsAuthorization()
 		return c, cmp.Or(c.checkPorts(), c.checkAdminSSL())
 	}
 	if err := cmp.Or(c.checkOrder(), c.resolveListeners()); err != nil {

@@ -130,6 +130,13 @@ func (c *Config) needsAuthorization() bool {
 	if c.authorization != "auto" {
 		return c.authorization == "true"
 	}
+	return c.hasTLSOrSASL()
+}
+
+// IsSecured reports whether the settings show that not everyone may see the cluster's groups and topics.
+func (c *Config) IsSecured() bool { return c.Authorize || c.hasTLSOrSASL() }
+
+func (c *Config) hasTLSOrSASL() bool {
 	isSecured := func(l Listener) bool { return l.Protocol != Plaintext || l.Upstream.Protocol != Plaintext }
 	return c.Upstream != "" && (c.Account.Protocol != Plaintext || slices.ContainsFunc(c.Listeners, isSecured))
 }

@@ -10,7 +10,8 @@ import (
 // Protect closes kcoord's subfolders to other users. New files are private anyway, because of kcoord's umask. The data folder
 // itself keeps its mode, because it may have other uses.
 func Protect(folder string) (failed error) {
-	for _, name := range []string{LogFolder, DowngradesFolder, EmbeddedFolder} {
+	kept, _ := fs.Glob(os.DirFS(folder), LogFolder+".*") // logs that a restore has set aside
+	for _, name := range append(kept, LogFolder, DowngradesFolder, EmbeddedFolder) {
 		path := filepath.Join(folder, name)
 		info, err := os.Stat(path)
 		if err == nil && info.Mode()&0o077 != 0 {

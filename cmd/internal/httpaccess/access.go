@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/rs/zerolog"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -24,6 +25,7 @@ type Access struct {
 	admin.Access
 	Address netip.AddrPort // on which the admin API listens; the zero value if it is off
 	Host    string         // the host as the operator wrote it, which is the name that a certificate has
+	Log     zerolog.Logger // gets the refusals, which anyone can cause
 }
 
 // Guard admits only visitors who could read the admin API at its own port. The subject, such as "the page", begins each refusal.
@@ -35,7 +37,7 @@ func (a Access) Guard(subject string, h http.Handler) http.Handler {
 			return
 		}
 		visitor := withVisitor(r)
-		if err := a.Admit(asCall(visitor)); err != nil {
+		if err := a.admit(visitor, r); err != nil {
 			a.askForCredentials(w, r, subject, err)
 			return
 		}
@@ -47,8 +49,8 @@ func (a Access) Guard(subject string, h http.Handler) http.Handler {
 // So the admin API can stay on loopback.
 func (a Access) GuardMetrics(isSecret func() bool, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isSecret() && a.Admit(asCall(withVisitor(r))) != nil {
-			askForToken(w, "the metrics have names that Kafka's ACLs may hide, so they need a valid token: see "+securityPage+"#protect-the-metrics")
+		if isSecret() && a.admit(withVisitor(r), r) != nil {
+			askForToken(w, "the metrics need a valid token, because the cluster is secured, or because no broker has said yet that it has no ACLs: see "+securityPage+"#protect-the-metrics")
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -140,8 +142,8 @@ func token(r *http.Request) string {
 
 // withVisitor returns a context for calls of the admin API in the name of a request's sender.
 //
-// The user of the connection is not the sender if it is a proxy. Neither is the user of a browser in which another site has
-// pointed its own name to 127.0.0.1.
+// The connection's user counts only for a direct request to a loopback name. A proxy may run as root. And another site can point
+// its own name to 127.0.0.1, to make an operator's browser send its requests.
 func withVisitor(r *http.Request) context.Context {
 	visitor := &peer.Peer{Addr: net.TCPAddrFromAddrPort(remoteAddress(r))}
 	if remote, ok := r.Context().Value(remoteKey{}).(net.Addr); ok && !isProxied(r) && isLoopbackName(HostOf(r)) {
@@ -153,8 +155,12 @@ func withVisitor(r *http.Request) context.Context {
 	return metadata.AppendToOutgoingContext(peer.NewContext(r.Context(), visitor), "authorization", "Bearer "+token(r))
 }
 
-// asCall returns the context that the admin API would get for a call of a visitor.
-func asCall(visitor context.Context) context.Context {
+// admit checks a visitor like a call of the admin API. It logs no request without a token, because browsers always begin with one.
+func (a Access) admit(visitor context.Context, r *http.Request) error {
 	sent, _ := metadata.FromOutgoingContext(visitor)
-	return metadata.NewIncomingContext(visitor, sent)
+	err := a.Admit(metadata.NewIncomingContext(visitor, sent))
+	if err != nil && token(r) != "" {
+		a.Log.Warn().Str("path", r.URL.Path).Str("client", r.RemoteAddr).Msg("refused a request with an unknown token")
+	}
+	return err
 }

@@ -25,7 +25,7 @@ const (
 // The HTTP port uses them too, even if the admin API is off and its listener is nil.
 func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	c := s.config
-	a.AsksKernel = localuser.IsSupported || !s.isEmbedded // the embedded broker has no ACLs to protect
+	a.AsksKernel = localuser.IsSupported || c.IsSecured() // macOS is meant for trials, such as the demo
 	if c.AdminSSL.HasKeystore() {
 		stores, err := s.openStores(c.AdminSSL)
 		if err != nil {
@@ -42,7 +42,7 @@ func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	if l == nil || l.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		return a, nil
 	}
-	a.AsksKernel = a.Tokens == nil // tokens for the network are not only for Prometheus, and may guard against a local proxy
+	a.AsksKernel = a.Tokens == nil // on the network, tokens apply to local callers too
 	switch {
 	case a.TLS == nil && a.Tokens == nil:
 		return a, usererror.Errorf("the admin API on %s cannot identify callers from the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)", c.Admin)

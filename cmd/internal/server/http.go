@@ -20,6 +20,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
+	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
@@ -36,7 +37,7 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 	if socket == nil {
 		return
 	}
-	access := httpaccess.Access{Access: s.adminAccess}
+	access := httpaccess.Access{Access: s.adminAccess, Log: s.log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})}
 	if l.admin != nil {
 		access.Address = l.admin.Addr().(*net.TCPAddr).AddrPort()
 		access.Host, _, _ = net.SplitHostPort(s.config.Admin)
@@ -59,7 +60,7 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 
 // mayHideNames reports whether Kafka may refuse to show a client some groups or topics.
 func (s *server) mayHideNames() bool {
-	return s.config.Authorize || s.config.AuthorizesIfNeeded() && s.upstream.MayHaveAuthorizer()
+	return s.config.IsSecured() || s.config.AuthorizesIfNeeded() && s.upstream.MayHaveAuthorizer()
 }
 
 // pageURL returns the address of the page for a browser on this machine, or "" if the page is off.

@@ -7,5 +7,5 @@ brokers:
 admin:
   tokensSecretName: kcoord-tokens
   tls: {secretName: kcoord-server}
-serviceMonitor: {enabled: true}
+serviceMonitor: {enabled: true, tokenSecretName: kcoord-prometheus}
 prometheusRule: {enabled: true}

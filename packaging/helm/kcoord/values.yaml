@@ -105,8 +105,8 @@ extraVolumeMounts: []
 # These two need the Prometheus Operator. Its Prometheus selects them by their labels.
 serviceMonitor:
   enabled: false
-  # Brokers with TLS, SASL or ACLs need this Secret. Its key token has the output of `kcoord token create read prometheus --file tokens`,
-  # and its key tokens has that file. If you set admin.tokensSecretName, add the token to the file in that Secret instead.
+  # Brokers with TLS, SASL or ACLs need this Secret. Run `kcoord token create read prometheus --file tokens > token`, and put both files
+  # into it. If you set admin.tokensSecretName, the file `tokens` in that Secret must list this token.
   tokenSecretName: ""
   labels: {}
 prometheusRule:

@@ -26,7 +26,7 @@ podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
 extraEnv: [{name: KCOORD_LOG_LEVEL, value: debug}]
 extraVolumes: [{name: tmp, emptyDir: {}}]
 extraVolumeMounts: [{name: tmp, mountPath: /tmp}]
-serviceMonitor: {enabled: true, labels: {release: prometheus}}
+serviceMonitor: {enabled: true, tokenSecretName: kcoord-prometheus, labels: {release: prometheus}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
 fullnameOverride: coordinator
 clusterDomain: cluster.test

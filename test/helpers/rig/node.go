@@ -44,6 +44,7 @@ type Node struct {
 
 	Wrapper   []string    // a command such as nsenter that executes the node and its admin commands in its own process
 	QuorumTLS *tls.Config // for the rig's requests to the quorum port
+	Token     string      // for the rig's requests to the HTTP port
 
 	t        T
 	verb     string // serve, watch or dev
@@ -253,7 +254,11 @@ func (n *Node) Allocations() (count float64) {
 
 // OpenPage returns the body of a page that is too large to keep in memory. The caller closes it.
 func (n *Node) OpenPage(path string, timeout time.Duration) (io.ReadCloser, error) {
-	resp, err := (&http.Client{Timeout: timeout}).Get("http://" + n.Settings["http"] + path)
+	at := n.Settings["http"]
+	if n.Token != "" {
+		at = ":" + n.Token + "@" + at
+	}
+	resp, err := (&http.Client{Timeout: timeout}).Get("http://" + at + path)
 	if err != nil {
 		return nil, err
 	}

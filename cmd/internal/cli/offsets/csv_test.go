@@ -19,6 +19,7 @@ func TestCSVAsSpreadsheetsSaveIt(t *testing.T) {
 		"\"a,b\",orders,0,020\n\"a,b\",orders,1,7",
 		"\ufeffTopic;Partition;Offset\r\n;;\r\norders;0;20\r\n\r\n\"orders\";\"1\";\"7\"\r\n;;\r\n",
 		"a,b;orders;0;20;;\ra,b;orders;1;7;;\r",
+		"orders,0,20\rorders,1,7\r\n",
 		"sep=;\norders; 0; 20\norders ; 1; 7 \n",
 		"NEW-OFFSET,PARTITION,TOPIC,GROUP,Why\n20,0,orders,\"a,b\",why not\n7,1,orders,\"a,b\"\n",
 		"Offsets before the release,,\r\n,,\r\nTopic,Partition,Offset\r\norders,0,20\r\norders,1,7\r\n",

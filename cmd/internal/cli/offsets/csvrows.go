@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -69,13 +70,16 @@ func (r *rowReader) next() (csvRow, error) {
 
 func isSyntaxError(err error) bool { return errors.As(err, new(*csv.ParseError)) }
 
+// firstEndsWithCR matches text whose first line end outside quotes has no LF.
+var firstEndsWithCR = regexp.MustCompile(`^([^"\r\n]|"[^"]*")*\r+[^\r\n]`)
+
 // openTable returns the first rows of the table in a file, and a function that reads its rows from the same start. The
 // table begins with its header. Without a header, it begins with the file, so that no row is lost.
 func openTable(text io.Reader) (head []csvRow, next func() (csvRow, error)) {
 	buffered := bufio.NewReaderSize(text, headBytes)
 	start, _ := buffered.Peek(headBytes) // the next read repeats the error
 	text = buffered
-	if !bytes.Contains(start, []byte("\n")) { // Excel's "CSV (Macintosh)" ends lines with CR, which package csv takes for text
+	if firstEndsWithCR.Match(start) || !bytes.Contains(start, []byte("\n")) { // Excel's "CSV (Macintosh)" ends lines with CR, which package csv takes for text
 		toLF := runes.Map(func(r rune) rune {
 			if r == '\r' {
 				return '\n'
