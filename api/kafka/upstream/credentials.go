@@ -110,7 +110,8 @@ func (l *link) startWithAnyPassword(ctx context.Context) error {
 			g.noteAccepted(c, refusal)
 			return nil
 		}
-		if refusal = cmp.Or(refusal, err); !isLoginError(err) || exchange.WasClosed(err) {
+		refusal = cmp.Or(refusal, err)
+		if !isLoginError(err) || exchange.WasClosed(err) {
 			break
 		}
 	}
