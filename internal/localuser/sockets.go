@@ -51,6 +51,8 @@ type table struct {
 }
 
 // Java uses sockets of IPv6 for IPv4 too, so an address does not tell its table.
+//
+//nolint:staticcheck // procfs advises netlink, which the systemd unit forbids
 var tables = []*table{{read: procfs.FS.NetTCP}, {read: procfs.FS.NetTCP6}}
 
 // currentOwners returns the result of a search that has begun after the call.

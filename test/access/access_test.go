@@ -230,9 +230,9 @@ func checkPorts(t *testing.T, n *rig.Node) {
 	rig.Check(t, err)
 	proc, err := procfs.NewDefaultFS()
 	rig.Check(t, err)
-	v4, err := proc.NetTCP()
+	v4, err := proc.NetTCP() //nolint:staticcheck // as in package localuser
 	rig.Check(t, err)
-	v6, _ := proc.NetTCP6() // IPv6 may be off
+	v6, _ := proc.NetTCP6() //nolint:staticcheck // IPv6 may be off
 	const listening = 10
 	for _, s := range append(v4, v6...) {
 		hasPort := func(setting string) bool {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
-	"log"
+	"log" //nolint:depguard // http.Server takes no other logger
 	"net"
 	"net/http"
 
