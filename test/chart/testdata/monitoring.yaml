@@ -23,7 +23,15 @@ spec:
                   properties: {matchLabels: {type: object, additionalProperties: {type: string}}}
                 endpoints:
                   type: array
-                  items: {type: object, properties: {port: {type: string}, path: {type: string}}}
+                  items:
+                    type: object
+                    properties:
+                      port: {type: string}
+                      path: {type: string}
+                      authorization:
+                        type: object
+                        properties:
+                          credentials: {type: object, required: [key], properties: {name: {type: string}, key: {type: string}}}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
