@@ -22,7 +22,7 @@ import (
 )
 
 // Access says who may call the API. With tokens, each call needs one, and its role applies. Otherwise, with mutual TLS,
-// each call needs a certificate, which has the role write. The zero value allows everything.
+// each call needs a certificate, which has the role write. AdmitsOperators is the exception. The zero value allows everything.
 type Access struct {
 	TLS    *tls.Config // nil: no TLS
 	Tokens *Tokens     // may be nil
@@ -120,7 +120,7 @@ func (a Access) identify(ctx context.Context) (identity, context.Context, error)
 	return identity{mayWrite: true}, context.Background(), nil
 }
 
-// refusal tells a caller who is no operator how to get access.
+// refusal tells a refused caller how to get access.
 func (a Access) refusal(cause error) error {
 	_, isKnown := errors.AsType[localuser.NotOperatorError](cause)
 	switch {

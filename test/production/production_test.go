@@ -122,7 +122,7 @@ func (o *operator) checkMetrics() {
 	}
 }
 
-// checkStrangers tries each way in from another machine, and as a user of kafka1 who is no operator.
+// checkStrangers tries each way in from another machine, and as an unprivileged user of kafka1.
 func (o *operator) checkStrangers() {
 	const routes = `for path in livez readyz metrics debug/pprof/heap '' group; do %s curl -so /dev/null --noproxy '*' -w '%%{http_code} ' %s:9095/$path; done`
 	const nobody = "sudo -u nobody"
