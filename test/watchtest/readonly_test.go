@@ -19,7 +19,7 @@ import (
 var reads = []kmsg.Key{
 	kmsg.ApiVersions, kmsg.Metadata, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.FindCoordinator, kmsg.OffsetFetch,
 	kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.StreamsGroupDescribe, kmsg.ShareGroupDescribe,
-	kmsg.DescribeConfigs, kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.DescribeTransactions,
+	kmsg.DescribeConfigs, kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.DescribeTransactions, kmsg.DescribeACLs,
 }
 
 // TestWatchOnlyReads puts a proxy in front of a new broker, which would create topics on demand.
