@@ -16,6 +16,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/localuser"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -115,7 +116,8 @@ func (p *Port) Serve(clusterID string, replica Replica, brokers Brokers) error {
 // isDisconnect reports whether an error only says that a connection has ended or was idle.
 func isDisconnect(err error) bool {
 	op, isNetwork := errors.AsType[*net.OpError](err)
-	return errors.Is(err, io.EOF) || isNetwork && op.Op != "remote error" // a remote error is a TLS alert
+	hasClosed := errors.Is(err, io.EOF) || errors.Is(err, localuser.ErrUnknown) // a closed socket has no user
+	return hasClosed || isNetwork && op.Op != "remote error"                    // a remote error is a TLS alert
 }
 
 // route serves a connection, or hands it to its service. After an error, the caller closes the connection.

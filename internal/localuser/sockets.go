@@ -1,6 +1,7 @@
 package localuser
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"sync"
@@ -23,7 +24,7 @@ func (s socket) isLocal() bool {
 
 // pauses precede the searches for one socket. A search can miss a socket while others open or close. And a socket has no owner
 // until its server has accepted it.
-var pauses = []time.Duration{0, 5 * time.Millisecond, 250 * time.Millisecond}
+var pauses = []time.Duration{0, time.Millisecond, 5 * time.Millisecond, 25 * time.Millisecond, 250 * time.Millisecond}
 
 func peerID(own, peer netip.AddrPort) (int, error) {
 	if !(socket{own, peer}).isLocal() {
@@ -31,10 +32,21 @@ func peerID(own, peer netip.AddrPort) (int, error) {
 	}
 	for _, pause := range pauses {
 		time.Sleep(pause)
-		for _, t := range tables {
-			if id, ok := t.currentOwners()[socket{peer, own}]; ok {
-				return id, nil
-			}
+		id, err := askNetlink(socket{peer, own})
+		if errors.Is(err, errors.ErrUnsupported) {
+			id, err = searchTables(socket{peer, own})
+		}
+		if err == nil {
+			return id, nil
+		}
+	}
+	return 0, ErrUnknown
+}
+
+func searchTables(s socket) (int, error) {
+	for _, t := range tables {
+		if id, ok := t.currentOwners()[s]; ok {
+			return id, nil
 		}
 	}
 	return 0, ErrUnknown
@@ -52,7 +64,7 @@ type table struct {
 
 // Java uses sockets of IPv6 for IPv4 too, so an address does not tell its table.
 //
-//nolint:staticcheck // procfs advises netlink, which the systemd unit forbids
+//nolint:staticcheck // these tables are for processes without netlink
 var tables = []*table{{read: procfs.FS.NetTCP}, {read: procfs.FS.NetTCP6}}
 
 // currentOwners returns the result of a search that has begun after the call.

@@ -1,0 +1,66 @@
+package localuser
+
+import (
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// socketID is inet_diag_sockid of sock_diag(7).
+type socketID struct {
+	LocalPort, RemotePort [2]byte
+	Local, Remote         [16]byte
+	Interface             uint32
+	Cookie                [8]byte
+}
+
+var netlinkHasWorked atomic.Bool
+
+// askNetlink returns the owner of one socket within microseconds, however many there are. It returns errors.ErrUnsupported
+// if the kernel or the systemd unit does not allow the question.
+func askNetlink(s socket) (id int, err error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return 0, errors.ErrUnsupported
+	}
+	defer func() { _ = unix.Close(fd) }()
+	question := struct {
+		unix.NlMsghdr
+		Family, Protocol, _, _ uint8
+		States                 uint32
+		socketID
+	}{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP}
+	question.NlMsghdr = unix.NlMsghdr{Len: uint32(binary.Size(question)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
+	question.Local, question.Remote = s.local.Addr().As16(), s.remote.Addr().As16() // these also match sockets of IPv4
+	binary.BigEndian.PutUint16(question.LocalPort[:], s.local.Port())
+	binary.BigEndian.PutUint16(question.RemotePort[:], s.remote.Port())
+	binary.NativeEndian.PutUint64(question.Cookie[:], 1<<64-1) // INET_DIAG_NOCOOKIE
+
+	var answer struct {
+		unix.NlMsghdr
+		Family, State, Timer, Retransmits uint8
+		socketID
+		Expires, Unread, Unsent, UID, Inode uint32
+	}
+	buffer, _ := binary.Append(nil, binary.NativeEndian, question)
+	if unix.Sendto(fd, buffer, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}) != nil {
+		return 0, errors.ErrUnsupported
+	}
+	buffer = make([]byte, 1024)
+	if _, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT); err != nil { // the kernel has answered within Sendto
+		return 0, errors.ErrUnsupported
+	}
+	_, _ = binary.Decode(buffer, binary.NativeEndian, &answer) // the buffer is large enough
+	isFound := answer.Type == unix.SOCK_DIAG_BY_FAMILY
+	if isFound {
+		netlinkHasWorked.Store(true)
+	} else if !netlinkHasWorked.Load() { // a missing socket gives the same error as a missing kernel module
+		return 0, errors.ErrUnsupported
+	}
+	if !isFound || answer.Inode == 0 || answer.RemotePort != question.RemotePort { // without a connection, the kernel returns a listener
+		return 0, ErrUnknown
+	}
+	return int(answer.UID), nil
+}
