@@ -31,6 +31,9 @@ type Config struct {
 	GatewayListen    Ports // a port for each broker of the cluster; empty for a sidecar
 	GatewayAdvertise Ports // addresses that clients get for the brokers; by default those of GatewayListen
 
+	TakesPort  bool   // a sidecar holds the ports of its listeners only while the broker listens at their upstreams
+	BrokerUser string // the name or number of the user that a sidecar's broker runs as; "" if not set
+
 	// Listeners is empty only with WatchesOnly. Listen, Advertise and the gateway's ports above are those of the first one.
 	Listeners []Listener
 	Account   Upstream // the keys upstream.* without a listener's prefix
@@ -221,7 +224,10 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 	}
 	c.Authorize = c.needsAuthorization()
 	c.checkConsumerGroups()
-	return c, cmp.Or(c.checkConnections(), c.checkUpstreams(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
+	if err := cmp.Or(c.checkConnections(), c.checkUpstreams()); err != nil {
+		return Config{}, err
+	}
+	return c, cmp.Or(c.checkSidecar(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.

@@ -10,7 +10,7 @@ import (
 // table contains all keys in the order of the documentation. Kafka's keys have the defaults and limits of Apache Kafka
 // 4.4.0.
 var table = func() []Key {
-	all := slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys(), securityKeys(), sslKeys(), quorumKeys(), kafkaKeys())
+	all := slices.Concat(ownKeys(), sidecarKeys(), legacyCommitKeys(), legacyClientKeys(), securityKeys(), sslKeys(), quorumKeys(), kafkaKeys())
 	for i := range all {
 		all[i].Reloads, all[i].limit = slices.Contains(reloadable, all[i].Name), limits[all[i].Name]
 		all[i].Allowed += all[i].unitsHint()

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
+const (
+	takesPortKey  = "sidecar.takes.port"
+	brokerUserKey = "sidecar.broker.user"
+)
+
+func sidecarKeys() []Key {
+	return []Key{
+		boolean(takesPortKey, false, func(c *Config) *bool { return &c.TakesPort },
+			"Each listener has the address that the broker's listener had. kcoord holds the port only while the broker listens at the listener's `upstream`, "+
+				"which must be a loopback address with another port. It needs `sidecar.broker.user`."),
+		text(brokerUserKey, "a user's name or number, or empty", func(c *Config) *string { return &c.BrokerUser },
+			"The Linux user that the broker runs as. kcoord sends nothing to an `upstream` on loopback whose socket belongs to another user. Empty: kcoord does not check."),
+	}
+}
+
+// checkSidecar checks the settings sidecar.*.
+func (c *Config) checkSidecar() error {
+	for _, key := range []string{takesPortKey, brokerUserKey} {
+		if s := c.setting(key); s.properties {
+			return fmt.Errorf("config: %s %s does not belong in a properties file: move it to a YAML file (--config)", s.Key, s.Source)
+		}
+	}
+	switch {
+	case !c.TakesPort && c.BrokerUser == "":
+		return nil
+	case c.Upstream == "" || !c.GatewayListen.Empty():
+		return fmt.Errorf("config: %s and %s are only for a sidecar, which has an upstream and no gateway.listen: remove them", takesPortKey, brokerUserKey)
+	case !c.TakesPort:
+		return nil
+	case c.BrokerUser == "":
+		return fmt.Errorf("config: %s needs %s: set it to the user that the broker runs as", takesPortKey, brokerUserKey)
+	}
+	for _, l := range c.Listeners {
+		if err := c.checkTakenPort(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Config) checkTakenPort(l Listener) error {
+	behind, err := netip.ParseAddrPort(l.Upstream.Servers[0])
+	hasSamePort := func(other Listener) bool {
+		at, _ := parseAddress(other.Listen) // it was checked before
+		return at.Port == int(behind.Port())
+	}
+	switch at, _ := parseAddress(l.Listen); {
+	case err != nil || !behind.Addr().IsLoopback() || behind.Port() == 0:
+		return fmt.Errorf("config: %s is %s, but %s needs a loopback address: set it to 127.0.0.1:PORT, with a port that is free",
+			c.keyOf(l, "upstream"), l.Upstream.Servers[0], takesPortKey)
+	case slices.ContainsFunc(c.Listeners, hasSamePort):
+		return fmt.Errorf("config: %s has port %d, which kcoord takes from the broker: choose a port that is free", c.keyOf(l, "upstream"), behind.Port())
+	case at.Port == 0 || !isReachable(cmp.Or(l.Advertise, l.Listen)):
+		return fmt.Errorf("config: %s needs the addresses of the broker's listener %s: copy them from the broker's listeners and advertised.listeners", takesPortKey, l.Name)
+	}
+	return nil
+}
