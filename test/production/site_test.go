@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,14 +24,6 @@ type site struct {
 	programs string // the laptop's folder with scp
 }
 
-// machine has a systemd, a broker and Kafka's tools.
-type machine struct {
-	name, ip string
-	process  *rig.Process
-}
-
-func (m *machine) host() string { return m.name + ".example.com" }
-
 // tools has the classes of the scripts in Kafka's folder bin.
 var tools = map[string]string{
 	"kafka-server-start.sh": "kafka.Kafka", "kafka-storage.sh": "kafka.tools.StorageTool", "kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand",
@@ -40,15 +31,16 @@ var tools = map[string]string{
 	"kafka-consumer-groups.sh": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 }
 
-// tool is such a script. Only root can read the jars.
+// tool is such a script.
 const tool = `#!/bin/sh
-[ "$(id -u)" = 0 ] || exec sudo "$0" "$@"
 exec '%s' '%s' "$@"
 `
 
 // brokerUnit formats the broker's folder at its first start. Each user's password is the user's name.
 const brokerUnit = `[Service]
-ExecStartPre=sh -c 'test -e /var/lib/kafka || kafka-storage.sh format -t AAAAAAAAAAAAAAAAAAAAAQ -c /etc/kafka/server.properties \
+User=kafka
+StateDirectory=kafka
+ExecStartPre=sh -c 'test -e /var/lib/kafka/meta.properties || kafka-storage.sh format -t AAAAAAAAAAAAAAAAAAAAAQ -c /etc/kafka/server.properties \
   --add-scram SCRAM-SHA-512=[name=admin,password=admin] --add-scram SCRAM-SHA-512=[name=shop,password=shop]'
 ExecStart=kafka-server-start.sh /etc/kafka/server.properties
 SuccessExitStatus=143
@@ -94,14 +86,15 @@ func startSite(t *testing.T, network *rig.Network) (s *site, authority string) {
 	rig.Output(t, exec.Command("mount", "--bind", filepath.Join(keys.Dir, "hosts"), "/etc/hosts")) // only in the test's namespace
 
 	for _, m := range s.machines {
-		s.boot(m, hosts[m], s.filesOf(m, keys.Dir))
+		m.boot(t, hosts[m], s.filesOf(m, keys.Dir))
+		rig.Check(t, os.Symlink(m.root(), filepath.Join(s.programs, m.name)))
 	}
 	rig.Retry(t, "the brokers", s.checkBrokers)
 	return s, filepath.Join(keys.Dir, "ca.crt")
 }
 
-// filesOf returns a folder with the files that a machine has before the page begins.
-func (s *site) filesOf(m *machine, keys string) string {
+// filesOf returns the files that a machine has before the page begins.
+func (s *site) filesOf(m *machine, keys string) map[string]string {
 	files := map[string]string{
 		"etc/hosts":                        read(s.t, filepath.Join(keys, "hosts")),
 		"etc/kafka/ca.crt":                 read(s.t, filepath.Join(keys, "ca.crt")),
@@ -114,45 +107,7 @@ func (s *site) filesOf(m *machine, keys string) string {
 		java := rig.Java(context.Background(), rig.Jars(s.t, rig.KafkaVersion), class)
 		files["usr/local/bin/"+script] = fmt.Sprintf(tool, java.Path, strings.Join(java.Args[1:], "' '"))
 	}
-	dir := s.t.TempDir()
-	for name, text := range files {
-		write(s.t, filepath.Join(dir, name), text)
-	}
-	return dir
-}
-
-func (s *site) boot(m *machine, h rig.Host, files string) {
-	jars := filepath.Dir(filepath.Dir(rig.Jars(s.t, rig.KafkaVersion)))
-	script, err := filepath.Abs("testdata/boot.sh")
-	rig.Check(s.t, err)
-	line := slices.Concat([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, rig.NewCgroup(s.t)}, h.Wrapper(),
-		[]string{"unshare", "--cgroup", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "sh", script, m.name, s.t.TempDir(), files, jars})
-	m.process = rig.Background(s.t, m.name, exec.Command(line[0], line[1:]...))
-	root := fmt.Sprintf("/proc/%d/root", m.process.PID())
-	rig.Check(s.t, os.Symlink(root, filepath.Join(s.programs, m.name)))
-	// Before this socket exists, a command could still reach this computer's files.
-	rig.Await(s.t, "systemd on "+m.name, func() bool {
-		if !m.process.Runs() {
-			s.t.Fatalf("%s has not booted", m.name)
-		}
-		_, err := os.Stat(root + "/run/systemd/private")
-		return err == nil
-	})
-	s.t.Cleanup(func() {
-		if s.t.Failed() {
-			log, _ := m.command(context.Background(), "sudo journalctl -u kcoord -o cat | tail -n 60; sudo journalctl -u kafka -o cat | tail -n 20").CombinedOutput()
-			s.t.Logf("the log of %s ends with:\n%s", m.name, log)
-		}
-	})
-}
-
-// command returns a shell that runs a script in the home folder of an ordinary user, who may use sudo.
-func (m *machine) command(ctx context.Context, script string) *exec.Cmd {
-	args := []string{fmt.Sprintf("--pid=/proc/%d/ns/pid_for_children", m.process.PID()), "--target", fmt.Sprint(m.process.PID()),
-		"--mount", "--net", "--uts", "--ipc", "--cgroup", "setpriv", "--reuid=operator", "--regid=users", "--init-groups", "bash", "-ec", "cd; " + script}
-	cmd := exec.CommandContext(ctx, "nsenter", args...)
-	cmd.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "HOME=/home/operator", "LANG=C.UTF-8"}
-	return cmd
+	return files
 }
 
 // onLaptop returns a shell that runs a script outside the machines.
@@ -178,7 +133,7 @@ func write(t *testing.T, file, text string) {
 	t.Helper()
 	rig.Check(t, os.MkdirAll(filepath.Dir(file), 0o755))
 	mode := os.FileMode(0o644)
-	if strings.HasPrefix(text, "#!") {
+	if strings.HasPrefix(text, "#!") || strings.HasPrefix(text, "\x7fELF") {
 		mode = 0o755
 	}
 	rig.Check(t, os.WriteFile(file, []byte(text), mode))

@@ -9,7 +9,7 @@ name=$1 folder=$2 files=$3 shared=$4
 hostname "$name"
 mount -t tmpfs tmpfs "$folder"
 cd "$folder"
-mkdir -m 755 upper work root upper/outside
+mkdir -m 755 upper work root upper/outside shared-upper shared-work
 mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
 cd root
 pivot_root . outside
@@ -30,8 +30,10 @@ done
 mkdir /dev/pts /dev/shm /dev/mqueue /dev/hugepages
 mount -t devpts -o newinstance,ptmxmode=666 devpts /dev/pts
 ln -s pts/ptmx /dev/ptmx
+ln -s /proc/self/fd /dev/fd
 mkdir -p "$shared"
-mount --bind -o ro "/outside$shared" "$shared"
+mount -t overlay overlay -o "lowerdir=/outside$shared,upperdir=/outside$folder/shared-upper,workdir=/outside$folder/shared-work" "$shared"
+chmod a+rx "$shared"/*/
 
 # Only the journal stays. The empty targets are those that other units expect.
 units=/usr/lib/systemd/system
@@ -47,9 +49,10 @@ cp -R "/outside$files/." /
 umount -l /outside
 
 id operator >/dev/null 2>&1 || useradd --gid users --home-dir /home/operator operator
+mkdir -p /home/operator
 chown -R operator /home/operator
 echo 'operator ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/operator
-groupadd -f --system kafka
+id kafka >/dev/null 2>&1 || useradd --system --user-group kafka
 chgrp -R kafka /etc/kafka
 chmod -R o= /etc/kafka
 exec env -i container=other /usr/lib/systemd/systemd --unit=multi-user.target --log-target=journal
