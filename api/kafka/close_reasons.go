@@ -60,6 +60,7 @@ var closeReasons = []closeReason{
 	{err: access.ErrExpired, label: "expired", level: zerolog.WarnLevel},
 	{err: access.ErrUndecided, label: "upstream", level: zerolog.WarnLevel},
 	{err: hostacl.ErrRefused, label: "host_acl", level: zerolog.WarnLevel},
+	{err: hostacl.ErrUnknown, label: "host_acl", level: zerolog.WarnLevel},
 	{err: errOtherKcoord, label: "other_kcoord", level: zerolog.WarnLevel},
 }
 

@@ -175,7 +175,7 @@ func (c *conn) readError(err error, size int) error {
 		errors.Is(err, errOtherKcoord):
 		return &badRequest{err, size}
 	case errors.Is(err, access.ErrAuthentication), errors.Is(err, access.ErrExpired), errors.Is(err, access.ErrUndecided), errors.Is(err, panics.ErrRecovered),
-		errors.Is(err, hostacl.ErrRefused):
+		errors.Is(err, hostacl.ErrRefused), errors.Is(err, hostacl.ErrUnknown):
 		return err
 	}
 	if cause := c.endError(); cause != nil { // err is only a consequence of this cause

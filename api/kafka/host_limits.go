@@ -72,7 +72,7 @@ func (c *conn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
 	if caller.Principal == "" && c.session == nil && c.certificate == nil {
 		caller.Principal = ssl.Anonymous
 	}
-	return set.LimitsOf(hostacl.Client{Principal: caller.Principal, Addr: c.nc.RemoteAddr(), Via: c.broker.LocalAddr(), Broker: c.AskBroker()})
+	return set.LimitsOf(hostacl.Client{Principal: caller.Principal, Addr: c.nc.RemoteAddr(), Via: c.broker.LocalAddr(), Broker: c.AskBroker(), Versions: c.brokerVersions()})
 }
 
 // checkNames reads a whole request, and leaves it in the buffer.

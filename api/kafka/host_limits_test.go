@@ -32,12 +32,17 @@ type hostServer struct {
 
 	mu        sync.Mutex
 	acls      []string
-	forwarded []kmsg.Request // on the connections of clients
+	hidesACLs func(isClient bool) bool // nil: everyone may read them
+	forwarded []kmsg.Request           // on the connections of clients
 }
 
 func runWithHostACLs(t *testing.T, acls []string, test func(*testing.T, *hostServer)) {
+	(&hostServer{acls: acls}).run(t, test)
+}
+
+func (s *hostServer) run(t *testing.T, test func(*testing.T, *hostServer)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &hostServer{testServer: &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{came: make(chan struct{}, 1)}}, acls: acls}
+		s.testServer = &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{came: make(chan struct{}, 1)}}
 		s.up = upstream.Open(upstream.Options{WatchHostACLs: true, Dial: func(context.Context) (net.Conn, error) { return s.dial(false), nil }})
 		defer s.up.Close()
 		<-s.up.Ready()
@@ -92,6 +97,9 @@ func (s *hostServer) answer(req kmsg.Request, isClient bool) kmsg.Response {
 		}
 		return resp
 	case *kmsg.DescribeACLsRequest:
+		if s.hidesACLs != nil && s.hidesACLs(isClient) {
+			return &kmsg.DescribeACLsResponse{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+		}
 		return &kmsg.DescribeACLsResponse{Resources: accesstest.ACLs(slices.Concat(aliceMayDoAll, s.acls)...)}
 	}
 	if resp, err := accesstest.Allowing(func(string) bool { return true }).Ask(req); err == nil {
@@ -240,4 +248,26 @@ func TestProducerPausesWhileACLsAreUnknown(t *testing.T) {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})
+}
+
+func TestAccountMayNotReadTheACLs(t *testing.T) {
+	for _, c := range []struct {
+		host, topic         string
+		isAdmin, isAdmitted bool
+	}{
+		{otherHost, "open", false, false},
+		{kcoordHost, "open", false, true},
+		{"10.0.0.7", "open", true, true},
+		{"10.0.0.7", "secret", true, false},
+	} {
+		s := &hostServer{acls: []string{"deny User:alice 10.0.0.7 read topic secret"}, hidesACLs: func(isClient bool) bool { return !isClient || !c.isAdmin }}
+		s.run(t, func(t *testing.T, s *hostServer) {
+			client, req := s.clientAt(c.host), consumerFetch(c.topic, 0, -1)
+			client.send(11, req)
+			if _, err := client.nc.Read(make([]byte, 1)); (err == nil) != c.isAdmitted {
+				t.Errorf("%+v: %v", c, err)
+			}
+			client.nc.Close()
+		})
+	}
 }

@@ -146,7 +146,8 @@ func (k *cluster) testPlaintext(t *testing.T) {
 		k.addACL(t, kmsg.ACLPermissionTypeAllow, "alice", r, kmsg.ACLResourcePatternTypeLiteral)
 	}
 	settings := rig.Settings{"upstream": k.at["PLAINTEXT"], "listeners": "PLAINTEXT://" + freeport.Address(), "gateway.listen": k.gatewayPorts()}
-	expectOutput(t, true, "lets every client without a login read the brokers' settings", settings, "check")
+	out := expectOutput(t, false, "lets every client without a login read the brokers' settings", settings, "check")
+	rig.Expect(t, out, "FAIL kcoord's account lacks Describe on the cluster", `\b1 of \d+ checks failed`)
 	at := rig.Address(start(t, settings).at["PLAINTEXT"])
 	rig.Check(t, at.Commit("public", "free", 1))
 	if err := at.Commit("private", "free", 1); !errors.Is(err, kerr.GroupAuthorizationFailed) {

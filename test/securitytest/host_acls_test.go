@@ -89,7 +89,7 @@ func TestACLsForHosts(t *testing.T) {
 	k := sharedCluster()
 	bob, eve, operator, open, secret := unique("bob"), unique("eve"), unique("account"), unique("open"), unique("secret")
 	k.createTopics(t, 1, open, secret)
-	k.Grant(t, operator, append([]rig.Right{rig.OnCluster(kmsg.ACLOperationDescribe)}, rig.AccountRights...)...)
+	k.Grant(t, operator, rig.AccountRights...)
 	for _, user := range []string{bob, eve, "admin", "limited"} {
 		defer k.Revoke(t, user)
 	}

@@ -1,6 +1,8 @@
 package hostacl
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -17,6 +19,8 @@ type Client struct {
 	Addr      net.Addr      // where the client has connected from
 	Via       net.Addr      // where kcoord connects to the broker from
 	Broker    access.Broker // the client's own connection
+
+	Versions *kmsg.ApiVersionsResponse // of that broker; nil: the client is refused while the ACLs are unknown
 }
 
 // Limits are the rights that a client lacks at its address because of ACLs for hosts. A nil Limits denies nothing.
@@ -36,6 +40,9 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	if l.addr == l.via {
 		return nil, nil
 	}
+	if s.unknown != nil {
+		return s.askAs(c)
+	}
 	if l.isUnnamed {
 		l.principals = slices.DeleteFunc(slices.Sorted(maps.Keys(s.ofPrincipal)), func(p string) bool { return !l.gainsAny(p) })
 	}
@@ -54,6 +61,21 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	}
 	return l, nil
 }
+
+// askAs reads unknown ACLs with a client's own rights. So an administrator can still connect, and repair kcoord's account.
+func (s *Set) askAs(c Client) (*Limits, error) {
+	if c.Versions != nil {
+		if read, err := Read(c.Broker, c.Versions); err == nil {
+			return read.LimitsOf(c)
+		} else if !errors.Is(err, ErrHidden) {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("%w: %w", ErrUnknown, s.unknown)
+}
+
+// ErrUnknown is wrapped by the error for a client whose ACLs cannot be read.
+var ErrUnknown = errors.New("an ACL may refuse the client at its address")
 
 func ipOf(addr net.Addr) netip.Addr {
 	at, _ := netip.ParseAddrPort(addr.String()) // no ACL names an address of another network

@@ -25,8 +25,12 @@ type Set struct {
 	byPattern   map[indexKey][]*ACL
 	patterns    map[pattern]bool // also of the ACLs that apply to no address
 
-	longestPrefix int // in bytes
+	longestPrefix int   // in bytes
+	unknown       error // why the ACLs could not be read, or nil
 }
+
+// Unknown stands for ACLs that kcoord could not read, and that may name a host.
+func Unknown(reason error) *Set { return &Set{unknown: reason} }
 
 type indexKey struct {
 	principal string
@@ -103,12 +107,15 @@ func compareACLs(a, b *ACL) int {
 		cmp.Compare(a.resource, b.resource), strings.Compare(a.name, b.name), rank(a.isPrefix)-rank(b.isPrefix), cmp.Compare(a.operation, b.operation))
 }
 
-// IsEmpty reports whether no ACL names a host.
-func (s *Set) IsEmpty() bool { return len(s.all) == 0 }
+// IsEmpty reports whether it is certain that no ACL names a host.
+func (s *Set) IsEmpty() bool { return len(s.all) == 0 && s.unknown == nil }
 
-// Equal reports whether two sets have the same ACLs.
+// WhyUnknown returns the argument of Unknown, or nil if the ACLs were read.
+func (s *Set) WhyUnknown() error { return s.unknown }
+
+// Equal reports whether two sets are known, and have the same ACLs.
 func (s *Set) Equal(other *Set) bool {
-	return maps.Equal(s.patterns, other.patterns) && slices.EqualFunc(s.all, other.all, func(a, b *ACL) bool { return *a == *b })
+	return s.unknown == nil && other.unknown == nil && maps.Equal(s.patterns, other.patterns) && slices.EqualFunc(s.all, other.all, func(a, b *ACL) bool { return *a == *b })
 }
 
 // WithHosts returns the ACLs that name a host, sorted by principal and host. It leaves out those that Kafka applies to no address.

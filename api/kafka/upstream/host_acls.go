@@ -21,7 +21,7 @@ const (
 	aclPauseFactor = 100
 )
 
-// Brokers log each refused read. An operator may grant a missing right soon, but an authorizer without ACLs stays.
+// Brokers log each refused read, so kcoord asks less often unless clients are waiting. An operator may grant a missing right soon, but an authorizer without ACLs stays.
 const (
 	deniedACLPause      = time.Minute
 	unsupportedACLPause = 10 * time.Minute
@@ -36,9 +36,11 @@ type hostACLs struct {
 	wake    chan struct{}                 // a client waits for the first answer
 	attempt atomic.Pointer[chan struct{}] // closed when the current or next read has ended
 
+	problem atomic.Pointer[string] // why the latest read has failed, and what to do
+
 	// Only watchHostACLs uses these fields.
 	failures int
-	advice   string // of the latest warning; empty after a successful read
+	reported *bool // the latest argument that Options.OnHostACLs has accepted
 }
 
 func (h *hostACLs) init(isWatched bool) {
@@ -55,8 +57,8 @@ var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavaila
 
 // HostACLs returns the latest ACLs. It returns the same pointer until they change. It waits only if no broker has answered yet.
 //
-// If the account cannot log in or lacks the right, HostACLs returns the last ACLs that kcoord has read. After a start, that set
-// is empty. An error would stop all clients, even in a cluster without ACLs for hosts.
+// If the account cannot log in or lacks the right, HostACLs returns the last ACLs that kcoord has read. After a start, they are
+// unknown, unless Options.HadNoHostACLs is set.
 func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	h := &b.hostACLs
 	if set := h.set.Load(); set != nil {
@@ -118,38 +120,62 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		return resp, l.ask(ctx, req, resp)
 	}), l.versions)
 	if err == nil {
-		h.failures, h.advice = 0, ""
+		h.failures = 0
 		b.storeHostACLs(set)
 		return min(max(aclPauseFactor*time.Since(began), minACLPause), maxACLPause)
 	}
-	if h.failures++; ctx.Err() != nil || !errors.Is(err, hostacl.ErrHidden) && h.failures < maxACLFailures {
+	isDenied, isHidden := errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, hostacl.ErrHidden)
+	if h.failures++; ctx.Err() != nil || !isHidden && h.failures < maxACLFailures {
 		return minACLPause
 	}
-	b.keepHostACLs(err, "grant its account Describe on the cluster")
 	l.close()
-	if errors.Is(err, hostacl.ErrHidden) && !errors.Is(err, kerr.ClusterAuthorizationFailed) && h.set.Load().IsEmpty() {
+	if known := h.set.Load(); isHidden && !isDenied && (known == nil || known.WithHosts() == nil) { // such an authorizer has rules of its own
+		if h.failures == 1 || known == nil || known.WhyUnknown() != nil {
+			b.o.Log.Warn().Err(err).Msg("the brokers' authorizer shows no ACLs, so its rules for hosts apply to kcoord's address: enforce them with a firewall")
+		}
+		h.set.Store(noACLs)
+		h.problem.Store(nil)
 		return unsupportedACLPause
+	}
+	advice := "see the brokers' logs"
+	if isDenied {
+		advice = "grant its account Describe on the cluster"
+	}
+	b.keepHostACLs(err, advice)
+	if h.set.Load().WhyUnknown() != nil { // clients are waiting
+		return minACLPause
 	}
 	return deniedACLPause
 }
 
-// keepHostACLs lets clients continue with the previous ACLs, or with none. It warns once for each advice.
+// keepHostACLs lets clients continue with the previous ACLs, if kcoord knows them. It logs each problem once.
 func (b *Broker) keepHostACLs(cause error, advice string) {
 	h := &b.hostACLs
-	h.set.CompareAndSwap(nil, noACLs)
-	if h.advice != advice {
-		h.advice = advice
-		b.o.Log.Warn().Err(cause).Msgf("kcoord cannot read the ACLs, so an ACL for a host may not hold through kcoord: %s, and run kcoord check", advice)
+	if b.o.HadNoHostACLs {
+		h.set.CompareAndSwap(nil, noACLs)
+	}
+	problem := "kcoord cannot read the ACLs, so new ACLs for hosts do not hold: " + advice
+	if known := h.set.Load(); known == nil || known.WhyUnknown() != nil {
+		problem = "kcoord cannot read the ACLs, so it refuses clients from other addresses than its own: " + advice
+		h.set.Store(hostacl.Unknown(errors.New(problem))) // a new one, so that clients that may read the ACLs do that again
+	}
+	if old := h.problem.Swap(&problem); old == nil || *old != problem {
+		b.o.Log.Error().Err(cause).Msg(problem)
 	}
 }
 
 func (b *Broker) storeHostACLs(set *hostacl.Set) {
-	old := b.hostACLs.set.Load()
+	h, areAny := &b.hostACLs, !set.IsEmpty()
+	h.problem.Store(nil)
+	if b.o.OnHostACLs != nil && (h.reported == nil || *h.reported != areAny) && b.o.OnHostACLs(areAny) == nil {
+		h.reported = &areAny
+	}
+	old := h.set.Load()
 	if old != nil && old.Equal(set) {
 		return
 	}
-	b.hostACLs.set.Store(set)
-	if !set.IsEmpty() && (old == nil || old.IsEmpty()) {
+	h.set.Store(set)
+	if areAny && (old == nil || old.WithHosts() == nil) {
 		b.o.Log.Info().Msg("some ACLs name a host, so kcoord applies them to the addresses of its clients; kcoord check explains each one")
 	}
 }

@@ -51,33 +51,58 @@ func TestHostACLsOutlastFailures(t *testing.T) {
 	})
 }
 
-// TestHiddenACLsStopNoClient checks that kcoord warns once, and rarely asks again.
-func TestHiddenACLsStopNoClient(t *testing.T) {
-	for _, answer := range []func() kmsg.Response{showing(kerr.ClusterAuthorizationFailed.Code), showing(kerr.UnknownServerError.Code), func() kmsg.Response { return nil }} {
+// TestUnreadableACLs checks that kcoord logs the problem once, and assumes no ACLs for hosts only with evidence.
+func TestUnreadableACLs(t *testing.T) {
+	denied, unsupported, silent := showing(kerr.ClusterAuthorizationFailed.Code), showing(kerr.UnknownServerError.Code), func() kmsg.Response { return nil }
+	for _, c := range []struct {
+		answer           func() kmsg.Response
+		hadNone, isEmpty bool
+		problem          string
+	}{
+		{denied, false, false, "refuses clients from other addresses than its own: grant its account Describe on the cluster"},
+		{silent, false, false, "refuses clients from other addresses than its own: see the brokers' logs"},
+		{denied, true, true, "new ACLs for hosts do not hold: grant"},
+		{silent, true, true, "new ACLs for hosts do not hold: see"},
+		{unsupported, false, true, ""},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, reads := newBroker(), 0
-			b.acls = func() kmsg.Response { reads++; return answer() }
+			b.acls = func() kmsg.Response { reads++; return c.answer() }
 			var log lines
-			up := b.open(t, Options{WatchHostACLs: true, Log: zerolog.New(&log)})
+			var reported []bool
+			up := b.open(t, Options{WatchHostACLs: true, HadNoHostACLs: c.hadNone, Log: zerolog.New(&log), OnHostACLs: func(areAny bool) error {
+				b.with(func() { reported = append(reported, areAny) })
+				return nil
+			}})
 			time.Sleep(10 * time.Minute) // fake time
 			set, err := up.HostACLs(t.Context())
-			warnings := slices.DeleteFunc(log.next(), func(line string) bool { return !strings.Contains(line, "cannot read the ACLs") })
+			warnings := slices.DeleteFunc(log.next(), func(line string) bool { return !strings.Contains(line, " ACLs, so ") })
+			problem := up.MissingRights()
 			b.with(func() {
-				if err != nil || !set.IsEmpty() || len(warnings) != 1 || reads > 15 {
-					t.Errorf("%v after %d reads, log %q", err, reads, warnings)
+				if err != nil || set.IsEmpty() != c.isEmpty || len(warnings) != 1 || c.isEmpty && reads > 15 || !strings.Contains(problem, c.problem) || (problem == "") != (c.problem == "") {
+					t.Errorf("%v after %d reads, problem %q, log %q", err, reads, problem, warnings)
+				}
+				b.acls = showing(0, hostDenial)
+			})
+			time.Sleep(unsupportedACLPause + time.Minute) // fake time
+			set, _ = up.HostACLs(t.Context())
+			problem = up.MissingRights()
+			b.with(func() {
+				if len(set.WithHosts()) != 1 || problem != "" || !slices.Equal(reported, []bool{true}) {
+					t.Errorf("after the repair: %v, problem %q, reported %v", set, problem, reported)
 				}
 			})
 		})
 	}
 }
 
-func TestFailedLoginStopsNoClient(t *testing.T) {
+func TestACLsAfterAFailedLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker()
 		b.password, b.acls = "other", showing(0, hostDenial)
 		var log lines
 		up := b.open(t, Options{WatchHostACLs: true, Account: withPassword("mine"), Log: zerolog.New(&log)})
-		if set, err := up.HostACLs(t.Context()); err != nil || !set.IsEmpty() {
+		if set, err := up.HostACLs(t.Context()); err != nil || set.WhyUnknown() == nil {
 			t.Fatal(set, err)
 		}
 		time.Sleep(time.Minute) // fake time
@@ -87,7 +112,7 @@ func TestFailedLoginStopsNoClient(t *testing.T) {
 		b.with(func() { b.password = "mine" })
 		time.Sleep(maxLoginBackoff + minACLPause) // fake time
 		first, err := up.HostACLs(t.Context())
-		if err != nil || first.IsEmpty() {
+		if err != nil || first.WithHosts() == nil {
 			t.Fatal("after the login:", first, err)
 		}
 		b.with(func() { b.password = "other" })

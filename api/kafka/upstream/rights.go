@@ -68,6 +68,9 @@ func (b *Broker) MissingRights() string {
 			missing = append(missing, "kcoord's account lacks the right "+what)
 		}
 	}
+	if problem := b.hostACLs.problem.Load(); problem != nil && !b.lacksAuthorizer() {
+		missing = append(missing, *problem)
+	}
 	slices.Sort(missing)
 	return strings.Join(missing, "; ")
 }

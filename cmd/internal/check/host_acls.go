@@ -14,15 +14,16 @@ import (
 
 // hostACLs names each ACL for a host, and says what changes behind kcoord. The broker sees all clients at kcoord's address.
 func (c *checker) hostACLs(context.Context) {
-	const unknown = "so ACLs for hosts would not hold through kcoord: a denial for a client's host has no effect, and a grant for kcoord's host admits all hosts."
 	set, err := hostacl.Read(c.conn, c.conn.Versions)
 	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed) && !c.config.Authorize && !c.config.AuthorizesIfNeeded(): // kcoord does not read them
+		return
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		c.add(Warn, "kcoord's account may not read the ACLs, %s It needs Describe on the cluster.", unknown)
+		c.add(Fail, "kcoord's account lacks Describe on the cluster, so it cannot read the ACLs. One of them may refuse a host, so kcoord would refuse the clients from other addresses than its own.")
 		c.addGrant("Describe", onCluster)
 		return
 	case err != nil:
-		c.add(Warn, "The broker's ACLs cannot be read (%s), %s If the authorizer has rules for hosts, use a firewall instead.", ShortError(err), unknown)
+		c.add(Warn, "The broker's ACLs cannot be read (%s). If the authorizer has rules for hosts, they apply to kcoord's address, so enforce them with a firewall.", ShortError(err))
 		return
 	case set.IsEmpty():
 		if c.hasAuthorizer {
@@ -48,7 +49,7 @@ func (c *checker) hostACLs(context.Context) {
 		c.add(Warn, "%s: %s. %s", f.subject, strings.Join(rights[f], ", "), f.effect)
 	}
 	if !c.conn.Serves(kmsg.CreateDelegationToken) {
-		c.add(Warn, "This broker does not tell kcoord who a client is. So kcoord applies each user's ACLs for hosts to all clients that log in. Upgrade to Kafka 3.6 or later.")
+		c.add(Warn, "This broker does not tell kcoord a client's user name. So kcoord applies each user's ACLs for hosts to all clients that log in. Upgrade to Kafka 3.6 or later.")
 	}
 }
 

@@ -34,6 +34,6 @@ func TestACLsForHosts(t *testing.T) {
 	}
 	expect(t, check(0, acls[:1], "authorization.enable=false"), Warn, "kcoord ignores the host")
 	expect(t, check(0, acls[3:4], "authorization.enable=false"), Warn, "kcoord ignores the host")
-	expect(t, check(kerr.ClusterAuthorizationFailed.Code, nil), Warn, "may not read the ACLs, so ACLs for hosts would not hold")
+	expect(t, check(kerr.ClusterAuthorizationFailed.Code, nil), Fail, "lacks Describe on the cluster, so it cannot read the ACLs")
 	expect(t, check(kerr.UnknownServerError.Code, nil), Warn, "ACLs cannot be read")
 }

@@ -52,8 +52,7 @@ func writeCluster(folder, cluster string) error {
 	if err != nil {
 		return err
 	}
-	meta[meta.brokersKey()] = cluster
-	return meta.write(folder)
+	return remember(folder, meta.brokersKey(), cluster)
 }
 
 // HadNoAuthorizer reports whether the folder was last used with brokers that needed no checks of rights. A folder
@@ -66,4 +65,15 @@ func HadNoAuthorizer(folder string) bool {
 // RememberAuthorizer stores whether the brokers may have an authorizer.
 func RememberAuthorizer(folder string, mayHave bool) error {
 	return remember(folder, authorizerKey, strconv.FormatBool(mayHave))
+}
+
+// HadNoHostACLs reports whether kcoord has read the brokers' ACLs, and none of them named a host.
+func HadNoHostACLs(folder string) bool {
+	meta, err := readMeta(folder)
+	return err == nil && meta[hostACLsKey] == "false"
+}
+
+// RememberHostACLs stores whether an ACL names a host.
+func RememberHostACLs(folder string, areAny bool) error {
+	return remember(folder, hostACLsKey, strconv.FormatBool(areAny))
 }

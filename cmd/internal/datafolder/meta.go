@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kcoord/kcoord/cmd/internal/properties"
 	"github.com/kcoord/kcoord/internal/textfile"
@@ -25,6 +26,7 @@ const (
 	votersKey     = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
 	joinsKey      = "quorum.joins"          // "true" for Membership.Joins
 	authorizerKey = "upstream.authorizer"   // "true" if the brokers may have an authorizer
+	hostACLsKey   = "upstream.host.acls"    // "false" if no ACL has named a host at the latest read
 	restoreKey    = "quorum.restore"        // exists only during Restore
 	latestKey     = "restored.latest"       // see RestoredIsLatest
 	untilKey      = "restored.until"        // see RestoredUntil; in Unix milliseconds
@@ -72,8 +74,13 @@ func (m meta) format() string {
 	return text.String()
 }
 
+// remembering lets several goroutines of a server change metaFile.
+var remembering sync.Mutex
+
 // remember sets one key of metaFile.
 func remember(folder, key, value string) error {
+	remembering.Lock()
+	defer remembering.Unlock()
 	meta, err := readMeta(folder)
 	if err != nil || meta[key] == value {
 		return err

@@ -38,7 +38,7 @@ func OnCluster(op kmsg.ACLOperation) Right {
 
 // AccountRights are the rights that docs/operate/security.md requires for kcoord's account.
 var AccountRights = []Right{
-	OnTopic("*", kmsg.ACLOperationRead), OnCluster(kmsg.ACLOperationClusterAction), OnCluster(kmsg.ACLOperationIdempotentWrite),
+	OnTopic("*", kmsg.ACLOperationRead), OnCluster(kmsg.ACLOperationClusterAction), OnCluster(kmsg.ACLOperationIdempotentWrite), OnCluster(kmsg.ACLOperationDescribe),
 }
 
 // GrantDefaults gives kcoord the AccountRights, and alice all rights on topics, groups and transactional ids.
