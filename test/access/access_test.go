@@ -3,12 +3,10 @@
 package access
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"io/fs"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,11 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -39,106 +32,8 @@ import (
 
 func TestMain(m *testing.M) { rig.Main(m) }
 
-// A role includes the lower ones.
-type role int
-
-const (
-	anyone role = iota
-	read
-	write
-)
-
-// The three tables list each way in. TestWaysIn fails if kcoord has another one.
-var (
-	ports = map[string]string{
-		"listen":         "whoever the brokers admit: see test/securitytest",
-		"gateway.listen": "the same",
-		"admin":          "see calls",
-		"http":           "see routes",
-		"quorum.listen":  "operators; with TLS, see TestRightsOnTheQuorumPort in test/securitytest",
-	}
-	routes = []struct {
-		pattern, example string
-		needs            role
-	}{
-		{"GET /livez", "/livez", anyone},
-		{"GET /readyz", "/readyz", anyone},
-		{"GET /metrics", "/metrics", read},
-		{"/debug/pprof/", "/debug/pprof/goroutine", read},
-		{"/debug/pprof/profile", "/debug/pprof/profile?seconds=1", read},
-		{"/debug/pprof/symbol", "/debug/pprof/symbol", read},
-		{"/debug/pprof/trace", "/debug/pprof/trace?seconds=0.01", read},
-		{"GET /{$}", "/", read},
-		{"GET /group", "/group?id=a", read},
-		{"GET /records", "/records?group=a", read},
-		{"GET /events", "/events", read},
-		{"GET /transactions", "/transactions", read},
-		{"GET /versions", "/versions", read},
-		{"GET /", "/page.js", read},
-	}
-	calls = map[role]string{
-		read: `Check List Watch ServerReflectionInfo DescribeNode DescribeStatus ListClients ListOldClients
-			ListGroups DescribeGroups WatchGroup ListQuarantined ListOffsets PlanOffsets CheckOffsets PlanCure PlanDismissal
-			ListGroupEvents ListEvents ListDeletedGroups PlanRestore PlanRestores SurveyGroups ListGroupLag ListMemberChecks PlanMoves
-			DescribeQuorum ListRecords ListTransactions DescribeTransactions PlanAbort PlanCommit ListInDoubt FindHanging ExplainTransaction
-			ListQuarantinedTransactions ListFences ListOpenTransactions DescribeVersions PlanDowngrade`,
-		write: `DeleteGroup ApplyOffsets SaveBackup ApplyCure ApplyDismissal ApplyMoves ResumeMirror AddVoter RemoveVoter TransferLeadership
-			ReloadSettings ApplyAbort ApplyCommit CommitHanging SendOffsetsToTransaction Downgrade Upgrade`,
-	}
-)
-
 // The users exist on each Debian. kcoord runs as daemon.
 const root, daemon, nobody = 0, 1, 65534
-
-type visitor struct {
-	user  int
-	token string
-}
-
-// dial opens a socket that belongs to the visitor's user.
-func (v visitor) dial(ctx context.Context, _, address string) (net.Conn, error) {
-	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) (err error) {
-		_ = c.Control(func(fd uintptr) { err = syscall.Fchown(int(fd), v.user, -1) })
-		return err
-	}}
-	return dialer.DialContext(ctx, "tcp", address)
-}
-
-func (v visitor) connect(t *testing.T, n *rig.Node) (context.Context, *grpc.ClientConn) {
-	conn, err := grpc.NewClient("passthrough:///"+n.Settings["admin"], grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return v.dial(ctx, "", address) }))
-	rig.Check(t, err)
-	t.Cleanup(func() { conn.Close() })
-	return metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+v.token), conn
-}
-
-func (v visitor) mayGet(t *testing.T, n *rig.Node, path string, change ...func(*http.Request)) bool {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Settings["http"]+path, nil)
-	rig.Check(t, err)
-	req.Header.Set("Authorization", "Bearer "+v.token)
-	for _, c := range change {
-		c(req)
-	}
-	resp, err := (&http.Transport{DialContext: v.dial, DisableKeepAlives: true}).RoundTrip(req)
-	rig.Check(t, err)
-	defer resp.Body.Close()
-	_, _ = io.Copy(io.Discard, resp.Body)
-	return resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden
-}
-
-// mayCall sends no request, so the call changes nothing. Only Upgrade needs one, because its dry run needs no more than read.
-func mayCall(ctx context.Context, t *testing.T, conn *grpc.ClientConn, method string) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	call, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
-	rig.Check(t, err)
-	if method == adminpb.Versions_Upgrade_FullMethodName {
-		_ = call.SendMsg(&adminpb.UpgradeRequest{To: "?"}) // an error fails RecvMsg too
-	}
-	_ = call.CloseSend()
-	code := status.Code(call.RecvMsg(new(adminpb.DescribeNodeResponse)))
-	return code != codes.Unauthenticated && code != codes.PermissionDenied
-}
 
 // start starts the only voter of a quorum as the user daemon, and returns the secrets of its tokens.
 func start(t *testing.T, settings rig.Settings, roles ...string) (n *rig.Node, tokens map[string]string) {
@@ -174,53 +69,26 @@ var secured = rig.Settings{"authorization.enable": "true"}
 func TestWaysIn(t *testing.T) {
 	for name, c := range map[string]struct {
 		tokens      []string
-		ofOperators role
+		ofOperators Role
 	}{
-		"no tokens":            {nil, write},
-		"a token for a reader": {[]string{"read"}, write},
-		"tokens for all":       {[]string{"read", "write"}, anyone},
+		"no tokens":            {nil, Write},
+		"a token for a reader": {[]string{"read"}, Write},
+		"tokens for all":       {[]string{"read", "write"}, Anyone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n, tokens := start(t, secured, c.tokens...)
-			visitors := map[visitor]role{{root, ""}: c.ofOperators, {daemon, ""}: c.ofOperators, {nobody, ""}: anyone, {nobody, "wrong"}: anyone}
+			visitors := map[Visitor]Role{{User: root}: c.ofOperators, {User: daemon}: c.ofOperators, {User: nobody}: Anyone, {User: nobody, Token: "wrong"}: Anyone}
 			for name, token := range tokens {
-				visitors[visitor{nobody, token}] = map[string]role{"read": read, "write": write}[name]
+				visitors[Visitor{User: nobody, Token: token}] = map[string]Role{"read": Read, "write": Write}[name]
 			}
 			for v, has := range visitors {
-				for _, r := range routes {
-					if got := v.mayGet(t, n, r.example); got != (has >= r.needs) {
-						t.Errorf("%+v may get %s: %t", v, r.example, got)
-					}
-				}
-				ctx, conn := v.connect(t, n)
-				for method, needs := range rolesOfCalls(t) {
-					if got := mayCall(ctx, t, conn, method); got != (has >= needs) {
-						t.Errorf("%+v may call %s: %t", v, method, got)
-					}
-				}
+				v.TryRoutes(t, n.Settings["http"], has)
+				v.TryCalls(t, n.Settings["admin"], has)
 			}
 			checkPorts(t, n)
 		})
 	}
-}
-
-func rolesOfCalls(t *testing.T) map[string]role {
-	roles := map[string]role{}
-	for service, info := range admin.New(admin.Options{}).GetServiceInfo() {
-		for _, m := range info.Methods {
-			method := "/" + service + "/" + m.Name
-			for needs, names := range calls {
-				if slices.Contains(strings.Fields(names), m.Name) {
-					roles[method] = needs
-				}
-			}
-			if roles[method] == anyone {
-				t.Fatalf("%s has no row in the table calls", method)
-			}
-		}
-	}
-	return roles
 }
 
 func checkPorts(t *testing.T, n *rig.Node) {
@@ -270,8 +138,8 @@ func TestEachRouteHasARow(t *testing.T) {
 func TestQuorumPortWithoutTLS(t *testing.T) {
 	t.Parallel()
 	n, _ := start(t, rig.Settings{"authorization.enable": "false"})
-	for v, want := range map[visitor]error{{daemon, ""}: nil, {nobody, ""}: kerr.ClusterAuthorizationFailed} {
-		client, err := kgo.NewClient(kgo.SeedBrokers(string(n.QuorumPort())), kgo.Dialer(v.dial), kgo.DisableClientMetrics())
+	for v, want := range map[Visitor]error{{User: daemon}: nil, {User: nobody}: kerr.ClusterAuthorizationFailed} {
+		client, err := kgo.NewClient(kgo.SeedBrokers(string(n.QuorumPort())), kgo.Dialer(v.Dial), kgo.DisableClientMetrics())
 		rig.Check(t, err)
 		resp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
 		client.Close()
@@ -280,7 +148,7 @@ func TestQuorumPortWithoutTLS(t *testing.T) {
 			t.Errorf("the tool of %+v gets error %d", v, resp.ErrorCode)
 		}
 	}
-	node, err := visitor{user: nobody}.dial(t.Context(), "", string(n.QuorumPort()))
+	node, err := Visitor{User: nobody}.Dial(t.Context(), "", string(n.QuorumPort()))
 	rig.Check(t, err)
 	defer node.Close()
 	_, err = io.WriteString(node, "\xffKQ\x01")
@@ -297,7 +165,7 @@ func TestOperatorsLendNoRights(t *testing.T) {
 		"a proxy":             func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.7") },
 	} {
 		for _, r := range routes {
-			if got := (visitor{user: root}).mayGet(t, n, r.example, change); got != (r.needs == anyone) {
+			if got := (Visitor{User: root}).mayGet(t, n.Settings["http"], r.example, change); got != (r.needs == Anyone) {
 				t.Errorf("%s may get %s: %t", name, r.example, got)
 			}
 		}
@@ -313,7 +181,7 @@ func TestMetricsOfASecuredWatch(t *testing.T) {
 		"--admin", freeport.Address(), "--http", http, "--set", "authorization.enable=true"))
 	n := &rig.Node{Settings: rig.Settings{"http": http}}
 	rig.Retry(t, "the watch", func() error { return n.Probe("/readyz") })
-	if (visitor{user: nobody}).mayGet(t, n, "/metrics") {
+	if (Visitor{User: nobody}).mayGet(t, n.Settings["http"], "/metrics") {
 		t.Error("the metrics are open")
 	}
 }
@@ -321,12 +189,12 @@ func TestMetricsOfASecuredWatch(t *testing.T) {
 func TestMetricsWithoutACLsAreOpen(t *testing.T) {
 	t.Parallel()
 	n, _ := start(t, nil)
-	for began := time.Now(); !(visitor{user: nobody}).mayGet(t, n, "/metrics"); time.Sleep(50 * time.Millisecond) {
+	for began := time.Now(); !(Visitor{User: nobody}).mayGet(t, n.Settings["http"], "/metrics"); time.Sleep(50 * time.Millisecond) {
 		if time.Since(began) > time.Minute { // they are closed until the broker has said that it has no authorizer
 			t.Fatal("the metrics need a token")
 		}
 	}
-	if (visitor{user: nobody}).mayGet(t, n, "/debug/pprof/goroutine") {
+	if (Visitor{User: nobody}).mayGet(t, n.Settings["http"], "/debug/pprof/goroutine") {
 		t.Error("the profiles are open too")
 	}
 }
@@ -347,7 +215,7 @@ func TestDataIsPrivate(t *testing.T) {
 func TestMemberOfTheGroup(t *testing.T) {
 	t.Parallel()
 	n, _ := start(t, nil)
-	ctx, conn := visitor{user: nobody}.connect(t, n)
+	ctx, conn := Visitor{User: nobody}.connect(t, n.Settings["admin"])
 	_, err := adminpb.NewSettingsClient(conn).ReloadSettings(ctx, &adminpb.ReloadSettingsRequest{})
 	rig.Expect(t, fmt.Sprint(err), `the user "nobody" may not use this kcoord: use sudo, or add the user to the group daemon`)
 
@@ -356,7 +224,7 @@ func TestMemberOfTheGroup(t *testing.T) {
 	rig.Check(t, os.WriteFile(groups, []byte("daemon:x:1:nobody\n"), 0o644))
 	n.Wrapper = append([]string{"unshare", "--mount", "sh", "-ec", `mount --bind "$0" /etc/group; exec "$@"`, groups}, n.Wrapper...)
 	n.Start()
-	ctx, conn = visitor{user: nobody}.connect(t, n)
+	ctx, conn = Visitor{User: nobody}.connect(t, n.Settings["admin"])
 	_, err = adminpb.NewSettingsClient(conn).ReloadSettings(metadata.AppendToOutgoingContext(ctx, admin.UserKey, "boss"), &adminpb.ReloadSettingsRequest{})
 	rig.Check(t, err)
 	n.AwaitLog(`"user":"nobody"`)

@@ -3,5 +3,5 @@
 //
 //	go test -tags kafka ./test/access
 //
-// test/securitytest has the rights of Kafka's clients, and test/production tries a real set-up from another machine.
+// test/securitytest has the rights of Kafka's clients, and test/production tries the same table on a real set-up.
 package access

@@ -122,25 +122,6 @@ func (o *operator) checkMetrics() {
 	}
 }
 
-// checkStrangers tries each way in from another machine, and as an unprivileged user of kafka1.
-func (o *operator) checkStrangers() {
-	const routes = `for path in livez readyz metrics debug/pprof/heap '' group; do %s curl -so /dev/null --noproxy '*' -w '%%{http_code} ' %s:9095/$path; done`
-	const nobody = "sudo -u nobody"
-	ctx, kafka1 := o.t.Context(), o.site.machines[0]
-	for want, cmd := range map[string]*exec.Cmd{
-		"200 200 401 403 403 403":          o.site.onLaptop(ctx, fmt.Sprintf(routes, "", kafka1.host())),
-		"200 200 401 401 401 401":          kafka1.command(ctx, fmt.Sprintf(routes, nobody, "localhost")),
-		"200 200 200 200 200":              kafka1.command(ctx, fmt.Sprintf(routes, "", "localhost")),
-		"add the user to the group kcoord": kafka1.command(ctx, "! "+nobody+" kcoord groups list 2>&1"),
-		"Permission denied":                kafka1.command(ctx, "! "+nobody+" ls /var/lib/kcoord/coordinator 2>&1"),
-		"Failed to connect":                o.site.onLaptop(ctx, "! curl --noproxy '*' "+kafka1.host()+":9094 2>&1"),
-	} {
-		if got := rig.Output(o.t, cmd); !strings.Contains(got, want) {
-			o.t.Errorf("%s: got %q, want %q", cmd.Args[len(cmd.Args)-1], got, want)
-		}
-	}
-}
-
 // checkUpgrade checks that each kcoord runs from the file of the newer package.
 func (o *operator) checkUpgrade() {
 	const script = `dpkg-query --show kcoord; sudo readlink /proc/$(sudo systemctl show --value --property MainPID kcoord)/exe`
