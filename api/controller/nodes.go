@@ -35,7 +35,10 @@ func (p *Port) checkNode(conn net.Conn) error {
 		if !localuser.IsSupported && !p.options.Authorize { // macOS is meant for trials, such as the demo
 			return nil
 		}
-		if _, err := localuser.Operator(conn); err != nil {
+		_, err := localuser.Operator(conn)
+		if errors.Is(err, localuser.ErrUnknown) {
+			return fmt.Errorf("the other side has not accepted the connection, or has closed it (%w)", err)
+		} else if err != nil {
 			return fmt.Errorf("%w: run all nodes as the same user, or set quorum.ssl.* (%w)", errNoNode, err)
 		}
 		return nil

@@ -9,7 +9,6 @@ import (
 	"net"
 
 	"github.com/kcoord/kcoord/api/internal/liveness"
-	"github.com/kcoord/kcoord/internal/localuser"
 )
 
 // Service is a protocol between the nodes of a quorum. Its number is sent over the network.
@@ -41,7 +40,7 @@ func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	conn = liveness.CloseWhenSilent(conn.(*net.TCPConn), func() {})
 	if conn, err = p.secure(ctx, conn, address); err != nil {
-		if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) && !errors.Is(err, localuser.ErrUnknown) {
+		if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted || errors.Is(err, errNoNode) {
 			p.refusals.Warn().Err(err).Msgf("refused the node at %s", address)
 		}
 		return nil, fmt.Errorf("connecting to %s: %w", address, err)

@@ -15,7 +15,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return conn{nc, &address{nc.RemoteAddr(), sync.OnceValues(func() (User, error) { return Operator(nc) })}}, nil
+	return conn{nc, &address{nc.RemoteAddr(), sync.OnceValues(func() (User, error) { return peerOf(nc) })}}, nil
 }
 
 type conn struct {
@@ -27,14 +27,14 @@ func (c conn) RemoteAddr() net.Addr { return c.remote }
 
 type address struct {
 	net.Addr
-	operator func() (User, error)
+	user func() (User, error)
 }
 
-// OperatorAt is like Operator, for the remote address of a connection from Listen. It asks only once for each connection.
-// Any other address counts as remote.
+// OperatorAt is like Operator, for the remote address of a connection from Listen. It asks the kernel only once for each connection,
+// but a change of the group applies at once. Any other address counts as remote.
 func OperatorAt(remote net.Addr) (User, error) {
 	if a, ok := remote.(*address); ok {
-		return a.operator()
+		return asOperator(a.user())
 	}
 	return User{}, ErrRemote
 }

@@ -4,6 +4,7 @@
 package localuser
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // IsSupported reports whether the operating system tells who owns a socket.
@@ -75,14 +77,34 @@ func (e NotOperatorError) Error() string {
 }
 
 // Operator returns the user at the other end of a connection, and an error unless that is an operator.
-func Operator(nc net.Conn) (User, error) {
+func Operator(nc net.Conn) (User, error) { return asOperator(peerOf(nc)) }
+
+func asOperator(u User, err error) (User, error) {
+	if err == nil && !u.IsOperator() {
+		return u, NotOperatorError{u}
+	}
+	return u, err
+}
+
+// peerOf returns the user at the other end of a connection.
+func peerOf(nc net.Conn) (User, error) {
 	id, err := peerID(addressOf(nc.LocalAddr()), addressOf(nc.RemoteAddr()))
 	if err != nil {
 		return User{}, err
 	}
-	u := ByID(id)
-	if !u.IsOperator() {
-		return u, NotOperatorError{u}
+	// An empty write fails after a reset. Another user may then have opened a connection with the same ports.
+	if _, err := nc.Write(nil); err != nil || mayBeUnmapped(id) {
+		return User{}, ErrUnknown
 	}
-	return u, nil
+	return ByID(id), nil
+}
+
+// mayBeUnmapped reports whether the kernel shows this id for all users that this process's user namespace lacks.
+func mayBeUnmapped(id int) bool {
+	overflow, _ := os.ReadFile("/proc/sys/kernel/overflowuid") // empty after an error
+	if cmp.Or(strings.TrimSpace(string(overflow)), "65534") != strconv.Itoa(id) {
+		return false
+	}
+	mapped, err := os.ReadFile("/proc/self/uid_map") // a kernel without user namespaces lacks it
+	return !errors.Is(err, os.ErrNotExist) && !slices.Equal(strings.Fields(string(mapped)), []string{"0", "0", "4294967295"})
 }

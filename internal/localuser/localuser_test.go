@@ -56,3 +56,25 @@ func TestOtherMachineHasNoUser(t *testing.T) {
 		t.Errorf("a copy of an address: %v", err)
 	}
 }
+
+// The second connection stands for another user's, which has got the same ports.
+func TestResetConnectionHasNoUser(t *testing.T) {
+	client, server := connect(t, "127.0.0.1:0")
+	_ = client.(*net.TCPConn).SetLinger(0)
+	client.Close()
+	if _, err := server.Read(make([]byte, 1)); err == nil {
+		t.Fatal("the connection is open")
+	}
+	_, second := connect(t, "127.0.0.1:0")
+	if u, err := Operator(withAddressesOf{server, second}); !errors.Is(err, ErrUnknown) {
+		t.Errorf("got %+v and %v", u, err)
+	}
+}
+
+type withAddressesOf struct {
+	net.Conn
+	other net.Conn
+}
+
+func (c withAddressesOf) LocalAddr() net.Addr  { return c.other.LocalAddr() }
+func (c withAddressesOf) RemoteAddr() net.Addr { return c.other.RemoteAddr() }

@@ -228,4 +228,19 @@ func TestMemberOfTheGroup(t *testing.T) {
 	_, err = adminpb.NewSettingsClient(conn).ReloadSettings(metadata.AppendToOutgoingContext(ctx, admin.UserKey, "boss"), &adminpb.ReloadSettingsRequest{})
 	rig.Check(t, err)
 	n.AwaitLog(`"user":"nobody"`)
+
+	rig.Check(t, os.WriteFile(groups, []byte("daemon:x:1:\n"), 0o644))
+	_, err = adminpb.NewSettingsClient(conn).ReloadSettings(ctx, &adminpb.ReloadSettingsRequest{})
+	rig.Expect(t, fmt.Sprint(err), "may not use this kcoord") // on the same connection
+}
+
+// A user namespace shows all users that it lacks as nobody.
+func TestUsersOutsideTheNamespace(t *testing.T) {
+	t.Parallel()
+	n, _ := start(t, nil)
+	n.Stop()
+	n.Wrapper = append(n.Wrapper, "unshare", "--user", "--map-user=65534", "--map-group=65534")
+	n.Start()
+	const bin = 2
+	Visitor{User: bin}.TryCalls(t, n.Settings["admin"], Anyone)
 }
