@@ -42,7 +42,7 @@ func (a Access) NeedsCertificates() bool { return a.TLS != nil && a.TLS.ClientAu
 // AdmitsOperators reports whether the operators of this machine have the role write without credentials. They keep their access if the only
 // tokens are those of readers, such as Prometheus.
 func (a Access) AdmitsOperators() bool {
-	return a.AsksKernel && !a.NeedsCertificates() && (a.Tokens == nil || !a.Tokens.hasWriter())
+	return a.AsksKernel && !a.NeedsCertificates() && (a.Tokens == nil || !a.Tokens.HasWriter())
 }
 
 // serverOptions turns on TLS, and limits the memory and the time that an unauthenticated connection can use.

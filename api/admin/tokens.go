@@ -85,7 +85,8 @@ func (t *Tokens) find(secret string) (token, bool) {
 	return found, ok
 }
 
-func (t *Tokens) hasWriter() bool {
+// HasWriter reports whether a token has had the role write since the start.
+func (t *Tokens) HasWriter() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.hadWriter

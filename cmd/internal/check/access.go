@@ -25,6 +25,8 @@ func (c *checker) adminAPI() {
 		}
 	}
 	switch isPublic := isOnNetwork(c.config.Admin); {
+	case c.config.Admin != "" && access.Tokens != nil && !access.Tokens.HasWriter() && (isPublic || c.needsCertificates()):
+		c.add(Warn, "Nobody can make changes through the admin API, because each call needs a token, and all tokens have the role read. Create a token with the role write.")
 	case c.config.Admin == "", c.needsCertificates(), isPublic && access.Tokens != nil, !access.AdmitsOperators():
 	case isPublic && !c.config.AdminSSL.HasKeystore():
 		c.add(Fail, "The admin API on %s cannot identify callers from the network. Use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location.", c.config.Admin)
@@ -66,6 +68,8 @@ func (c *checker) metrics(context.Context) {
 	case c.config.HTTP == "" || !needsToken:
 	case c.config.AdminTokens == "" && !c.needsCertificates():
 		c.add(Warn, "Prometheus gets no metrics, because they need a token in a secured cluster, and admin.tokens.file is not set. See %s#protect-the-metrics", securityPage)
+	case c.config.AdminTokens == "":
+		c.add(OK, "The cluster is secured, so Prometheus must use HTTPS with a client certificate for the metrics.")
 	default:
 		c.add(OK, "The cluster is secured, so Prometheus must send a token for the metrics.")
 	}

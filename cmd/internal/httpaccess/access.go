@@ -50,17 +50,30 @@ func (a Access) Guard(subject string, h http.Handler) http.Handler {
 func (a Access) GuardMetrics(isSecret func() bool, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isSecret() && a.admit(withVisitor(r), r) != nil {
-			askForToken(w, "the metrics need a valid token, because the cluster is secured, or because no broker has said yet that it has no ACLs: see "+securityPage+"#protect-the-metrics")
+			askForToken(w, "the metrics need "+a.waysIn()+", unless the brokers are known to have neither logins nor ACLs: see "+securityPage+"#protect-the-metrics")
 			return
 		}
 		h.ServeHTTP(w, r)
 	})
 }
 
+// waysIn names what the metrics accept.
+func (a Access) waysIn() string {
+	switch {
+	case a.AdmitsOperators():
+		return "a valid token, or an operator who asks at localhost"
+	case a.Tokens == nil && a.NeedsCertificates():
+		return "HTTPS with a client certificate"
+	}
+	return "a valid token"
+}
+
 const securityPage = "https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md"
 
 func (a Access) askForCredentials(w http.ResponseWriter, r *http.Request, subject string, err error) {
 	switch {
+	case a.Tokens != nil && token(r) == "" && a.AdmitsOperators():
+		askForToken(w, status.Convert(err).Message()+"; or enter a token of the admin API as the password, with any user name")
 	case a.Tokens != nil && token(r) == "":
 		askForToken(w, subject+" needs a token of the admin API: enter it as the password, with any user name")
 	case a.Tokens != nil:
