@@ -43,6 +43,7 @@ type commands struct {
 	Downgrade versions.DowngradeCommand `cmd:"" help:"Downgrade kcoord's own records, or check a rollback of Kafka."`
 	Upgrade   versions.UpgradeCommand   `cmd:"" help:"Upgrade kcoord's own records. Shows the plan first."`
 	Check     checkCommand              `cmd:"" help:"Check a broker's settings and kcoord's rights. Run this before the first start."`
+	Rights    rightsCommand             `cmd:"" help:"Print the commands that grant kcoord's account its rights."`
 	Config    configCommand             `cmd:"" help:"Explain and reload the settings of kcoord."`
 	Token     tokenCommand              `cmd:"" help:"Create tokens for the admin API."`
 	Record    recordCommand             `cmd:"" help:"List and decode Kafka's coordinator records."`

@@ -30,7 +30,7 @@ func Command(format string, values ...any) string {
 			words[i] = []string{fmt.Sprint(v)}
 		}
 	}
-	protect := quoteIfNeeded
+	protect := QuoteIfNeeded
 	if strings.HasPrefix(format, "kcoord ") && slices.ContainsFunc(slices.Concat(words...), needsEncoding) {
 		protect, format = encode, format+" "+EncodedFlag
 	}
@@ -67,10 +67,11 @@ var (
 )
 
 func encode(word string) string {
-	return quoteIfNeeded(toEncode.ReplaceAllStringFunc(word, func(char string) string { return formatBytes("%%%02X", char) }))
+	return QuoteIfNeeded(toEncode.ReplaceAllStringFunc(word, func(char string) string { return formatBytes("%%%02X", char) }))
 }
 
-func quoteIfNeeded(word string) string {
+// QuoteIfNeeded is like Quote, but leaves a plain word as it is.
+func QuoteIfNeeded(word string) string {
 	if plainWord.MatchString(word) {
 		return word
 	}

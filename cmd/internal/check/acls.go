@@ -29,6 +29,7 @@ var (
 	readTopics     = Scope{"topics", access.TopicRead, access.TopicWrite, kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead}
 	readGroups     = Scope{"groups", access.GroupRead, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationRead}
 	deleteGroups   = Scope{"groups", access.GroupDelete, access.TopicWrite, kmsg.ACLResourceTypeGroup, kmsg.ACLOperationDelete}
+	writeTxns      = Scope{"transactional ids", access.TxnWrite, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationWrite}
 	describeTxns   = Scope{"transactional ids", access.TxnDescribe, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationDescribe}
 )
 

@@ -26,7 +26,6 @@ func (c *checker) settings(ctx context.Context) {
 			ShortError(err), verificationKey, c.layout.verification())
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			c.mayAllowEveryone = true
-			c.addGrant("DescribeConfigs", onCluster)
 			c.hiddenRetention(config.Brokers{IsRefused: true})
 		}
 		return

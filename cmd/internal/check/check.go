@@ -109,7 +109,7 @@ func All(ctx context.Context, planned config.Config, cluster string, ask AskKcoo
 		c.listener(ctx, l)
 	}
 	c.sidecars(ctx)
-	c.run(ctx, c.otherVersions, c.nodeID, c.clusterFeatures, c.settings, c.limits, c.rights, c.owners, c.polls, c.offsetsCleanup, c.groupSettings, c.groups,
+	c.run(ctx, c.otherVersions, c.nodeID, c.clusterFeatures, c.settings, c.limits, c.rights, c.polls, c.offsetsCleanup, c.groups,
 		c.authorizer, c.hostACLs, c.metrics, c.accessVersions, c.clock)
 	return c.found
 }

@@ -178,6 +178,7 @@ func (f *fakeCluster) configs(of kmsg.DescribeConfigsRequestResource) kmsg.Descr
 		one.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	case of.ResourceType != kmsg.ConfigResourceTypeBroker:
 		values[placement.MinISRKey] = f.minISR
+	case of.ResourceName == "": // the defaults of all brokers
 	case f.brokers[int32(id)].settings == nil:
 		one.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:

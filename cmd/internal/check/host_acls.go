@@ -16,11 +16,10 @@ import (
 func (c *checker) hostACLs(context.Context) {
 	set, err := hostacl.Read(c.conn, c.conn.Versions)
 	switch {
-	case errors.Is(err, kerr.ClusterAuthorizationFailed) && !c.config.Authorize && !c.config.AuthorizesIfNeeded(): // kcoord does not read them
-		return
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		c.add(Fail, "kcoord's account lacks Describe on the cluster, so it cannot read the ACLs. One of them may refuse a host, so kcoord would refuse the clients from other addresses than its own.")
-		c.addGrant("Describe", onCluster)
+		if c.config.Authorize || c.config.AuthorizesIfNeeded() {
+			c.add(Fail, "kcoord's account lacks Describe on the cluster, so it cannot read the ACLs. One of them may refuse a host, so kcoord would refuse the clients from other addresses than its own.")
+		}
 		return
 	case err != nil:
 		c.add(Warn, "The broker's ACLs cannot be read (%s). If the authorizer has rules for hosts, they apply to kcoord's address, so enforce them with a firewall.", ShortError(err))

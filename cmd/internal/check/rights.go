@@ -20,43 +20,71 @@ import (
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// rights checks the rights that kcoord's account needs.
+// rights checks each of accountRights.
 func (c *checker) rights(ctx context.Context) {
-	before := len(c.found)
-	var describe, read Coverage
-	hasDefault := func(s Scope, into *Coverage) (_ bool, err error) {
-		*into, err = Cover(c.conn, s)
-		return into.HasDefault, err
-	}
-	for _, need := range []struct {
-		upstream.Right
-		isAllowed func() (bool, error)
-	}{
-		{upstream.DescribeTopics, func() (bool, error) { return hasDefault(DescribeTopics, &describe) }},
-		{upstream.ReadTopics, func() (bool, error) { return hasDefault(readTopics, &read) }},
-		{upstream.WriteMarkers, c.mayWriteMarkers},
-		{upstream.GetProducerIDs, c.mayGetProducerIDs},
-	} {
-		on, resource := "the cluster", onCluster
-		if need.OnTopics {
-			on, resource = "all topics", "--topic '*'"
+	var topics Coverage
+	isComplete := map[Level]bool{Fail: true, Warn: true}
+	for _, r := range accountRights {
+		before := len(c.found)
+		has := c.right(r)
+		if r.describe == &DescribeTopics {
+			topics = has
 		}
-		if allowed, err := need.isAllowed(); err != nil {
-			c.add(Warn, "The broker does not show whether kcoord's account has %s on %s: %s.", need.Operation, on, ShortError(err))
-		} else if !allowed {
-			c.add(Fail, "kcoord's account lacks %s on %s, so %s.", need.Operation, on, need.Without)
-			c.addGrant(need.Operation, resource)
-		}
+		isComplete[r.level] = isComplete[r.level] && len(c.found) == before
 	}
-	c.exceptions(describe.Exceptions, read.Exceptions)
-	if read.IsOpen && read.HidesACLs {
+	switch {
+	case topics.IsOpen && topics.HidesACLs:
 		c.add(Warn, "%s Some topics may be hidden from it already. To find them, this check needs Describe on the cluster.", openBroker)
-		c.addGrant("Describe", onCluster)
-	} else if read.IsOpen && (c.mayAllowEveryone || read.Exceptions != nil) {
+	case topics.IsOpen && (c.mayAllowEveryone || topics.Exceptions != nil):
 		c.add(Warn, "%s", openBroker)
+	case isComplete[Fail]:
+		c.deniedTopics(ctx)
 	}
-	if len(c.found) == before {
-		c.deniedTopics(ctx, read.HidesACLs)
+	if isComplete[Warn] {
+		c.add(OK, "kcoord's account may move groups and transactional ids, and mirror offsets.")
+	}
+}
+
+// right reports where the account lacks a right.
+func (c *checker) right(r accountRight) Coverage {
+	has, err := r.cover(c)
+	switch {
+	case err != nil:
+		c.add(Warn, "The broker does not show whether kcoord's account has %s on %s: %s.", r.operation, r.on.name, ShortError(err))
+	case !has.HasDefault:
+		c.add(r.level, "kcoord's account lacks %s on %s, so %s.", r.operation, r.on.name, r.without)
+		c.addGrant(r.operation, r.on.flags)
+	case r.describe == &DescribeTopics:
+		c.exceptions(c.coverDescribe(r).Exceptions, has.Exceptions)
+	default:
+		c.warnOfExceptions(r, has.Exceptions)
+	}
+	return has
+}
+
+// coverDescribe tests the right that another one includes.
+func (c *checker) coverDescribe(r accountRight) Coverage {
+	has, err := r.describe.cover(c.conn)
+	if err != nil {
+		c.add(Warn, "The broker does not show whether kcoord's account has Describe on %s: %s.", r.on.name, ShortError(err))
+	} else if !has.HasDefault {
+		c.add(r.level, "kcoord's account lacks Describe on %s, although %s includes it. Remove the ACLs that deny it.", r.on.name, r.operation)
+	}
+	return has
+}
+
+// warnOfExceptions names the groups or transactional ids on which the account lacks a right, or the included Describe.
+func (c *checker) warnOfExceptions(r accountRight, missing []Exception) {
+	noun := strings.TrimPrefix(r.on.name, "all ")
+	if missing != nil {
+		c.add(Warn, "kcoord's account lacks %s on some %s (%s), so %s. Grant it on just these, and remove ACLs that deny it.", r.operation, noun, NameExceptions(missing), r.without)
+	}
+	if r.describe == nil {
+		return
+	}
+	denied := slices.DeleteFunc(c.coverDescribe(r).Exceptions, func(e Exception) bool { return slices.Contains(missing, e) })
+	if len(denied) > 0 {
+		c.add(Warn, "kcoord's account lacks Describe on some %s (%s), so kcoord can neither move them nor copy them to the broker. Remove the ACLs that deny it.", noun, NameExceptions(denied))
 	}
 }
 
@@ -99,34 +127,26 @@ func (c *checker) exceptions(describe, read []Exception) {
 	}
 }
 
-// deniedTopics tests the topics that the account sees. This also works if the ACLs cannot be read.
-func (c *checker) deniedTopics(ctx context.Context, hidesACLs bool) {
+// deniedTopics tests the topics that the account sees. This also works with an authorizer that has rules of its own.
+func (c *checker) deniedTopics(ctx context.Context) {
 	var denied map[string]bool
 	topics, err := c.admin.ListTopics(ctx)
 	if err == nil {
 		denied, err = new(access.Cache).Denied(c.conn, access.Freshness{}, access.TopicRead, topics.Names())
 	}
-	switch {
-	case err == nil && len(denied) > 0:
+	if err == nil && len(denied) > 0 {
 		c.add(Fail, "kcoord's account lacks Read on these topics: %s. Remove the ACLs that deny it.", firstNames(slices.Sorted(maps.Keys(denied))))
-	case hidesACLs:
-		c.add(OK, "kcoord's account may read all topics that it sees, write transaction markers and get producer ids. "+
-			"With Describe on the cluster, this check also finds ACLs that hide a topic.")
-	default:
-		c.add(OK, "kcoord's account may read all topics, write transaction markers and get producer ids.")
-	}
-}
-
-// groupSettings checks that the account may read the settings of single groups. Brokers have them since Kafka 4.0.
-func (c *checker) groupSettings(context.Context) {
-	hasSettings := cluster.MaxVersion(c.conn.Versions, kmsg.ConsumerGroupHeartbeat) >= 1
-	if !hasSettings || c.config.OnlyClassicGroups {
 		return
 	}
-	if allowed, err := access.Allowed(c.conn, access.GroupDescribeConfigs, randomName()); err == nil && !allowed {
-		c.add(Warn, "kcoord's account lacks DescribeConfigs on all groups, so consumer groups ignore the settings that kafka-configs sets for single groups.")
-		c.addGrant("DescribeConfigs", "--group '*'")
+	c.add(OK, "kcoord's account may read all topics, write transaction markers and get producer ids.")
+}
+
+// mayReadGroupSettings returns true if groups have no settings of their own, as before Kafka 4.0.
+func (c *checker) mayReadGroupSettings() (bool, error) {
+	if cluster.MaxVersion(c.conn.Versions, kmsg.ConsumerGroupHeartbeat) < 1 || c.config.OnlyClassicGroups {
+		return true, nil
 	}
+	return access.Allowed(c.conn, access.GroupDescribeConfigs, randomName())
 }
 
 func (c *checker) mayWriteMarkers() (bool, error) {
@@ -160,7 +180,7 @@ var openedToAll = map[string]string{
 	"Delete":          "delete all groups and their offsets",
 	"Write":           "use any transactional id, and fence its producer",
 	"Describe":        "list these topics, or the cluster's groups and ACLs",
-	"DescribeConfigs": "read the brokers' settings, or those of groups",
+	"DescribeConfigs": "read the brokers' settings, or those of topics or groups",
 }
 
 // addGrant extends the latest finding with the command that grants a missing right. The argument resource has the flags

@@ -16,8 +16,7 @@ import (
 // watchRight is a right that kcoord watch can use.
 type watchRight struct {
 	operation string
-	on        string // such as "all topics"
-	flags     string // that select the resource in kafka-acls.sh
+	on        resource
 	purpose   string // continues "to"
 	cover     func() (Coverage, error)
 }
@@ -29,31 +28,30 @@ func (c *checker) watchRights(ctx context.Context) {
 	groups, groupsErr := DescribeGroups.cover(b)
 	topics, topicsErr := DescribeTopics.cover(b)
 	c.exactHistory(ctx, groups.HasDefault && topics.HasDefault)
-	const allGroups, allTopics = "--group '*'", "--topic '*'"
 	rights := []watchRight{
-		{"Describe", "all groups", allGroups, "list, describe and poll groups, and make plans", func() (Coverage, error) { return groups, groupsErr }},
-		{"Describe", "all topics", allTopics, "show and poll offsets, compute the lag, and make plans", func() (Coverage, error) { return topics, topicsErr }},
-		{"Read", "all topics", allTopics, "measure the lag in seconds and without transaction markers, see what transactions block, and apply plans", scope(readTopics)},
-		{"DescribeConfigs", "the cluster", onCluster, "tell an expiry from a deletion, and warn before offsets expire", c.coverConfigs(kmsg.ConfigResourceTypeBroker)},
-		{"DescribeConfigs", "all topics", allTopics, "warn before retention deletes unread records", c.coverConfigs(kmsg.ConfigResourceTypeTopic)},
-		{"Describe", "all transactional ids", "--transactional-id '*'", "show the broker's open transactions", scope(describeTxns)},
-		{"Read", "all groups", allGroups, "apply plans that set offsets, such as an undo", scope(readGroups)},
-		{"Delete", "all groups", allGroups, "apply plans that delete offsets", scope(deleteGroups)},
+		{"Describe", allGroups, "list, describe and poll groups, and make plans", func() (Coverage, error) { return groups, groupsErr }},
+		{"Describe", allTopics, "show and poll offsets, compute the lag, and make plans", func() (Coverage, error) { return topics, topicsErr }},
+		{"Read", allTopics, "measure the lag in seconds and without transaction markers, see what transactions block, and apply plans", scope(readTopics)},
+		{"DescribeConfigs", theCluster, "tell an expiry from a deletion, and warn before offsets expire", c.coverConfigs(kmsg.ConfigResourceTypeBroker)},
+		{"DescribeConfigs", allTopics, "warn before retention deletes unread records", c.coverConfigs(kmsg.ConfigResourceTypeTopic)},
+		{"Describe", allTxns, "show the broker's open transactions", scope(describeTxns)},
+		{"Read", allGroups, "apply plans that set offsets, such as an undo", scope(readGroups)},
+		{"Delete", allGroups, "apply plans that delete offsets", scope(deleteGroups)},
 	}
 	for _, r := range rights {
 		switch has, err := r.cover(); {
 		case errors.Is(err, cluster.ErrUnsupported):
 			c.add(Warn, "The broker is too old for kcoord to %s. That needs Kafka 3.0.", r.purpose)
 		case err != nil:
-			c.add(Warn, "The broker does not show whether kcoord's account has %s on %s: %s.", r.operation, r.on, ShortError(err))
+			c.add(Warn, "The broker does not show whether kcoord's account has %s on %s: %s.", r.operation, r.on.name, ShortError(err))
 		case !has.HasDefault:
-			c.add(Warn, "kcoord's account lacks %s on %s. It needs this right to %s.", r.operation, r.on, r.purpose)
-			c.addGrant(r.operation, r.flags)
+			c.add(Warn, "kcoord's account lacks %s on %s. It needs this right to %s.", r.operation, r.on.name, r.purpose)
+			c.addGrant(r.operation, r.on.flags)
 		case has.Exceptions != nil:
 			c.add(Warn, "kcoord's account has %s on %s except %s. It needs this right to %s. Grant it on just these, and remove ACLs that deny it.",
-				r.operation, r.on, NameExceptions(has.Exceptions), r.purpose)
+				r.operation, r.on.name, NameExceptions(has.Exceptions), r.purpose)
 		default:
-			c.add(OK, "%s on %s lets kcoord %s.", r.operation, r.on, r.purpose)
+			c.add(OK, "%s on %s lets kcoord %s.", r.operation, r.on.name, r.purpose)
 		}
 	}
 }
