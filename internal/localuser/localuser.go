@@ -39,6 +39,18 @@ func ByID(id int) User {
 	return User{id, fmt.Sprint("uid ", id)}
 }
 
+// Find returns the user with a name or a number.
+func Find(nameOrID string) (User, error) {
+	if u, err := user.Lookup(nameOrID); err == nil {
+		nameOrID = u.Uid
+	}
+	id, err := strconv.ParseUint(nameOrID, 10, 32)
+	if err != nil {
+		return User{}, fmt.Errorf("/etc/passwd has no user %q", nameOrID)
+	}
+	return ByID(int(id)), nil
+}
+
 // OwnsData reports whether the user could also change kcoord's files and its log.
 func (u User) OwnsData() bool { return u.ID == 0 || u.ID == os.Geteuid() }
 

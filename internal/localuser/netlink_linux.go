@@ -3,6 +3,7 @@ package localuser
 import (
 	"encoding/binary"
 	"errors"
+	"net/netip"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -18,12 +19,12 @@ type socketID struct {
 
 var netlinkHasWorked atomic.Bool
 
-// askNetlink returns the owner of one socket within microseconds, however many there are. It returns errors.ErrUnsupported
+// askNetlink returns one socket within microseconds, however many there are. It returns errors.ErrUnsupported
 // if the kernel or the systemd unit does not allow the question.
-func askNetlink(s socket) (id int, err error) {
+func askNetlink(s socket) (Socket, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
-		return 0, errors.ErrUnsupported
+		return Socket{}, errors.ErrUnsupported
 	}
 	defer func() { _ = unix.Close(fd) }()
 	question := struct {
@@ -46,21 +47,22 @@ func askNetlink(s socket) (id int, err error) {
 	}
 	buffer, _ := binary.Append(nil, binary.NativeEndian, question)
 	if unix.Sendto(fd, buffer, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}) != nil {
-		return 0, errors.ErrUnsupported
+		return Socket{}, errors.ErrUnsupported
 	}
 	buffer = make([]byte, 1024)
 	if _, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT); err != nil { // the kernel has answered within Sendto
-		return 0, errors.ErrUnsupported
+		return Socket{}, errors.ErrUnsupported
 	}
 	_, _ = binary.Decode(buffer, binary.NativeEndian, &answer) // the buffer is large enough
 	isFound := answer.Type == unix.SOCK_DIAG_BY_FAMILY
 	if isFound {
 		netlinkHasWorked.Store(true)
 	} else if !netlinkHasWorked.Load() { // a missing socket gives the same error as a missing kernel module
-		return 0, errors.ErrUnsupported
+		return Socket{}, errors.ErrUnsupported
 	}
 	if !isFound || answer.Inode == 0 || answer.RemotePort != question.RemotePort { // without a connection, the kernel returns a listener
-		return 0, ErrUnknown
+		return Socket{}, ErrUnknown
 	}
-	return int(answer.UID), nil
+	local := netip.AddrFrom16(answer.Local).Unmap() // an address of IPv4 has only the first four bytes
+	return Socket{local.IsUnspecified(), int(answer.UID), uint64(answer.Inode)}, nil
 }

@@ -14,8 +14,8 @@ func TestNetlinkAndTablesAgree(t *testing.T) {
 		client, server := connect(t, address)
 		for _, nc := range []net.Conn{client, server} {
 			s := socket{addressOf(nc.LocalAddr()), addressOf(nc.RemoteAddr())}
-			if id, err := askNetlink(s); err != nil || id != os.Geteuid() {
-				t.Errorf("%s: netlink returns %d and %v", address, id, err)
+			if found, err := askNetlink(s); err != nil || found.uid != os.Geteuid() {
+				t.Errorf("%s: netlink returns %+v and %v", address, found, err)
 			}
 			id, err := searchTables(s)
 			for tries := 0; err != nil && tries < 10; tries++ { // a search can miss a socket
@@ -34,7 +34,7 @@ func TestListenerIsNoConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if id, err := askNetlink(socket{addressOf(l.Addr()), netip.MustParseAddrPort("127.0.0.1:9")}); !errors.Is(err, ErrUnknown) {
-		t.Errorf("got %d and %v", id, err)
+	if found, err := askNetlink(socket{addressOf(l.Addr()), netip.MustParseAddrPort("127.0.0.1:9")}); !errors.Is(err, ErrUnknown) {
+		t.Errorf("got %+v and %v", found, err)
 	}
 }

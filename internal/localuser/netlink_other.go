@@ -4,4 +4,4 @@ package localuser
 
 import "errors"
 
-func askNetlink(socket) (id int, err error) { return 0, errors.ErrUnsupported }
+func askNetlink(socket) (Socket, error) { return Socket{}, errors.ErrUnsupported }

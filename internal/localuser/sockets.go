@@ -10,8 +10,10 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-func addressOf(a net.Addr) netip.AddrPort {
-	at, _ := netip.ParseAddrPort(a.String()) // no socket has the zero value
+func addressOf(a net.Addr) netip.AddrPort { return parse(a.String()) }
+
+func parse(address string) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(address) // no socket has the zero value
 	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
 }
 
@@ -32,12 +34,12 @@ func peerID(own, peer netip.AddrPort) (int, error) {
 	}
 	for _, pause := range pauses {
 		time.Sleep(pause)
-		id, err := askNetlink(socket{peer, own})
+		s, err := askNetlink(socket{peer, own})
 		if errors.Is(err, errors.ErrUnsupported) {
-			id, err = searchTables(socket{peer, own})
+			s.uid, err = searchTables(socket{peer, own})
 		}
 		if err == nil {
-			return id, nil
+			return s.uid, nil
 		}
 	}
 	return 0, ErrUnknown

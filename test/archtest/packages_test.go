@@ -108,6 +108,7 @@ func linesOf(t *testing.T, p pkg) (lines int) {
 var dialers = []string{
 	"api/admin", "api/controller", "api/kafka", "api/kafka/embedded", "api/kafka/upstream",
 	"cmd/internal/check", "cmd/internal/cli/offsets", "cmd/internal/cli/rollback", "cmd/internal/demo", "internal/cluster/topicinfo",
+	"internal/localuser",
 }
 
 func TestFewPackagesDial(t *testing.T) {

@@ -1,0 +1,63 @@
+package localuser
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+)
+
+// StrangerError means that another user than the expected one listens on an address.
+type StrangerError struct{ Found, Expected User }
+
+func (e StrangerError) Error() string {
+	return fmt.Sprintf("the port belongs to the user %q, not to %q", e.Found.Name, e.Expected.Name)
+}
+
+var errNewListener = errors.New("the port was opened or closed during the attempt")
+
+// Dial connects to an address. If that is on this machine, it fails unless the socket there belongs to a user.
+//
+// A connection has no owner until its server accepts it, so the listening socket counts. That must be the same socket before and
+// after the connect, because no other user can bind its address meanwhile.
+func Dial(ctx context.Context, address string, owner User) (net.Conn, error) {
+	var before sync.Map // the Socket of each IP address that the dialer tries
+	dialer := net.Dialer{Control: func(_, resolved string, _ syscall.RawConn) error {
+		at := parse(resolved)
+		if s, exists := socketAt(at); exists {
+			before.Store(at, s)
+		}
+		return nil
+	}}
+	nc, err := dialer.DialContext(ctx, "tcp", withoutWildcard(address))
+	if err != nil {
+		return nil, err
+	}
+	ends := socket{addressOf(nc.LocalAddr()), addressOf(nc.RemoteAddr())}
+	if !ends.isLocal() {
+		return nc, nil
+	}
+	earlier, _ := before.Load(ends.remote)
+	if s, _ := socketAt(ends.remote); earlier != s {
+		err = errNewListener
+	} else if err = s.BelongsTo(owner); err == nil {
+		return nc, nil
+	}
+	nc.Close()
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: nc.RemoteAddr(), Err: err}
+}
+
+// withoutWildcard returns the address at which a connection to a wildcard arrives.
+func withoutWildcard(address string) string {
+	host, port, _ := net.SplitHostPort(address)
+	switch ip, _ := netip.ParseAddr(host); {
+	case ip == netip.IPv6Unspecified():
+		return net.JoinHostPort("::1", port)
+	case host == "" && port != "", ip.IsUnspecified():
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return address
+}
