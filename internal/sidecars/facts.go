@@ -14,6 +14,8 @@ type Facts struct {
 	Placement
 	// Sidecars has the addresses of all listeners of each sidecar, by the id of its broker.
 	Sidecars map[int32][]string
+	// Shared has the sidecars that take their broker's ports, by the id of that broker.
+	Shared map[int32]SharedPorts
 	// AwaitsSidecars means that this node has only just reached its broker, and that a sidecar has not named its broker yet.
 	AwaitsSidecars bool
 	// Settings has the Keys of the brokers that have answered, by id.
@@ -28,7 +30,7 @@ type Facts struct {
 // the sidecar exists.
 func (f Facts) HasSidecar(broker int32) bool {
 	_, exists := f.Sidecars[broker]
-	return exists && len(f.unadvertised(broker)) == 0
+	return exists && len(f.unadvertised(broker)) == 0 && !f.keepsPort(broker)
 }
 
 // unadvertised returns the addresses of a broker's sidecar that the broker does not advertise. The result is empty if
@@ -91,6 +93,9 @@ func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isC
 // CheckGroups fails if the brokers could send a group's clients past kcoord. A single broker passes even if it does not
 // advertise its sidecar, because its clients may have the sidecar in their settings.
 func (f Facts) CheckGroups() error {
+	if err := f.checkSharedPorts(); err != nil {
+		return err
+	}
 	brokers := distinct(slices.Concat(f.Live, f.Replicas[OffsetsTopic]))
 	switch {
 	case len(brokers) == 1, len(slices.DeleteFunc(brokers, f.reachesSidecar)) == 0:

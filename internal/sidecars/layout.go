@@ -23,6 +23,8 @@ type Node struct {
 	Broker    int32    // -1 until it has identified its broker
 	Addresses []string // of all its listeners
 	IsLost    bool     // its broker sends clients elsewhere
+
+	Shared *SharedPorts // nil if it has ports of its own
 }
 
 // Quorum is the quorum of a sidecar.
@@ -117,7 +119,8 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 				firstFactsAt = time.Now()
 			}
 			brokers, nodes := l.o.Settings.Latest(), l.o.Nodes()
-			f := Facts{Placement: placement, Sidecars: addressesByBroker(nodes, brokerOf), Settings: brokers.Values, HidesSettings: brokers.IsRefused}
+			f := Facts{Placement: placement, Settings: brokers.Values, HidesSettings: brokers.IsRefused}
+			f.addSidecars(nodes, brokerOf)
 			isAnyUnnamed := len(nodes) == 0 || len(brokerOf) < len(nodes)
 			f.AwaitsSidecars = isAnyUnnamed && time.Since(firstFactsAt) < startDelay
 			l.setFacts(&f, detector.HasDataBrokers(time.Now(), f))
@@ -155,21 +158,24 @@ func (l *Layout) setFacts(f *Facts, hasDataBrokers bool) {
 	}
 }
 
-// addressesByBroker returns the addresses of the sidecars that have identified their broker. It remembers the broker of each
+// addSidecars adds the sidecars that have identified their broker. It remembers the broker of each
 // node in brokerOf, because a node cannot name its broker if it restarts while the broker is down.
-func addressesByBroker(nodes []Node, brokerOf map[int32]int32) map[int32][]string {
-	all := map[int32][]string{}
+func (f *Facts) addSidecars(nodes []Node, brokerOf map[int32]int32) {
+	f.Sidecars, f.Shared = map[int32][]string{}, map[int32]SharedPorts{}
 	for _, n := range nodes {
 		if n.Broker >= 0 {
 			brokerOf[n.ID] = n.Broker
 		}
 		broker, isKnown := brokerOf[n.ID]
-		isSecond := n.IsLost && all[broker] != nil
-		if isKnown && !isSecond {
-			all[broker] = n.Addresses
+		isSecond := n.IsLost && f.Sidecars[broker] != nil
+		if !isKnown || isSecond {
+			continue
+		}
+		f.Sidecars[broker] = n.Addresses
+		if n.Shared != nil {
+			f.Shared[broker] = *n.Shared
 		}
 	}
-	return all
 }
 
 // Facts returns the latest facts without a request, or nil if the broker has never answered.

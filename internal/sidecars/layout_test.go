@@ -207,6 +207,12 @@ func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
 	})
 }
 
+func addressesByBroker(nodes []Node, brokerOf map[int32]int32) map[int32][]string {
+	var f Facts
+	f.addSidecars(nodes, brokerOf)
+	return f.Sidecars
+}
+
 func TestRestartedSidecarKeepsItsBroker(t *testing.T) {
 	brokerOf := map[int32]int32{}
 	addressesByBroker([]Node{{ID: 1, Broker: 5}}, brokerOf)

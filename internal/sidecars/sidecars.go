@@ -106,10 +106,12 @@ const (
 	listenersKey   = "listeners"
 	interBrokerKey = "inter.broker.listener.name"
 	protocolKey    = "security.inter.broker.protocol"
+	controllersKey = "controller.listener.names"
+	controlKey     = "control.plane.listener.name" // with ZooKeeper
 )
 
-// Keys are the settings of a broker that ListenersOf needs.
-var Keys = []string{advertisedKey, listenersKey, interBrokerKey, protocolKey}
+// Keys are the settings of a broker that ListenersOf and Unserved need.
+var Keys = []string{advertisedKey, listenersKey, interBrokerKey, protocolKey, controllersKey, controlKey}
 
 // Listeners are the listeners of a broker.
 type Listeners struct {
@@ -119,11 +121,19 @@ type Listeners struct {
 
 // ListenersOf reads the settings of a broker.
 func ListenersOf(settings map[string]string) Listeners {
-	l := Listeners{Advertised: map[string]string{}, InterBroker: strings.ToUpper(cmp.Or(settings[interBrokerKey], settings[protocolKey]))}
-	for entry := range strings.SplitSeq(cmp.Or(settings[advertisedKey], settings[listenersKey]), ",") {
+	return Listeners{
+		Advertised:  addressesIn(cmp.Or(settings[advertisedKey], settings[listenersKey])),
+		InterBroker: strings.ToUpper(cmp.Or(settings[interBrokerKey], settings[protocolKey])),
+	}
+}
+
+// addressesIn returns the addresses in a list of NAME://HOST:PORT, by name.
+func addressesIn(list string) map[string]string {
+	all := map[string]string{}
+	for entry := range strings.SplitSeq(list, ",") {
 		if name, address, ok := strings.Cut(strings.TrimSpace(entry), "://"); ok {
-			l.Advertised[strings.ToUpper(name)] = address
+			all[strings.ToUpper(name)] = address
 		}
 	}
-	return l
+	return all
 }

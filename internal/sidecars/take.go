@@ -11,11 +11,15 @@ import (
 )
 
 // CheckVerification guards the take of a transactional id. It returns true if the brokers ask kcoord to verify transactions.
-// If they do not, it fails only if the cluster has data brokers, or if a broker does not answer.
+// If they do not, it fails only if the cluster has data brokers, if a broker does not answer, or if clients can bypass a sidecar
+// that takes its broker's ports.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
 		return false, nil
+	}
+	if err := f.checkSharedPorts(); err != nil {
+		return false, err
 	}
 	if err = f.CheckVerification(); err != nil && !l.hasDataBrokers.Load() && len(f.Unanswered) == 0 {
 		return false, nil

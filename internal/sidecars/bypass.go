@@ -1,0 +1,81 @@
+package sidecars
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+)
+
+// SharedPorts describes a sidecar that takes its broker's ports. The broker advertises the same addresses before and after it has
+// moved to loopback, so they prove nothing. The nodes of a quorum share this type as JSON.
+type SharedPorts struct {
+	Upstreams []string `json:"upstreams"` // where the broker must listen
+	AreTaken  bool     `json:"areTaken"`  // the sidecar holds all ports
+}
+
+// keepsPort reports whether a broker has not moved behind its sidecar. The broker's settings decide if they are known, because a
+// sidecar also releases the port of a broker that is down, and a dead sidecar cannot withdraw its report.
+func (f Facts) keepsPort(broker int32) bool {
+	shared, isShared := f.Shared[broker]
+	bound := slices.Collect(maps.Values(addressesIn(f.Settings[broker][listenersKey])))
+	if !isShared || len(bound) == 0 {
+		return isShared && !shared.AreTaken
+	}
+	return slices.ContainsFunc(shared.Upstreams, func(upstream string) bool {
+		return !slices.ContainsFunc(bound, func(address string) bool { return isLoopback(address) && portOf(address) == portOf(upstream) })
+	})
+}
+
+// Unmoved returns the live brokers that do not listen behind the sidecars that take their ports.
+func (f Facts) Unmoved() []int32 {
+	return slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { return !f.keepsPort(broker) })
+}
+
+// checkSharedPorts fails if clients can bypass a sidecar that takes its broker's ports. Other sidecars cannot be held to that,
+// because their brokers' own ports stay open.
+func (f Facts) checkSharedPorts() error {
+	for _, broker := range distinct(slices.Concat(f.Live, f.Coordinators())) {
+		shared, isShared := f.Shared[broker]
+		switch unserved := Unserved(f.Settings[broker], f.Sidecars[broker]); {
+		case !isShared:
+		case f.Unanswered[broker] != nil:
+			return fmt.Errorf("broker %d does not report its settings (%w): repeat the command when it answers", broker, f.Unanswered[broker])
+		case f.keepsPort(broker) && !slices.Contains(f.Live, broker):
+			return fmt.Errorf("broker %d is down, so kcoord cannot tell whether it has moved to loopback: start it", broker)
+		case f.keepsPort(broker):
+			return fmt.Errorf("broker %d has not moved to loopback, so clients can bypass kcoord: set %s in its %s, and restart it",
+				broker, strings.Join(shared.Upstreams, " and "), listenersKey)
+		case unserved != nil:
+			return fmt.Errorf("clients can bypass kcoord on the listener %s of broker %d: add it to the sidecar's listeners, or remove it from the broker", unserved[0], broker)
+		}
+	}
+	return nil
+}
+
+// Unserved returns the sorted names of a broker's listeners for clients that advertise none of its sidecar's addresses. The listeners
+// for replication and for controllers are not for clients. Neither is one on loopback, unless the sidecar is on loopback too.
+func Unserved(settings map[string]string, sidecar []string) (names []string) {
+	l, bound := ListenersOf(settings), addressesIn(settings[listenersKey])
+	internal := strings.Split(strings.ToUpper(strings.ReplaceAll(settings[controllersKey]+","+settings[controlKey], " ", "")), ",")
+	hasRemoteClients := slices.ContainsFunc(sidecar, func(address string) bool { return !isLoopback(address) })
+	for _, name := range slices.Sorted(maps.Keys(l.Advertised)) {
+		isServed := slices.ContainsFunc(sidecar, func(address string) bool { return leadsTo(l.Advertised[name], address) })
+		isLocal := hasRemoteClients && isLoopback(bound[name]) && isLoopback(l.Advertised[name])
+		if !isServed && !isLocal && name != l.InterBroker && !slices.Contains(internal, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+func portOf(address string) string {
+	_, port, _ := net.SplitHostPort(address)
+	return port
+}
