@@ -32,7 +32,10 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 		}
 		var err error
 		wasAccepting := socket.IsAccepting()
-		if p.listener.Gateway == nil {
+		hasMoved := p.listener.HasBrokerMoved
+		if hasMoved != nil {
+			err = socket.Refuse(!hasMoved())
+		} else if p.listener.Gateway == nil {
 			err = socket.Refuse(s.isFollowerWithoutBroker(ctx, p))
 		} else if n := s.o.Upstream.Node(p.node); n != nil {
 			err = socket.Refuse(isDead(n.Down(ctx)))
@@ -41,18 +44,25 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 			s.o.Log.Error().Err(err).Stringer("port", socket.Addr()).Msg("a broker's port cannot be opened again: stop the process that uses the port; kcoord keeps trying")
 		}
 		hasFailed = err != nil
-		if wasAccepting && !socket.IsAccepting() && !s.isDraining() {
+		switch isAccepting := socket.IsAccepting(); {
+		case isAccepting == wasAccepting, s.isDraining():
+		case hasMoved != nil && isAccepting:
+			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("the broker listens on loopback, so kcoord has taken its port")
+		case hasMoved != nil:
+			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("the broker no longer listens on loopback, so kcoord has released its port")
+		case wasAccepting:
 			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("a port refuses connections until its broker is back")
 		}
 	}
 }
 
-// mayRefuse reports whether a port can stand for a dead broker. A gateway's own port and a single sidecar are also the coordinator.
+// mayRefuse reports whether a port can stand for a dead broker. A gateway's own port and a single sidecar are also the coordinator,
+// so they stay open unless the broker may need the port.
 func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0
 	}
-	return s.o.Quorum != nil
+	return s.o.Quorum != nil || p.listener.HasBrokerMoved != nil
 }
 
 // isFollowerWithoutBroker reports whether a sidecar's port must refuse connections. After a failed refresh it tries to connect like

@@ -17,7 +17,14 @@ type Refusable struct {
 
 // NewRefusable wraps a result of Listen.
 func NewRefusable(l net.Listener) *Refusable {
-	s := &Refusable{addr: l.Addr(), l: l}
+	s := NewRefusing(l.Addr())
+	s.l = l
+	return s
+}
+
+// NewRefusing returns a listener that leaves its port to other processes until Refuse(false).
+func NewRefusing(addr net.Addr) *Refusable {
+	s := &Refusable{addr: addr}
 	s.changed.L = &s.mu
 	return s
 }

@@ -376,9 +376,17 @@ type NodeCondition struct {
 	// The command that checks this node's settings and its brokers. Run it on the node's machine.
 	CheckCommand string `protobuf:"bytes,12,opt,name=check_command,json=checkCommand,proto3" json:"check_command,omitempty"`
 	// Why the node cannot tell yet whether that way works, for example just after its start. Empty: it can tell.
-	PathUnknown   string `protobuf:"bytes,13,opt,name=path_unknown,json=pathUnknown,proto3" json:"path_unknown,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PathUnknown string `protobuf:"bytes,13,opt,name=path_unknown,json=pathUnknown,proto3" json:"path_unknown,omitempty"`
+	// With sidecar.takes.port: the addresses of the node's listeners on which its broker still listens itself.
+	PortsAtBroker []string `protobuf:"bytes,14,rep,name=ports_at_broker,json=portsAtBroker,proto3" json:"ports_at_broker,omitempty"`
+	// With sidecar.takes.port: the live brokers that do not listen on loopback, behind their sidecars.
+	UnmovedBrokers []int32 `protobuf:"varint,15,rep,packed,name=unmoved_brokers,json=unmovedBrokers,proto3" json:"unmoved_brokers,omitempty"`
+	// With sidecar.takes.port: a problem of the node's ports that only the operator can correct. It is also the "problem".
+	Mistake string `protobuf:"bytes,16,opt,name=mistake,proto3" json:"mistake,omitempty"`
+	// The listeners for clients that the node's broker has, but its sidecar does not serve.
+	UnservedListeners []string `protobuf:"bytes,17,rep,name=unserved_listeners,json=unservedListeners,proto3" json:"unserved_listeners,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *NodeCondition) Reset() {
@@ -500,6 +508,34 @@ func (x *NodeCondition) GetPathUnknown() string {
 		return x.PathUnknown
 	}
 	return ""
+}
+
+func (x *NodeCondition) GetPortsAtBroker() []string {
+	if x != nil {
+		return x.PortsAtBroker
+	}
+	return nil
+}
+
+func (x *NodeCondition) GetUnmovedBrokers() []int32 {
+	if x != nil {
+		return x.UnmovedBrokers
+	}
+	return nil
+}
+
+func (x *NodeCondition) GetMistake() string {
+	if x != nil {
+		return x.Mistake
+	}
+	return ""
+}
+
+func (x *NodeCondition) GetUnservedListeners() []string {
+	if x != nil {
+		return x.UnservedListeners
+	}
+	return nil
 }
 
 type PathFault struct {
@@ -3694,7 +3730,7 @@ const file_admin_proto_rawDesc = "" +
 	"\funreplicated\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\funreplicated\x12>\n" +
 	"\n" +
 	"at_min_isr\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\batMinIsr\x12H\n" +
-	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\x8e\x04\n" +
+	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\xa8\x05\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +
@@ -3711,7 +3747,11 @@ const file_admin_proto_rawDesc = "" +
 	"pathFaults\x12!\n" +
 	"\fnot_verified\x18\v \x03(\tR\vnotVerified\x12#\n" +
 	"\rcheck_command\x18\f \x01(\tR\fcheckCommand\x12!\n" +
-	"\fpath_unknown\x18\r \x01(\tR\vpathUnknownB\n" +
+	"\fpath_unknown\x18\r \x01(\tR\vpathUnknown\x12&\n" +
+	"\x0fports_at_broker\x18\x0e \x03(\tR\rportsAtBroker\x12'\n" +
+	"\x0funmoved_brokers\x18\x0f \x03(\x05R\x0eunmovedBrokers\x12\x18\n" +
+	"\amistake\x18\x10 \x01(\tR\amistake\x12-\n" +
+	"\x12unserved_listeners\x18\x11 \x03(\tR\x11unservedListenersB\n" +
 	"\n" +
 	"\b_node_id\"O\n" +
 	"\tPathFault\x12\x12\n" +

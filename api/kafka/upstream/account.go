@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -11,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/internal/exchange"
 	"github.com/kcoord/kcoord/api/internal/liveness"
 	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/localuser"
 )
 
 // handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.
@@ -56,15 +58,62 @@ type Account struct {
 	SASL sasl.Mechanism // nil: no login
 	// SpellKeys replaces the keys in a message about a failed login with those that the user writes. It may be nil.
 	SpellKeys func(message string) string
+	// Guard limits who may get a connection. In a Broker, it also applies to the connections of clients.
+	Guard Guard
+	// Shared is nil unless the broker's listener leaves its port to a sidecar.
+	Shared *SharedPort
+}
+
+// Guard has the user who must own the sockets at some addresses, if these are on this machine. While a broker is down, any
+// other user could listen in its place, and would get the logins. The zero value guards no address.
+type Guard struct {
+	User      localuser.User
+	Addresses []string
+}
+
+func (g Guard) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if slices.Contains(g.Addresses, addr) {
+		return localuser.Dial(ctx, addr, g.User)
+	}
+	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+}
+
+// SharedPort describes a listener of a broker that moves from the address Listen to the address Upstream. The account follows it.
+// So a node can lead its quorum before its own broker has moved.
+type SharedPort struct {
+	Upstream, Listen string
+	TLS              Handshake // for Listen
+	Advertised       string    // certificates and logins have the host of this address
 }
 
 // Dial connects to an address and starts TLS. It does not log in.
 func (a Account) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	nc, err := (&net.Dialer{Timeout: defaultTimeout}).DialContext(ctx, "tcp", addr)
+	return a.dialWith(ctx, addr, func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+		defer cancel()
+		nc, err := a.Guard.dial(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		return liveness.CloseWhenSilent(nc.(*net.TCPConn), func() {}), nil
+	})
+}
+
+func (a Account) dialWith(ctx context.Context, addr string, dial func(context.Context, string) (net.Conn, error)) (net.Conn, error) {
+	nc, err := dial(ctx, addr)
+	tls := a.TLS
+	if p := a.Shared; p != nil && addr == p.Upstream {
+		addr = p.Advertised
+		if err != nil {
+			if unmoved, otherErr := dial(ctx, p.Listen); otherErr == nil {
+				nc, tls, err = unmoved, p.TLS, nil
+			}
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	return a.TLS.run(ctx, liveness.CloseWhenSilent(nc.(*net.TCPConn), func() {}), addr)
+	return tls.run(ctx, nc, addr)
 }
 
 // DialClient opens a connection for a client's requests. It never uses kcoord's account. The node id -1 means the
@@ -97,6 +146,9 @@ func (b *Broker) DialClientAt(ctx context.Context, addr string, tls Handshake) (
 
 // dialUpstream connects kcoord itself to the broker behind a sidecar, or to any broker in gateway mode.
 func (b *Broker) dialUpstream(ctx context.Context) (net.Conn, error) {
+	if b.o.Account.Shared != nil {
+		return b.o.Account.dialWith(ctx, b.o.Addr, b.openSocket)
+	}
 	return b.dial(ctx, b.o.Account.TLS)
 }
 
@@ -124,11 +176,15 @@ func (b *Broker) dial(ctx context.Context, tls Handshake) (net.Conn, error) {
 
 // dialTo connects to an address.
 func (b *Broker) dialTo(ctx context.Context, addr string, tls Handshake) (net.Conn, error) {
-	limited, cancel := context.WithTimeout(ctx, b.o.Timeout)
-	defer cancel()
-	nc, err := b.o.DialTo(limited, addr)
+	nc, err := b.openSocket(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	return tls.run(ctx, nc, addr)
+}
+
+func (b *Broker) openSocket(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, b.o.Timeout)
+	defer cancel()
+	return b.o.DialTo(ctx, addr)
 }

@@ -17,7 +17,7 @@ type Options struct {
 	// Seeds are addresses (host:port) of some brokers of a cluster. They turn on gateway mode, in which any broker of
 	// the cluster can be asked. Without Seeds, there is one broker, at Addr or Dial.
 	Seeds []string
-	// DialTo connects to a broker of a cluster. Default: over TCP.
+	// DialTo connects to a broker of a cluster. Default: over TCP, with Account.Guard.
 	DialTo func(ctx context.Context, addr string) (net.Conn, error)
 	// Account is used for kcoord's own requests, never for those of clients.
 	Account Account
@@ -95,9 +95,7 @@ func (o *Options) setDefaults() {
 		o.OnWrongCluster = func(error) {}
 	}
 	if o.DialTo == nil {
-		o.DialTo = func(ctx context.Context, addr string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
-		}
+		o.DialTo = o.Account.Guard.dial
 	}
 	if o.IsSelf != nil {
 		o.DialTo = refuseSelf(o.DialTo, o.IsSelf)

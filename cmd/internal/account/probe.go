@@ -16,6 +16,9 @@ func Probe(ctx context.Context, address string, u config.Upstream) (_ upstream.R
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	var a upstream.Account
+	if a.Guard, err = guard(u); err != nil {
+		return upstream.Responder{}, err
+	}
 	if u.Protocol.HasTLS() {
 		// The certificate need not name the address on which kcoord listens. No secret is sent.
 		if a.TLS, err = Unverified(u.SSL, ssl.Open); err != nil {

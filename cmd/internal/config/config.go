@@ -227,7 +227,10 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 	if err := cmp.Or(c.checkConnections(), c.checkUpstreams()); err != nil {
 		return Config{}, err
 	}
-	return c, cmp.Or(c.checkSidecar(), c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
+	if err := c.resolveSidecar(); err != nil {
+		return Config{}, err
+	}
+	return c, cmp.Or(c.checkPorts(), c.Quorum.check(), c.checkAdminSSL())
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.

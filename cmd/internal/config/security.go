@@ -38,6 +38,13 @@ type Upstream struct {
 	IssuedValidity time.Duration
 	SASL           login.Settings
 	Spelling       Spelling // for errors
+
+	// BrokerUser must own the sockets at BrokerAddresses, if these are on this machine. It is empty without sidecar.broker.user.
+	BrokerUser      string
+	BrokerAddresses []string
+	// Shared is the listener whose port the broker has until it moves to Servers. It is nil without sidecar.takes.port, and has no
+	// Upstream.
+	Shared *Listener
 }
 
 func securityKeys() []Key {

@@ -18,12 +18,12 @@ func sidecarKeys() []Key {
 			"Each listener has the address that the broker's listener had. kcoord holds the port only while the broker listens at the listener's `upstream`, "+
 				"which must be a loopback address with another port. It needs `sidecar.broker.user`."),
 		text(brokerUserKey, "a user's name or number, or empty", func(c *Config) *string { return &c.BrokerUser },
-			"The Linux user that the broker runs as. kcoord sends nothing to an `upstream` on loopback whose socket belongs to another user. Empty: kcoord does not check."),
+			"The Linux user that the broker runs as. kcoord sends nothing to an `upstream` on this machine whose socket belongs to another user. Empty: kcoord does not check."),
 	}
 }
 
-// checkSidecar checks the settings sidecar.*.
-func (c *Config) checkSidecar() error {
+// resolveSidecar checks and applies the settings sidecar.*.
+func (c *Config) resolveSidecar() error {
 	for _, key := range []string{takesPortKey, brokerUserKey} {
 		if s := c.setting(key); s.properties {
 			return fmt.Errorf("config: %s %s does not belong in a properties file: move it to a YAML file (--config)", s.Key, s.Source)
@@ -34,17 +34,31 @@ func (c *Config) checkSidecar() error {
 		return nil
 	case c.Upstream == "" || !c.GatewayListen.Empty():
 		return fmt.Errorf("config: %s and %s are only for a sidecar, which has an upstream and no gateway.listen: remove them", takesPortKey, brokerUserKey)
-	case !c.TakesPort:
-		return nil
 	case c.BrokerUser == "":
 		return fmt.Errorf("config: %s needs %s: set it to the user that the broker runs as", takesPortKey, brokerUserKey)
 	}
 	for _, l := range c.Listeners {
-		if err := c.checkTakenPort(l); err != nil {
+		if err := c.checkTakenPort(l); c.TakesPort && err != nil {
 			return err
 		}
 	}
+	c.describeOwnBroker()
 	return nil
+}
+
+// describeOwnBroker copies the settings sidecar.* to each Upstream, so that all who connect with one follow them.
+func (c *Config) describeOwnBroker() {
+	addresses, upstreams := slices.Clone(c.Upstreams), []*Upstream{&c.Account}
+	for i := range c.Listeners {
+		addresses, upstreams = append(addresses, c.Listeners[i].Upstream.Servers...), append(upstreams, &c.Listeners[i].Upstream)
+	}
+	for _, u := range upstreams {
+		u.BrokerUser, u.BrokerAddresses = c.BrokerUser, addresses
+		if i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return slices.Equal(l.Upstream.Servers, u.Servers) }); c.TakesPort && i >= 0 {
+			u.Shared = new(c.Listeners[i])
+			u.Shared.Upstream = Upstream{}
+		}
+	}
 }
 
 func (c *Config) checkTakenPort(l Listener) error {
@@ -59,6 +73,10 @@ func (c *Config) checkTakenPort(l Listener) error {
 			c.keyOf(l, "upstream"), l.Upstream.Servers[0], takesPortKey)
 	case slices.ContainsFunc(c.Listeners, hasSamePort):
 		return fmt.Errorf("config: %s has port %d, which kcoord takes from the broker: choose a port that is free", c.keyOf(l, "upstream"), behind.Port())
+	case slices.ContainsFunc(c.Listeners, func(other Listener) bool {
+		return other.Name != l.Name && slices.Equal(other.Upstream.Servers, l.Upstream.Servers)
+	}):
+		return fmt.Errorf("config: two listeners have the upstream %s, but each needs its own: set %s", behind, c.keyOf(l, "upstream"))
 	case at.Port == 0 || !isReachable(cmp.Or(l.Advertise, l.Listen)):
 		return fmt.Errorf("config: %s needs the addresses of the broker's listener %s: copy them from the broker's listeners and advertised.listeners", takesPortKey, l.Name)
 	}

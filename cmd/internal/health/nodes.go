@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,7 +63,7 @@ func notVerified(a *answers) (all []string) {
 // ownProblems returns the problems that the node which was asked has now.
 func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	check := c.GetCheckCommand()
-	if reason := c.GetBrokersUnknown(); reason != "" {
+	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // the readiness check names the cause
 		all = append(all, severe(newProblem("brokers", check, "This node has no broker: %s", reason)))
 	}
 	if text := c.GetProblem(); text != "" && text != c.GetBrokersUnknown() {
@@ -71,11 +72,31 @@ func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	if ids := c.GetMissingBrokers(); len(ids) > 0 {
 		all = append(all, newProblem("brokers", check, "The internal topics have replicas on brokers that are down: %s", cli.FormatRanges(ids)))
 	}
+	if ids := c.GetUnmovedBrokers(); len(ids) > 0 {
+		all = append(all, newProblem("brokers", check, "Clients can bypass kcoord at the brokers that have not moved to loopback: %s", cli.FormatRanges(ids)))
+	}
 	if ids := c.GetBrokersWithoutSidecar(); len(ids) > 0 {
 		all = append(all, newProblem("brokers", check, "Clients can bypass kcoord, because the internal topics have replicas on brokers without a sidecar: %s",
 			cli.FormatRanges(ids)))
 	}
 	return all
+}
+
+// listenerProblems returns one problem for all listeners for clients that no sidecar serves.
+func listenerProblems(a *answers) []*adminpb.Problem {
+	var names []string
+	var check string
+	for _, c := range a.conditions() {
+		if unserved := c.GetUnservedListeners(); len(unserved) > 0 {
+			names, check = append(names, unserved...), cmp.Or(check, c.GetCheckCommand())
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	slices.Sort(names)
+	return []*adminpb.Problem{newProblem("brokers", check, "Clients can bypass kcoord on the brokers' listeners that no sidecar serves: %s",
+		strings.Join(slices.Compact(names), ", "))}
 }
 
 // othersProblems returns the problems of other nodes that have lasted longer than a restart.

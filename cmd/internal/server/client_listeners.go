@@ -21,6 +21,7 @@ type clientListener struct {
 	kafka.Listener
 	config config.Listener
 	socket *heldsocket.Refusable
+	shared *sharedPort // nil without sidecar.takes.port
 
 	brokers     *upstream.Broker // knows the brokers' addresses for this listener
 	upstreamTLS *ssl.Stores      // nil: connections to the brokers are not encrypted
@@ -36,11 +37,14 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 	if !s.config.IsDefault("listeners") {
 		setting = "the setting listeners"
 	}
-	socket, err := listen(c.Listen, setting)
+	if s.config.TakesPort {
+		err = l.sharePort()
+	} else {
+		err = l.openPort(setting)
+	}
 	if err != nil {
 		return err
 	}
-	l.socket = heldsocket.NewRefusable(socket)
 	s.onClose(func(context.Context) error { _ = l.socket.Close(); return nil }) // needed if the start fails before the listener is served
 	l.Advertised = cmp.Or(c.Advertise, namedAddress(c.Listen, l.socket.Addr()))
 	if !c.GatewayListen.Empty() {
@@ -50,6 +54,14 @@ func (s *server) openClientListener(c config.Listener) (err error) {
 		s.onClose(func(context.Context) error { l.Gateway.Close(); return nil })
 	}
 	return s.openCertificates(l)
+}
+
+func (l *clientListener) openPort(setting string) error {
+	socket, err := listen(l.config.Listen, setting)
+	if err == nil {
+		l.socket = heldsocket.NewRefusable(socket)
+	}
+	return err
 }
 
 // namedAddress returns a listener's host name with the port of its socket, or "" if the listener has no host name.
@@ -133,6 +145,9 @@ func (l *clientListener) handshakeAs(client *x509.Certificate) upstream.Handshak
 		return nil
 	}
 	return func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+		if l.shared != nil {
+			addr = l.address() // the broker's certificate does not name loopback
+		}
 		if client == nil || l.issuer == nil {
 			return l.upstreamTLS.ConnectAs(ctx, nc, addr, nil)
 		}
@@ -158,6 +173,6 @@ func (s *server) seeBrokers(ids []int32) {
 func (s *server) isSelf(nc net.Conn) bool {
 	leadsTo := func(l net.Addr) bool { return upstream.LeadsTo(nc, l) }
 	return slices.ContainsFunc(s.clientListeners, func(l *clientListener) bool {
-		return leadsTo(l.socket.Addr()) || l.Gateway != nil && slices.ContainsFunc(l.Gateway.Addrs(), leadsTo)
+		return l.hasPort() && leadsTo(l.socket.Addr()) || l.Gateway != nil && slices.ContainsFunc(l.Gateway.Addrs(), leadsTo)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/localuser"
 )
 
 // watchClientPath tries the way of a client until the shutdown.
@@ -55,7 +57,7 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 	} else if f := s.layout.Facts(); f != nil {
 		v.Brokers = slices.DeleteFunc(slices.Sorted(maps.Keys(f.Sidecars)), func(id int32) bool { return id == v.Broker })
 	}
-	return v, s.listening.Load() && s.checkBroker(s.upstream) == nil
+	return v, s.listening.Load() && s.hasPorts() && s.checkBroker(s.upstream) == nil
 }
 
 // pathListener connects with kcoord's account. It does not verify certificates, because the account need not trust what clients
@@ -81,7 +83,10 @@ func (s *server) pathListener(l *clientListener) clientpath.Listener {
 		if err := cmp.Or(tlsErr, saslErr); err != nil {
 			return nil, nil, err
 		}
-		socket := l.socket.Addr().String()
+		socket, a := l.socket.Addr().String(), a
+		if l.shared != nil { // the port may have another owner by now
+			a.Guard = upstream.Guard{User: localuser.ByID(os.Geteuid()), Addresses: []string{socket}}
+		}
 		return askForCoordinator(ctx, socket, cmp.Or(p.Advertised, socket), a)
 	}
 	p.Identify = func(ctx context.Context, address string) (upstream.Responder, *x509.Certificate, error) {

@@ -27,6 +27,10 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		if since := s.problemSince.Load(); since != nil {
 			c.ProblemMs = time.Since(*since).Milliseconds()
 		}
+		c.PortsAtBroker = s.portsAtBroker()
+		if err := s.portMistake(); err != nil {
+			c.Mistake = err.Error()
+		}
 		if s.quorum != nil {
 			c.NodeId = new(s.quorum.membership.NodeID)
 		}
@@ -35,7 +39,7 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 			if mayBeFull(err) {
 				nameConnectionLimits(c, s.brokerSettings.Latest())
 			}
-		} else {
+		} else if c.PortsAtBroker == nil {
 			s.describePath(ctx, c)
 		}
 		return c
@@ -105,7 +109,10 @@ func (s *server) describeBrokers(ctx context.Context, sender cluster.Sender, c *
 	c.Brokers = placement.Live
 	c.MissingBrokers = slices.DeleteFunc(placement.Coordinators(), func(id int32) bool { return slices.Contains(placement.Live, id) })
 	if facts := s.layout.Facts(); facts != nil {
-		c.BrokersWithoutSidecar, _ = facts.ReplicasWithoutSidecar(s.layout.SeesDataBrokers())
+		without, _ := facts.ReplicasWithoutSidecar(s.layout.SeesDataBrokers())
+		c.UnmovedBrokers = facts.Unmoved()
+		c.BrokersWithoutSidecar = slices.DeleteFunc(without, func(id int32) bool { return slices.Contains(c.UnmovedBrokers, id) })
+		c.UnservedListeners = s.unservedListeners(facts)
 	}
 	if !s.isEmbedded {
 		c.ClusterMetadataVersion = s.clusterVersion()

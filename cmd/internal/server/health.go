@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -51,14 +52,14 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 	if err := s.checkDisk(); err != nil {
 		return err
 	}
-	if err := check(s.upstream); err != nil {
+	if err := cmp.Or(s.portMistake(), check(s.upstream)); err != nil {
 		return err
 	}
 	for _, l := range s.clientListeners {
 		if err := check(l.brokers); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		if s.checkBroker(s.upstream) == nil && !l.socket.IsAccepting() {
+		if s.checkBroker(s.upstream) == nil && !l.socket.IsAccepting() && !l.finding().BrokerHasPort {
 			return fmt.Errorf("listener %s has not opened its port again since the broker was down: if this lasts, see the log", l.Name)
 		}
 	}
@@ -138,6 +139,9 @@ func (s *server) warning() string {
 
 // readinessWarning adds the faults that clients meet to warning. Failing instead could hide the node behind a load balancer for good.
 func (s *server) readinessWarning() string {
+	if ports := s.portsAtBroker(); ports != nil {
+		return cmp.Or(s.warning(), "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))
+	}
 	faults := s.clientPath.Latest().Faults
 	i := slices.IndexFunc(faults, func(f clientpath.Fault) bool { return f.IsSevere })
 	if warning := s.warning(); warning != "" || i < 0 {

@@ -206,6 +206,7 @@ func (s *server) serveClients(l listeners, advertised string) error {
 	if s.quorum != nil {
 		s.quorum.serve(a)
 	}
+	s.watchSharedPorts()
 	s.watchClientPath()
 	s.listening.Store(true)
 	return nil

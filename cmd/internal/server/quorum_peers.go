@@ -47,6 +47,8 @@ type info struct {
 	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
 	// Missed has the running brokers to which this node cannot connect. It is nil in older releases.
 	Missed []int32 `json:"missed"`
+	// Shared is nil without sidecar.takes.port.
+	Shared *sidecars.SharedPorts `json:"shared,omitempty"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
 	// Address tells whether clients find the node. It is empty in older releases.
@@ -108,6 +110,10 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i.Key, i.Silent = nodekey.Own(), append([]int32{}, silent...)
 	i.Missed = append([]int32{}, q.s.markers.Missed()...)
 	i.HasDataBrokers, i.Address = q.s.layout.SeesDataBrokers(), q.s.clientPath.Latest().Own
+	if !q.s.hasPorts() {
+		i.Address = clientpath.Lost
+	}
+	i.Shared = q.s.sharedPorts()
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	i.Claims = q.claims(i.Ports)
 	c, brokers := q.s.configAndBrokers()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/internal/sidecars"
 )
@@ -33,7 +34,7 @@ func (s *server) singleSidecar() []sidecars.Node {
 	if !isKnown || c.NodeID < 0 {
 		return nil
 	}
-	n := sidecars.Node{Broker: c.NodeID}
+	n := sidecars.Node{Broker: c.NodeID, Shared: s.sharedPorts()}
 	for _, l := range s.clientListeners {
 		n.Addresses = append(n.Addresses, l.address())
 	}
@@ -45,7 +46,7 @@ func (q *quorumNode) sidecars() (all []sidecars.Node) {
 	status := q.replica.Status()
 	for _, m := range slices.Concat(status.Observers, status.Voters) {
 		i := infoOf(m)
-		n := sidecars.Node{ID: m.Node, Broker: i.Broker, IsLost: i.Address == clientpath.Lost}
+		n := sidecars.Node{ID: m.Node, Broker: i.Broker, Shared: i.Shared, IsLost: i.Address == clientpath.Lost}
 		if i.Port == 0 { // the node has shared nothing yet
 			n.Broker = -1
 		}
@@ -65,4 +66,18 @@ func (q *quorumNode) Leads() bool { return q.Role().Node != nil }
 func (q *quorumNode) LeaderSeesDataBrokers() bool {
 	i, _, ok := q.leadersInfo()
 	return ok && i.HasDataBrokers
+}
+
+// unservedListeners returns the listeners for clients that the broker has besides those of its sidecar. Without sidecar.takes.port,
+// kcoord's account may have a listener of its own.
+func (s *server) unservedListeners(f *sidecars.Facts) []string {
+	c, _ := s.upstream.Cluster()
+	if !f.HasSidecar(c.NodeID) { // status reports that instead
+		return nil
+	}
+	addresses := f.Sidecars[c.NodeID]
+	if _, isShared := account.SharedListener(s.config); !isShared && !s.config.TakesPort {
+		addresses = slices.Concat(addresses, s.config.Upstreams)
+	}
+	return sidecars.Unserved(f.Settings[c.NodeID], addresses)
 }

@@ -36,6 +36,9 @@ func checkSockets(c config.Config, sockets []*net.TCPAddr) error {
 		if heldsocket.Matches(socket, c.Quorum.Listen) {
 			return usererror.Errorf("systemd holds the quorum port %s, which would hide a stopped node from the others: remove it from the socket unit", socket)
 		}
+		if c.TakesPort && slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return heldsocket.Matches(socket, l.Listen) }) {
+			return usererror.Errorf("systemd holds the port %s, which the broker may need because of sidecar.takes.port: remove it from the socket unit", socket)
+		}
 		i := slices.IndexFunc(addresses, func(address string) bool { return heldsocket.Matches(socket, address) })
 		if i >= 0 {
 			addresses = slices.Delete(addresses, i, i+1) // a listener uses only one socket

@@ -17,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -60,6 +61,9 @@ func (c *WaitCommand) Run(ctx context.Context) error {
 		return err
 	}
 	text, refusal := w.verdict(allowed)
+	if len(w.portsAtBroker) > 0 {
+		text += "\nThe broker still has the port " + table.Plain(strings.Join(w.portsAtBroker, " and ")) + ". kcoord takes it when the broker listens on loopback."
+	}
 	return cmp.Or(c.PrintNote(text), refusal)
 }
 
@@ -74,6 +78,7 @@ type waiter struct {
 	partitions, voters int
 	committed          int64 // the quorum's high watermark
 	risks              *adminpb.RestartRisks
+	portsAtBroker      []string
 }
 
 func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
@@ -120,6 +125,8 @@ func (w *waiter) round(ctx context.Context) (obstacle, err error) {
 		switch s := grpcstatus.Convert(err); {
 		case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Unavailable && strings.Contains(s.Message(), "Error while dialing"):
 			obstacle = fmt.Errorf("no kcoord responds on %s", w.flags.Admin)
+		case usererror.Is(err): // it must last, because the operator may have restarted the broker just now
+			obstacle = err
 		case s.Code() == codes.Unavailable:
 			obstacle = w.flags.ConvertError(err)
 		case err != nil:
@@ -138,6 +145,10 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return "", err
 	}
 	c := node.GetCondition()
+	w.portsAtBroker = c.GetPortsAtBroker()
+	if mistake := c.GetMistake(); mistake != "" {
+		return "", usererror.Errorf("%s", table.Plain(mistake))
+	}
 	if reason := cmp.Or(c.GetBrokersUnknown(), c.GetProblem(), c.GetPathUnknown()); reason != "" {
 		return reason, nil
 	}

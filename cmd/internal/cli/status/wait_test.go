@@ -70,6 +70,15 @@ func TestWaitGivesUpAtAWrongAddress(t *testing.T) {
 	}
 }
 
+func TestWaitGivesUpAtALastingMistake(t *testing.T) {
+	const mistake = `condition {mistake: "correct listeners" brokers_unknown: "the broker is down"}`
+	for want, responses := range map[string][]string{"correct listeners after 5s": {mistake}, "<nil> after 6s": {mistake, recoveredNode}} {
+		if got := recoveredServer().with("DescribeNode", responses...).wait(t); got != "Waiting: correct listeners.\n"+want {
+			t.Errorf("want %s at the end of:\n%s", want, got)
+		}
+	}
+}
+
 func TestWaitEnds(t *testing.T) {
 	var busy []string
 	for end := range 60 {

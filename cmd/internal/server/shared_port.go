@@ -1,0 +1,121 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/cmd/internal/account"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// inspectInterval is how often a sidecar updates what it says about a shared port. Package kafka takes and releases the port.
+const inspectInterval = 500 * time.Millisecond
+
+// sharedPort is the port of a listener with sidecar.takes.port.
+type sharedPort struct {
+	*account.SharedPort
+	latest atomic.Pointer[account.Finding] // nil until the first inspection
+}
+
+// sharePort replaces openPort. It leaves the port to the broker.
+func (l *clientListener) sharePort() error {
+	addr, err := net.ResolveTCPAddr("tcp", l.config.Listen)
+	if err != nil {
+		return usererror.Errorf("cannot listen on %s: %w: correct the setting listeners", l.config.Listen, err)
+	}
+	if addr.IP == nil {
+		addr.IP = net.IPv4zero
+	}
+	port, err := account.OpenSharedPort(l.config)
+	if err != nil {
+		return err
+	}
+	l.socket, l.shared, l.HasBrokerMoved = heldsocket.NewRefusing(addr), &sharedPort{SharedPort: port}, port.HasMoved
+	return nil
+}
+
+// hasPort reports whether no other process can listen on the listener's port.
+func (l *clientListener) hasPort() bool { return l.shared == nil || l.socket.IsAccepting() }
+
+func (s *server) hasPorts() bool {
+	return !slices.ContainsFunc(s.clientListeners, func(l *clientListener) bool { return !l.hasPort() })
+}
+
+// finding returns the zero value for a port that is not shared.
+func (l *clientListener) finding() account.Finding {
+	if l.shared == nil || l.shared.latest.Load() == nil {
+		return account.Finding{}
+	}
+	return *l.shared.latest.Load()
+}
+
+// portsAtBroker returns the addresses of the listeners on which the broker listens itself.
+func (s *server) portsAtBroker() (addresses []string) {
+	for _, l := range s.clientListeners {
+		if l.finding().BrokerHasPort {
+			addresses = append(addresses, l.address())
+		}
+	}
+	return addresses
+}
+
+// portMistake returns the first mistake of a shared port, or nil.
+func (s *server) portMistake() error {
+	for _, l := range s.clientListeners {
+		if err := l.finding().Mistake; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sharedPorts returns nil without sidecar.takes.port.
+func (s *server) sharedPorts() *sidecars.SharedPorts {
+	if !s.config.TakesPort {
+		return nil
+	}
+	shared := &sidecars.SharedPorts{AreTaken: s.hasPorts()}
+	for _, l := range s.clientListeners {
+		shared.Upstreams = append(shared.Upstreams, l.config.Upstream.Servers...)
+	}
+	return shared
+}
+
+// watchSharedPorts inspects the shared ports until the shutdown.
+func (s *server) watchSharedPorts() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, l := range s.clientListeners {
+		if l.shared != nil {
+			running.Go(func() {
+				for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = inspectInterval {
+					s.inspect(ctx, l)
+				}
+			})
+		}
+	}
+	s.onClose(func(context.Context) error { cancel(); running.Wait(); return nil })
+}
+
+// inspect logs only changes.
+func (s *server) inspect(ctx context.Context, l *clientListener) {
+	hadPort := l.hasPort()
+	before, now := l.finding(), l.shared.Inspect(ctx)
+	if hadPort || l.hasPort() { // the socket is this process's, which may have the same user as the broker
+		now.BrokerHasPort = false
+	}
+	l.shared.latest.Store(&now)
+	if now.Mistake != nil && fmt.Sprint(now.Mistake) != fmt.Sprint(before.Mistake) {
+		s.log.Error().Msg(now.Mistake.Error())
+	} else if now.BrokerHasPort && !before.BrokerHasPort {
+		s.log.Info().Msgf("the broker still has the port %s; kcoord takes it when the broker listens on %s", l.address(), l.config.Upstream.Servers[0])
+	}
+}
