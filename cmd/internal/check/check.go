@@ -54,6 +54,8 @@ type checker struct {
 
 	isRunning bool // a kcoord responds on a planned listener
 	askKcoord AskKcoord
+	// hasUnmovedListener is true if the broker does not listen at some upstream, although kcoord is to take its ports.
+	hasUnmovedListener bool
 
 	account       upstream.Account
 	conn          *upstream.Conn // logged in with kcoord's account

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -26,6 +27,9 @@ func (c *checker) connect(ctx context.Context) bool {
 		return false
 	}
 	c.account = a
+	if behind, err := netip.ParseAddrPort(c.conn.Addr); err == nil && c.config.TakesPort {
+		c.conn.LocalIP = behind.Addr() // limits and ACLs must fit the address that kcoord has after the broker's move
+	}
 	if err := c.openAdmin(a); err != nil {
 		c.conn.Close()
 		c.add(Fail, "%v.", err)

@@ -37,6 +37,12 @@ func (c *checker) sidecars(ctx context.Context) {
 	case s != nil && !c.allBrokersListed(s):
 		c.layout, c.node = undecided, s.own.id
 		return
+	case s != nil && c.config.TakesPort && !c.servesBrokers(s.own):
+		c.node = s.own.id
+		c.movedBrokers(ctx, s)
+		c.unservedListeners(s.own)
+		c.downBrokers(s)
+		return
 	case s != nil && c.hasCoordinatorBrokers(s):
 		c.layout, c.node = coordinatorBrokers, s.own.id
 		c.coordinatorBrokers(ctx, s)
@@ -61,6 +67,11 @@ func (c *checker) sidecars(ctx context.Context) {
 		c.add(level, "These brokers have replicas of %s, but advertise no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, and name those in their advertised.listeners. "+
 			"If you have coordinator brokers instead, move the replicas there with %s.", bothTopics, without, PlaceTopics)
 	}
+	c.unservedListeners(s.own)
+	c.downBrokers(s)
+}
+
+func (c *checker) downBrokers(s *survey) {
 	if down := s.brokers.where(isDown).where(hasInternalReplica); down != nil {
 		c.add(Warn, "These brokers are down, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Run this check again when they are up.", down, bothTopics)
 	}

@@ -21,6 +21,9 @@ const toFindLeader = "Start a majority of the voters. If they run, check the net
 
 // port checks that kcoord can listen, and that clients can connect to the advertised address.
 func (c *checker) port(ctx context.Context, l config.Listener) {
+	if c.config.TakesPort && c.leavesPortToBroker(ctx, l) {
+		return
+	}
 	socket, err := net.Listen("tcp", l.Listen)
 	var running answer
 	if err != nil {

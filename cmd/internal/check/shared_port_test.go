@@ -1,0 +1,75 @@
+package check
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kcoord/kcoord/test/helpers/freeport"
+)
+
+// takingPort returns the settings of a sidecar that takes the port of broker 3.
+func (f *fakeCluster) takingPort(t *testing.T, hasMoved bool, more ...string) []string {
+	f.lacksOwnBetween = true
+	upstream := f.start(t)[0]
+	if !hasMoved {
+		upstream = "upstream=" + freeport.Address()
+	}
+	return append([]string{upstream, "listeners=PLAINTEXT://" + f.advertised["PLAINTEXT"][3], "sidecar.takes.port=true", fmt.Sprint("sidecar.broker.user=", os.Geteuid())}, more...)
+}
+
+// rollingOut has three brokers. The first ones of 3, 2 and 1 have moved.
+func rollingOut(moved int) *fakeCluster {
+	f := finishedCluster()
+	delete(f.brokers, 4)
+	f.place([]int32{1, 2, 3})
+	f.set(cordonKey, "", 3)
+	for id, b := range f.brokers {
+		if b.client, b.between = itself, itself; int(id) > 3-moved {
+			b.client = inQuorum
+		}
+	}
+	return f
+}
+
+func TestSharedPort(t *testing.T) {
+	t.Parallel()
+	leaving := []string{"broker.groups=.*", "broker.transactional.ids=.*"}
+	for _, c := range []struct {
+		moved    int
+		settings []string
+		level    Level
+		want     string
+	}{
+		{0, leaving, OK, "once the broker listens on 127.0.0.1:"},
+		{0, leaving, Warn, "still have their ports: 1, 2, 3."},
+		{0, nil, Fail, "still have their ports: 1, 2, 3."},
+		{2, leaving, Warn, "still have their ports: 1."},
+		{3, nil, OK, "All other brokers have sidecars of one quorum."},
+		{3, []string{fmt.Sprint("sidecar.broker.user=", os.Geteuid()+1)}, Fail, "correct sidecar.broker.user"},
+	} {
+		found := run(t, rollingOut(c.moved).takingPort(t, c.moved > 0, c.settings...)...)
+		expect(t, found, c.level, c.want)
+		if c.level != Fail && slices.ContainsFunc(found, func(f Finding) bool { return isFailure(f) || strings.Contains(f.Text, "two layouts") }) {
+			t.Errorf("%+v: %v", c, found)
+		}
+	}
+}
+
+func TestSecondListenerForClients(t *testing.T) {
+	t.Parallel()
+	for _, takesPort := range []bool{true, false} {
+		f := rollingOut(3)
+		f.set("advertised.listeners", "+OTHER://192.0.2.1:9094", 3)
+		settings := f.takingPort(t, true, fmt.Sprint("sidecar.takes.port=", takesPort))
+		expect(t, run(t, settings...), Warn, "do not lead through its sidecar: OTHER.")
+	}
+}
+
+func TestAddressOfAnotherMachine(t *testing.T) {
+	if err := couldListen("192.0.2.1:9093"); err == nil {
+		t.Error("kcoord could listen there")
+	}
+}
