@@ -91,7 +91,7 @@ func chainOf(key any, certs []*x509.Certificate) *tls.Certificate {
 	return own
 }
 
-func (s Settings) decodeTruststore(store source) (*x509.CertPool, error) {
+func (s Settings) decodeTruststore(store source) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	err := store.decode(func() (err error) {
 		switch {
@@ -107,7 +107,7 @@ func (s Settings) decodeTruststore(store source) (*x509.CertPool, error) {
 		}
 		return err
 	})
-	return newPool(certs), err
+	return certs, err
 }
 
 func (s Settings) pkcs12Key(data string) (any, []*x509.Certificate, error) {

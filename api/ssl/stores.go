@@ -32,6 +32,8 @@ type content struct {
 	sources sources
 	own     *tls.Certificate // nil without a key store
 	trusted *x509.CertPool   // nil: the system's authorities
+
+	authorities []*x509.Certificate // those in trusted
 }
 
 // sources contains the stores before they are decoded.
@@ -81,9 +83,10 @@ func (s *Stores) Reload() (changed bool, err error) {
 		return false, s.settings.errorf("%s: the certificate may not sign others: use one with CA:TRUE and keyCertSign", next.sources.keystore.name)
 	}
 	if s.settings.HasTruststore() {
-		if next.trusted, err = s.settings.decodeTruststore(next.sources.truststore); err != nil {
+		if next.authorities, err = s.settings.decodeTruststore(next.sources.truststore); err != nil {
 			return false, err
 		}
+		next.trusted = newPool(next.authorities)
 	}
 	s.current.Store(&next)
 	return true, nil
@@ -138,6 +141,9 @@ func (s *Stores) Certificate() *x509.Certificate {
 	}
 	return nil
 }
+
+// Trusted returns the trust store's certificates. The caller must not change them.
+func (s *Stores) Trusted() []*x509.Certificate { return s.current.Load().authorities }
 
 // ServerConfig returns the configuration of a listener. It follows reloads.
 func (s *Stores) ServerConfig() *tls.Config { return s.serverConfig() }
