@@ -244,12 +244,16 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 	byYAML, yaml := take(yaml, "properties")
 	byEnv, env = take(env, "properties")
 	read := func(file string) ([]Setting, error) {
-		return files.readProperties(file, sources.Env, isReadFromProperties)
+		return files.readProperties(file, sources.Env, func(key string) bool {
+			to := Reference(key)
+			return IsReadFromProperties(key) || slices.ContainsFunc(yaml, func(s Setting) bool { return s.Value == to })
+		})
 	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
 	if err != nil {
 		return nil, client, err
 	}
+	followReferences(yaml, properties)
 	if sources.CommandConfig != "" {
 		client, err = readClientFile(sources.CommandConfig, accountKeysIn(slices.Concat(properties, yaml, env, sources.Flags)))
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,9 +12,20 @@ import (
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
-// readProperties reads a file in the format of java.util.Properties, like the broker's server.properties. It checks the
-// encoding and resolves placeholders only for the keys that isUsed selects, so that kcoord opens none of the broker's secrets.
-func (r textReader) readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
+// PropertiesFile is a file in the format of java.util.Properties, like the broker's server.properties.
+type PropertiesFile struct {
+	Name    string
+	Entries []properties.Entry // the last one of each key, with its placeholders
+
+	providers providers
+}
+
+// OpenProperties reads a file. Its config providers find their variables in environ.
+func OpenProperties(file string, environ []string) (*PropertiesFile, error) {
+	return textReader{}.openProperties(file, environ)
+}
+
+func (r textReader) openProperties(file string, environ []string) (*PropertiesFile, error) {
 	text, err := r.readText(file)
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
@@ -32,19 +44,71 @@ func (r textReader) readProperties(file string, environ []string, isUsed func(ke
 	for _, e := range entries {
 		p.file[e.Key] = e.Value
 	}
+	return &PropertiesFile{Name: file, Entries: entries, providers: p}, nil
+}
+
+func (f *PropertiesFile) setting(e properties.Entry) Setting {
+	return Setting{Key: e.Key, Value: e.Value, Source: fmt.Sprintf("in %s line %d", f.Name, e.Line), properties: true, isFromFile: true}
+}
+
+func (f *PropertiesFile) resolve(s Setting) Setting {
+	s.err = f.providers.checkUTF8(s.Value, "config: "+s.Key+" "+s.Source)
+	return f.providers.resolve(s)
+}
+
+// Resolve returns the value of an entry without placeholders. A placeholder without a value is an error.
+func (f *PropertiesFile) Resolve(e properties.Entry) (value string, isFromVariable bool, _ error) {
+	before := f.providers.variables
+	s := f.resolve(f.setting(e))
+	if s.err == nil && s.unresolved != "" {
+		s.err = fmt.Errorf("config: %s %s has a placeholder without a value, because %s", s.Key, s.Source, s.unresolved)
+	}
+	return strings.TrimSpace(s.Value), f.providers.variables > before, s.err
+}
+
+// ProviderFiles returns the files that the config providers have read so far.
+func (f *PropertiesFile) ProviderFiles() []string { return f.providers.opened }
+
+// readProperties returns the settings of a file. It checks the encoding and resolves placeholders only for the keys that
+// isUsed selects, so that kcoord opens none of the broker's other secrets.
+func (r textReader) readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
+	f, err := r.openProperties(file, environ)
+	if err != nil {
+		return nil, err
+	}
 	var all []Setting
-	for _, e := range entries {
+	for _, e := range f.Entries {
 		if e.Key == providersKey || strings.HasPrefix(e.Key, providersKey+".") {
 			continue
 		}
-		s := Setting{Key: e.Key, Value: e.Value, Source: fmt.Sprintf("in %s line %d", file, e.Line), properties: true, isFromFile: true}
+		s := f.setting(e)
 		if isUsed(s.Key) {
-			s.err = r.checkUTF8(s.Value, "config: "+s.Key+" "+s.Source)
-			s = p.resolve(s)
+			s = f.resolve(s)
 		}
 		all = append(all, s)
 	}
 	return all, nil
+}
+
+// Reference returns the value with which a setting in YAML follows a key of the properties file.
+func Reference(key string) string { return "${properties:" + key + "}" }
+
+var reference = regexp.MustCompile(`^\$\{properties:([\w.-]+)\}$`)
+
+// followReferences replaces the references in yaml with the values of their keys.
+func followReferences(yaml, properties []Setting) {
+	for i, s := range yaml {
+		m := reference.FindStringSubmatch(s.Value)
+		if m == nil {
+			continue
+		}
+		if at := slices.IndexFunc(properties, func(p Setting) bool { return p.Key == m[1] }); at >= 0 {
+			p := properties[at]
+			yaml[i].Value, yaml[i].written, yaml[i].unresolved, yaml[i].err = strings.TrimSpace(p.Value), s.Value, p.unresolved, p.err
+		} else {
+			yaml[i].err = fmt.Errorf("config: %s %s refers to %s, but no properties file sets that key: correct the reference, or write the value itself", s.Key, s.Source, m[1])
+		}
+	}
 }
 
 // parseEntries returns the last entry for each key of a properties file.
@@ -67,8 +131,8 @@ func readError(file string, err error) error {
 	return fmt.Errorf("cannot read %s: %w", file, err)
 }
 
-// isReadFromProperties reports whether kcoord reads a key from the broker's properties file.
-func isReadFromProperties(key string) bool {
+// IsReadFromProperties reports whether kcoord reads a key from the broker's properties file.
+func IsReadFromProperties(key string) bool {
 	k, _ := findKey(key)
 	return k != nil && !isBrokerKey(key)
 }

@@ -26,6 +26,9 @@ type providers struct {
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
 	size    int                          // counts towards maxProvidedBytes
 
+	opened    []string // the files that placeholders have named
+	variables int      // how many placeholders have named a variable
+
 	allowlists     map[string]*topicregex.Regex // by their keys
 	allowlistsSize int
 }
@@ -74,6 +77,7 @@ func (p *providers) lookUp(alias, path, key string) (string, error) {
 		if path != "" {
 			return "", fmt.Errorf("a variable has no path: write ${%s:NAME}", alias)
 		}
+		p.variables++
 		return p.fromVariable(key, prefix+".param.allowlist.pattern")
 	case kafka + "FileConfigProvider":
 		return p.fromFile(path, key, allowedPaths)
@@ -164,6 +168,7 @@ func (p *providers) read(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	p.opened = append(p.opened, file)
 	return text, p.count(text)
 }
 

@@ -55,7 +55,7 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 	hasBrokerKeys := slices.ContainsFunc(all, func(s Setting) bool { return s.properties && isBrokerKey(s.Key) })
 	hasOwnKeys := slices.ContainsFunc(all, func(s Setting) bool {
 		k, _ := findKey(s.Key)
-		return s.properties && isReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // Kafka's images write this key too
+		return s.properties && IsReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // Kafka's images write this key too
 	})
 	var variables []string
 	for _, s := range all {
