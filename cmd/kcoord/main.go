@@ -29,6 +29,7 @@ import (
 type commands struct {
 	Watch     watchCommand              `cmd:"" help:"Record the history of the groups in any Kafka cluster. This gives you a web page and an undo for offsets. Watching changes nothing in the cluster."`
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
+	Init      initCommand               `cmd:"" help:"Set up a sidecar that takes the ports of this machine's broker. Shows the plan first."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show each part of kcoord at work. It needs no Kafka."`
 	Status    status.Command            `cmd:"" help:"Show how a running kcoord is doing. One screen says what needs attention, and which commands to run next."`

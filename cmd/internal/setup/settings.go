@@ -1,0 +1,192 @@
+package setup
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+)
+
+// kcoord's usual ports. If the broker has one of them, kcoord adds portStep.
+const adminPort, httpPort, quorumPort, portStep = 9094, 9095, 9096, 100
+
+// node has what kcoord's settings need besides the broker's file.
+type node struct {
+	hosts      []string // of all nodes
+	host       string
+	brokerUser string
+
+	admin, http, quorum int // ports
+
+	account, password     string
+	hasAccountCertificate bool
+}
+
+// newNode finds this machine among the hosts, and chooses its ports. The machine has the given names, and those of its
+// broker's listeners. The quorum's port may be 0.
+func newNode(b *broker, hosts, names []string, quorum int) (n node, err error) {
+	n.hosts = hosts
+	for i, host := range hosts {
+		if m := endpointPattern.FindStringSubmatch("N://" + host + ":1"); m == nil || m[2] != host || host == "" || strings.Count(host, ":") == 1 {
+			return n, usererror.Errorf("--nodes has %q: give only host names, without ports, and separate them with commas", host)
+		} else if slices.Index(hosts, host) < i {
+			return n, usererror.Errorf("--nodes has %s twice: name each machine once", host)
+		}
+	}
+	if len(hosts) == 2 {
+		return n, refuse(quorumPage, "--nodes has two machines, but their quorum would not survive the restart of one: use three or more")
+	}
+	for _, e := range slices.Concat(b.listeners, b.advertised) {
+		if e.Host != "" && e.Host != "0.0.0.0" && e.Host != "::" && !slices.Contains(names, e.Host) {
+			names = append(names, e.Host)
+		}
+	}
+	if n.host = findHost(hosts, names); n.host == "" {
+		return n, usererror.Errorf("--nodes must have exactly one name of this machine, which has the names %s", strings.Join(names, ", "))
+	}
+	if slices.Contains(b.ports, quorum) || quorum < 0 || quorum > 65535 {
+		return n, usererror.Errorf("--quorum-port %d is not free: choose a port that no broker uses, the same on all machines", quorum)
+	}
+	n.quorum = b.givePort(cmp.Or(quorum, quorumPort), portStep)
+	n.admin, n.http = b.givePort(adminPort, portStep), b.givePort(httpPort, portStep)
+	return n, nil
+}
+
+// findHost returns the only host that is one of the names, or else the only one with the same first label.
+func findHost(hosts, names []string) string {
+	for _, form := range []func(string) string{strings.ToLower, shortName} {
+		found := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
+			return !slices.ContainsFunc(names, func(name string) bool { return form(name) == form(host) })
+		})
+		if len(found) == 1 {
+			return found[0]
+		}
+	}
+	return ""
+}
+
+func shortName(host string) string {
+	name, _, _ := strings.Cut(strings.ToLower(host), ".")
+	return name
+}
+
+// voters returns the first five hosts, or the first three. A fourth voter would not let the quorum survive more failures.
+func (n node) voters() []string {
+	if len(n.hosts) >= 5 {
+		return n.hosts[:5]
+	}
+	return n.hosts[:min(3, len(n.hosts))]
+}
+
+func (n node) isVoter() bool { return slices.Contains(n.voters(), n.host) }
+
+func principalOf(host string) string { return "User:CN=" + host }
+
+// setting is a line of kcoord.yaml. Without a key, it is a comment that begins a section.
+type setting struct {
+	key   string
+	value any
+}
+
+// settings returns the text of kcoord.yaml.
+func settings(b *broker, n node, at paths) string {
+	all := slices.Concat([]setting{
+		{"", "kcoord init wrote this file. Once you edit it, kcoord init leaves it alone."},
+		{"data", at.data},
+		{"properties", b.file.Name},
+		{"admin", config.Address{Host: "127.0.0.1", Port: n.admin}.String()},
+		{"admin.tokens.file", at.own(tokensFile)},
+		{"http", config.Address{Host: "0.0.0.0", Port: n.http}.String()},
+	}, clientSettings(b), upstreamSettings(b, n, at), quorumSettings(b, n, at))
+	if b.variables != nil {
+		all = append(append(all, setting{"", "The broker gets these values from its environment."}), b.variables...)
+	}
+	all = append(all, setting{"", "The brokers stay the coordinators until you remove these lines."},
+		setting{"broker.groups", ".*"}, setting{"broker.transactional.ids", ".*"})
+	return strings.TrimPrefix(join(all, "", func(s setting) string {
+		if s.key == "" {
+			return "\n# " + s.value.(string) + "\n"
+		}
+		text, _ := yaml.Marshal(map[string]any{s.key: s.value}) // strings, numbers and booleans cannot fail
+		return string(text)
+	}), "\n")
+}
+
+// prefix returns the beginning of a listener's keys in kcoord.yaml.
+func (b *broker) prefix(l listener) string {
+	if len(b.clients) == 1 {
+		return ""
+	}
+	return config.Listener{Name: l.name}.Prefix()
+}
+
+func clientSettings(b *broker) []setting {
+	all := []setting{
+		{"", "For clients. kcoord takes these ports when the broker has moved to loopback."},
+		{"sidecar.takes.port", true},
+		{listenersKey, join(b.clients, ",", func(l listener) string { return l.name + "://" + l.bound.String() })},
+		{advertisedKey, join(b.clients, ",", func(l listener) string { return l.name + "://" + l.advertised.String() })},
+		{protocolsKey, join(b.clients, ",", func(l listener) string { return l.name + ":" + string(l.protocol) })},
+	}
+	for _, l := range b.clients {
+		for _, v := range l.tls {
+			text := config.Reference(v.Key)
+			// kcoord lacks the broker's variables. And the move adds the issuer, which kcoord's own port must not trust.
+			if v.isFromVariable || v.Key == l.ownKey(truststoreKey) || v.Key == l.ownKey(trustedTextKey) {
+				text = v.text
+			}
+			all = append(all, setting{b.prefix(l) + v.name, text})
+		}
+		if l.clientAuth != "" {
+			all = append(all, setting{config.Listener{Name: l.name}.Prefix() + "ssl.client.auth", l.clientAuth})
+		}
+	}
+	return all
+}
+
+func upstreamSettings(b *broker, n node, at paths) []setting {
+	account := b.account()
+	all := []setting{
+		{"", "This machine's broker after its move, and kcoord's account."},
+		{"sidecar.broker.user", n.brokerUser},
+		{"upstream", account.loopback.String()},
+		{"upstream.security.protocol", account.hop()},
+	}
+	for _, l := range b.clients {
+		if l.name != account.name {
+			all = append(all, setting{b.prefix(l) + "upstream", l.loopback.String()}, setting{b.prefix(l) + "upstream.security.protocol", l.hop()})
+		}
+	}
+	if b.hasTLS() {
+		all = append(all, setting{"upstream.ssl.truststore.location", at.own(brokerCAFile)})
+	}
+	if b.hasMutualTLS() {
+		all = append(all, setting{"upstream.issuer.ssl.keystore.location", at.own(issuerFile)})
+	}
+	if n.hasAccountCertificate {
+		all = append(all, setting{"upstream.ssl.keystore.location", at.own(accountFile)})
+	}
+	if account.mechanism != "" {
+		all = append(all, setting{"upstream.sasl.mechanism", account.mechanism}, setting{"upstream.sasl.username", n.account}, setting{"upstream.sasl.password", n.password})
+	}
+	return all
+}
+
+func quorumSettings(b *broker, n node, at paths) []setting {
+	address := func(host string) string { return config.Address{Host: host, Port: n.quorum}.String() }
+	return []setting{
+		{"", "The quorum."},
+		{"quorum.node.id", b.id},
+		{"quorum.listen", address("0.0.0.0")},
+		{"quorum.advertise", address(n.host)},
+		{"quorum.bootstrap.servers", join(n.voters(), ",", address)},
+		{"quorum.auto.join.enable", n.isVoter()},
+		{"quorum.ssl.keystore.location", at.own(nodeFile)},
+		{"quorum.ssl.truststore.location", at.own(quorumCAFile)},
+		{"quorum.node.principals", join(n.hosts, ";", principalOf)},
+	}
+}
