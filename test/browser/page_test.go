@@ -63,7 +63,8 @@ func TestLiveUpdate(t *testing.T) {
 	b.expect(`[document.activeElement.id, $("#search").value, scrollY >= 200]`, "search,x,true")
 
 	// The focus stays on a row that moves.
-	b.eval(`$('a[href="group?id=group-9"]').focus()`)
+	b.eval(`$('#group-table a[href="group?id=group-9"]').focus()`) // a folded finding can have the same link, which takes no focus
+	b.expect(`document.activeElement.textContent`, "group-9")
 	d.commit("newcomer", 100)
 	d.commit("group-9", 1)
 	b.see("tbody tr", "^group-9 ")
