@@ -170,5 +170,5 @@ func quotaOf(quotas kadm.DescribedClientQuotas, entity, key string) (float64, bo
 // addQuotaCommand adds the command that sets a quota to the latest finding.
 func (c *checker) addQuotaCommand(key string, value int, entity ...string) {
 	c.found[len(c.found)-1].Command = shell.Command("kafka-configs.sh --bootstrap-server %s --command-config admin.properties --alter --add-config %s %s",
-		c.conn.Addr, key+"="+strconv.Itoa(value), entity)
+		c.toolsAddress(), key+"="+strconv.Itoa(value), entity)
 }

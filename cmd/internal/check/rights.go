@@ -203,7 +203,7 @@ func (c *checker) addGrant(operation, resource string) {
 		f.Text += " An administrator can grant it:"
 	}
 	f.Command = fmt.Sprintf("kafka-acls.sh --bootstrap-server %s --command-config admin.properties --add --allow-principal %s --operation %s %s",
-		shell.Command("%s", c.conn.Addr), shell.Quote(cmp.Or(principal, "User:NAME")), operation, resource)
+		shell.Command("%s", c.toolsAddress()), shell.Quote(cmp.Or(principal, "User:NAME")), operation, resource)
 }
 
 // authorizer reports whether kcoord applies the broker's ACLs, if that does not follow from TLS or SASL.

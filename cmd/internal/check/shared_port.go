@@ -70,11 +70,22 @@ func (c *checker) movedBrokers(ctx context.Context, s *survey) {
 	}
 }
 
+// toolsAddress returns where Kafka's tools can bootstrap. A broker's port on loopback lacks the TLS that they need for the other brokers.
+func (c *checker) toolsAddress() string {
+	if l := c.config.Account.Shared; l != nil {
+		return advertisedBy(*l)
+	}
+	return c.conn.Addr
+}
+
 // unservedListeners warns of the broker's listeners for clients that this sidecar lacks.
 func (c *checker) unservedListeners(own *broker) {
 	var addresses []string
 	for _, l := range c.config.Listeners {
 		addresses = append(addresses, advertisedBy(l))
+	}
+	if !c.config.TakesPort {
+		addresses = append(addresses, c.config.Upstreams...) // the account may have a listener of its own
 	}
 	if names := sidecars.Unserved(own.settings, addresses); names != nil {
 		c.add(Warn, "Some listeners of broker %d do not lead through its sidecar: %s. Their clients bypass the member check, and nothing verifies their transactions. "+

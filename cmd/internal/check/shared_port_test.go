@@ -73,3 +73,12 @@ func TestAddressOfAnotherMachine(t *testing.T) {
 		t.Error("kcoord could listen there")
 	}
 }
+
+func TestToolsUseTheSharedPort(t *testing.T) {
+	planned := load(t, "upstream=127.0.0.1:19093", "listen=0.0.0.0:9093", "advertise=kafka1:9093", "sidecar.takes.port=true", "sidecar.broker.user=0")
+	c := &checker{config: planned, found: make([]Finding, 1)}
+	c.addGrant("Describe", onCluster)
+	if got := c.found[0].Command; !strings.Contains(got, "--bootstrap-server kafka1:9093 ") {
+		t.Error(got)
+	}
+}
