@@ -36,6 +36,9 @@ func (c *checker) settings(ctx context.Context) {
 			c.mayAllowEveryone = e.MaybeValue() != "false"
 		}
 	}
+	if c.config.TakesPort {
+		c.brokersTLS(of)
+	}
 	c.protocolVersion(values)
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
 	switch v, has := values[verificationKey]; {

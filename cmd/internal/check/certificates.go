@@ -70,6 +70,9 @@ func (c *checker) clientCertificates(ctx context.Context, l config.Listener, add
 		c.add(Fail, "%v.", err)
 		return
 	}
+	if c.hasUnmovedListener { // only the move lets the broker trust the issuer
+		return
+	}
 	a.TLS = func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 		return stores.ConnectAs(ctx, nc, addr, cert)
 	}

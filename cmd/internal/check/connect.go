@@ -35,8 +35,11 @@ func (c *checker) connect(ctx context.Context) bool {
 		c.add(Fail, "%v.", err)
 		return false
 	}
-	cluster := clusterOf(c.conn)
-	c.add(OK, "The broker on %s responds. It belongs to cluster %s (brokers: %d).", c.conn.Addr, cluster, len(c.conn.Metadata.Brokers))
+	cluster, at := clusterOf(c.conn), c.conn.Addr
+	if c.hasUnmovedListener {
+		at = c.toolsAddress()
+	}
+	c.add(OK, "The broker on %s responds. It belongs to cluster %s (brokers: %d).", at, cluster, len(c.conn.Metadata.Brokers))
 	if c.cluster != "" && c.cluster != cluster && c.config.ClusterID != cluster {
 		c.add(Fail, "The data folder %s belongs to cluster %s. Correct upstream or --data, or keep its offsets for this cluster: start kcoord with --set cluster.id=%s.",
 			c.config.Data, c.cluster, cluster)

@@ -7,6 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
@@ -80,5 +85,42 @@ func TestToolsUseTheSharedPort(t *testing.T) {
 	c.addGrant("Describe", onCluster)
 	if got := c.found[0].Command; !strings.Contains(got, "--bootstrap-server kafka1:9093 ") {
 		t.Error(got)
+	}
+}
+
+func TestBrokersTLS(t *testing.T) {
+	const own, dynamic = "listener.name.client.", "dynamic "
+	for _, c := range []struct {
+		protocol   config.Protocol
+		clientAuth string
+		broker     string
+		want       string
+	}{
+		{config.SSL, "none", "ssl.client.auth=required", "admits clients without a certificate"},
+		{config.SSL, "requested", own + "ssl.client.auth=REQUIRED", "admits clients without a certificate"},
+		{config.SASLSSL, "none", own + "ssl.client.auth=required", "admits clients without a certificate"},
+		{config.SASLSSL, "none", "ssl.client.auth=required", ""},
+		{config.SSL, "required", "ssl.client.auth=required", ""},
+		{config.Plaintext, "none", "ssl.client.auth=required", ""},
+		{config.SSL, "none", dynamic + own + "ssl.keystore.location=/new.p12", own + "ssl.keystore.location."},
+		{config.SSL, "none", dynamic + own + "ssl.keystore.location=/broker.p12", ""},
+		{config.SSL, "required", dynamic + own + "ssl.truststore.location=/ca.p12", own + "ssl.truststore.location."},
+		{config.SSL, "none", dynamic + own + "ssl.truststore.location=/ca.p12", ""},
+		{config.Plaintext, "none", dynamic + "listeners=CLIENT://:9093", "cut off its clients: listeners."},
+	} {
+		setting, isDynamic := strings.CutPrefix(c.broker, dynamic)
+		key, value, _ := strings.Cut(setting, "=")
+		entry := kadm.Config{Key: key, Value: &value, Source: kmsg.ConfigSourceStaticBrokerConfig}
+		if isDynamic {
+			entry.Source = kmsg.ConfigSourceDynamicBrokerConfig
+		}
+		checker := &checker{hasUnmovedListener: true}
+		checker.config.Listeners = []config.Listener{{Name: "CLIENT", Protocol: c.protocol, SSL: ssl.Settings{ClientAuth: c.clientAuth, KeystoreLocation: "/broker.p12"}}}
+		checker.brokersTLS(kadm.ResourceConfig{Configs: []kadm.Config{{Key: "advertised.listeners", Value: new("CLIENT://kafka1:9093")}, entry}})
+		if c.want != "" {
+			expect(t, checker.found, Fail, c.want)
+		} else if checker.found != nil {
+			t.Errorf("%+v: %v", c, checker.found)
+		}
 	}
 }
