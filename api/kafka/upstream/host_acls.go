@@ -40,6 +40,7 @@ type hostACLs struct {
 
 	// Only watchHostACLs uses these fields.
 	failures int
+	hadAny   bool  // the latest successful read, even before the start, found an ACL for a host
 	reported *bool // the latest argument that Options.OnHostACLs has accepted
 }
 
@@ -58,7 +59,7 @@ var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavaila
 // HostACLs returns the latest ACLs. It returns the same pointer until they change. It waits only if no broker has answered yet.
 //
 // If the account cannot log in or lacks the right, HostACLs returns the last ACLs that kcoord has read. After a start, they are
-// unknown, unless Options.HadNoHostACLs is set.
+// unknown, unless Options.HadHostACLs is false.
 func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	h := &b.hostACLs
 	if set := h.set.Load(); set != nil {
@@ -86,6 +87,7 @@ func (b *Broker) watchHostACLs(ctx context.Context) {
 	h, l := &b.hostACLs, b.link()
 	l.await, l.timeout = b.awaitClusterID, markerTimeout // with ZooKeeper, a broker gets ready only after requests through its sidecar
 	defer l.close()
+	h.hadAny = b.o.HadHostACLs != nil && *b.o.HadHostACLs
 	ready := b.ready
 	for pause := minACLPause; ; {
 		select {
@@ -129,13 +131,13 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		return minACLPause
 	}
 	l.close()
-	if known := h.set.Load(); isHidden && !isDenied && (known == nil || known.WithHosts() == nil) { // such an authorizer has rules of its own
-		if h.failures == 1 || known == nil || known.WhyUnknown() != nil {
+	if isHidden && !isDenied && !h.hadAny { // such an authorizer has rules of its own
+		if known := h.set.Load(); h.failures == 1 || known == nil || known.WhyUnknown() != nil {
 			b.o.Log.Warn().Err(err).Msg("the brokers' authorizer shows no ACLs, so its rules for hosts apply to kcoord's address: enforce them with a firewall")
 		}
 		h.set.Store(noACLs)
 		h.problem.Store(nil)
-		return unsupportedACLPause
+		return min(minACLPause<<min(h.failures-1, 10), unsupportedACLPause) // the error may be temporary
 	}
 	advice := "see the brokers' logs"
 	if isDenied {
@@ -151,7 +153,7 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 // keepHostACLs lets clients continue with the previous ACLs, if kcoord knows them. It logs each problem once.
 func (b *Broker) keepHostACLs(cause error, advice string) {
 	h := &b.hostACLs
-	if b.o.HadNoHostACLs {
+	if had := b.o.HadHostACLs; had != nil && !*had {
 		h.set.CompareAndSwap(nil, noACLs)
 	}
 	problem := "kcoord cannot read the ACLs, so new ACLs for hosts do not hold: " + advice
@@ -166,6 +168,7 @@ func (b *Broker) keepHostACLs(cause error, advice string) {
 
 func (b *Broker) storeHostACLs(set *hostacl.Set) {
 	h, areAny := &b.hostACLs, !set.IsEmpty()
+	h.hadAny = areAny
 	h.problem.Store(nil)
 	if b.o.OnHostACLs != nil && (h.reported == nil || *h.reported != areAny) && b.o.OnHostACLs(areAny) == nil {
 		h.reported = &areAny

@@ -55,22 +55,25 @@ func TestHostACLsOutlastFailures(t *testing.T) {
 func TestUnreadableACLs(t *testing.T) {
 	denied, unsupported, silent := showing(kerr.ClusterAuthorizationFailed.Code), showing(kerr.UnknownServerError.Code), func() kmsg.Response { return nil }
 	for _, c := range []struct {
-		answer           func() kmsg.Response
-		hadNone, isEmpty bool
-		problem          string
+		answer  func() kmsg.Response
+		had     *bool
+		isEmpty bool
+		problem string
 	}{
-		{denied, false, false, "refuses clients from other addresses than its own: grant its account Describe on the cluster"},
-		{silent, false, false, "refuses clients from other addresses than its own: see the brokers' logs"},
-		{denied, true, true, "new ACLs for hosts do not hold: grant"},
-		{silent, true, true, "new ACLs for hosts do not hold: see"},
-		{unsupported, false, true, ""},
+		{denied, nil, false, "refuses clients from other addresses than its own: grant its account Describe on the cluster"},
+		{silent, nil, false, "refuses clients from other addresses than its own: see the brokers' logs"},
+		{denied, new(false), true, "new ACLs for hosts do not hold: grant"},
+		{silent, new(false), true, "new ACLs for hosts do not hold: see"},
+		{unsupported, nil, true, ""},
+		{unsupported, new(true), false, "refuses clients"},
+		{denied, new(true), false, "refuses clients"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, reads := newBroker(), 0
 			b.acls = func() kmsg.Response { reads++; return c.answer() }
 			var log lines
 			var reported []bool
-			up := b.open(t, Options{WatchHostACLs: true, HadNoHostACLs: c.hadNone, Log: zerolog.New(&log), OnHostACLs: func(areAny bool) error {
+			up := b.open(t, Options{WatchHostACLs: true, HadHostACLs: c.had, Log: zerolog.New(&log), OnHostACLs: func(areAny bool) error {
 				b.with(func() { reported = append(reported, areAny) })
 				return nil
 			}})
@@ -131,6 +134,20 @@ func TestNoAuthorizerMeansNoACLs(t *testing.T) {
 		synctest.Wait()
 		if set, err := up.HostACLs(t.Context()); err != nil || !set.IsEmpty() {
 			t.Fatal(set, err)
+		}
+	})
+}
+
+func TestOneErrorHidesNoACLsForLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		b.acls = showing(kerr.UnknownServerError.Code)
+		up := b.open(t, Options{WatchHostACLs: true})
+		time.Sleep(time.Second) // fake time
+		b.with(func() { b.acls = showing(0, hostDenial) })
+		time.Sleep(minACLPause) // fake time
+		if set, err := up.HostACLs(t.Context()); err != nil || set.WithHosts() == nil {
+			t.Error(set, err)
 		}
 	})
 }

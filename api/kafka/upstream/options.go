@@ -52,8 +52,8 @@ type Options struct {
 	WatchAuthorizer bool
 	// WatchHostACLs lets kcoord read the ACLs. Otherwise Broker.HostACLs is empty.
 	WatchHostACLs bool
-	// HadNoHostACLs means that the latest read before the start found no ACL for a host. It applies until a read succeeds.
-	HadNoHostACLs bool
+	// HadHostACLs tells whether the latest read before the start found an ACL for a host, or is nil. It applies until a read succeeds.
+	HadHostACLs *bool
 	// OnHostACLs is called after a read if the answer is new. After an error it is called again. It may be nil.
 	OnHostACLs func(areAny bool) error
 	// HadNoAuthorizer is the answer from before the start. It applies only if no broker responds.

@@ -67,10 +67,13 @@ func RememberAuthorizer(folder string, mayHave bool) error {
 	return remember(folder, authorizerKey, strconv.FormatBool(mayHave))
 }
 
-// HadNoHostACLs reports whether kcoord has read the brokers' ACLs, and none of them named a host.
-func HadNoHostACLs(folder string) bool {
-	meta, err := readMeta(folder)
-	return err == nil && meta[hostACLsKey] == "false"
+// HadHostACLs reports whether an ACL named a host at kcoord's latest read. It returns nil if kcoord has never read the ACLs.
+func HadHostACLs(folder string) *bool {
+	meta, _ := readMeta(folder) // empty after an error
+	if had, err := strconv.ParseBool(meta[hostACLsKey]); err == nil {
+		return &had
+	}
+	return nil
 }
 
 // RememberHostACLs stores whether an ACL names a host.

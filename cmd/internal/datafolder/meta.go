@@ -26,7 +26,7 @@ const (
 	votersKey     = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
 	joinsKey      = "quorum.joins"          // "true" for Membership.Joins
 	authorizerKey = "upstream.authorizer"   // "true" if the brokers may have an authorizer
-	hostACLsKey   = "upstream.host.acls"    // "false" if no ACL has named a host at the latest read
+	hostACLsKey   = "upstream.host.acls"    // whether an ACL named a host at the latest read
 	restoreKey    = "quorum.restore"        // exists only during Restore
 	latestKey     = "restored.latest"       // see RestoredIsLatest
 	untilKey      = "restored.until"        // see RestoredUntil; in Unix milliseconds

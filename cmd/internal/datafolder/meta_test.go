@@ -33,3 +33,16 @@ func TestAuthorizerIsRemembered(t *testing.T) {
 	expect("with an authorizer", RememberAuthorizer(folder, true), false)
 	expect("without an authorizer", RememberAuthorizer(folder, false), true)
 }
+
+func TestHostACLsAreRemembered(t *testing.T) {
+	folder := t.TempDir()
+	if had := HadHostACLs(folder); had != nil {
+		t.Errorf("a new folder says %t", *had)
+	}
+	for _, areAny := range []bool{false, true} {
+		err := RememberHostACLs(folder, areAny)
+		if had := HadHostACLs(folder); err != nil || had == nil || *had != areAny {
+			t.Errorf("%t: got %v and %v", areAny, had, err)
+		}
+	}
+}

@@ -25,7 +25,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	o.WatchHostACLs = (o.WatchAuthorizer || s.config.Authorize) && !s.config.WatchesOnly && !s.isEmbedded
 	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // so that groups work after a start without a broker
 	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
-	o.HadNoHostACLs = datafolder.HadNoHostACLs(s.config.Data)
+	o.HadHostACLs = datafolder.HadHostACLs(s.config.Data)
 	o.OnHostACLs = func(areAny bool) error { return datafolder.RememberHostACLs(s.config.Data, areAny) }
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
