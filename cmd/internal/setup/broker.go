@@ -32,7 +32,7 @@ type broker struct {
 	advertised []endpoint  // Kafka's default if the key is not set
 	protocols  [][2]string // the protocol map in its order; Kafka's default if the key is not set
 	clients    []listener
-	ports      []int     // all ports that the file or init has given out
+	ports      []int     // those that the file names, and those that init has chosen
 	variables  []setting // the settings that kcoord reads from the file, but whose variables only the broker has
 }
 
@@ -114,7 +114,6 @@ func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, err
 	b := &broker{file: file}
 	controllers := list(strings.ToUpper(b.get("controller.listener.names").text))
 	b.readEndpoints(controllers)
-	b.readID()
 	replication := b.get("inter.broker.listener.name")
 	if replication.text == "" {
 		replication = b.get("security.inter.broker.protocol")
@@ -128,6 +127,7 @@ func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, err
 	if b.clients == nil {
 		b.refuse(b.get(listenersKey), productionPage, "no listener is only for clients: add one for replication, and name it in inter.broker.listener.name")
 	}
+	b.readID()
 	for _, e := range file.Entries {
 		if !config.IsReadFromProperties(e.Key) {
 			continue
@@ -178,11 +178,6 @@ func (b *broker) readEndpoints(controllers []string) {
 	}
 	for _, p := range protocols {
 		b.protocols = append(b.protocols, [2]string{string(p), string(p)})
-	}
-	for _, name := range controllers { // Kafka adds these only to its default map
-		if !slices.Contains(protocols, config.Protocol(name)) {
-			b.protocols = append(b.protocols, [2]string{name, string(config.Plaintext)})
-		}
 	}
 }
 
