@@ -43,7 +43,7 @@ func (c *initCommand) Run(ctx context.Context) error {
 	plan, err := setup.Prepare(ctx, machine, setup.Options{
 		Nodes: c.Nodes, Properties: c.Properties, Unit: c.Unit, CA: c.CA, QuorumPort: c.QuorumPort, ClusterID: c.ClusterID,
 		Account: c.Account, AccountPasswordFile: c.AccountPasswordFile, AccountCertificate: c.AccountCertificate,
-		AskPassword: func() (string, error) { return askPassword(ctx) },
+		AskPassword: func() (string, error) { return askPassword(ctx, int(os.Stdin.Fd())) },
 	})
 	if err != nil {
 		return err
@@ -63,8 +63,7 @@ func (c *initCommand) Run(ctx context.Context) error {
 	return nil
 }
 
-func askPassword(ctx context.Context) (string, error) {
-	terminal := int(os.Stdin.Fd())
+func askPassword(ctx context.Context, terminal int) (string, error) {
 	state, err := term.GetState(terminal)
 	if err != nil {
 		return "", errors.New("there is no terminal: name a file with --account-password-file")
