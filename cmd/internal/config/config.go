@@ -243,10 +243,15 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 	}
 	byYAML, yaml := take(yaml, "properties")
 	byEnv, env = take(env, "properties")
+	referenced := map[string]bool{}
+	for _, s := range yaml {
+		for _, key := range referencedKeys(s) {
+			referenced[key] = true
+		}
+	}
 	read := func(file string) ([]Setting, error) {
 		return files.readProperties(file, sources.Env, func(key string) bool {
-			to := Reference(key)
-			return IsReadFromProperties(key) || slices.ContainsFunc(yaml, func(s Setting) bool { return s.Value == to })
+			return IsReadFromProperties(key) || referenced[key]
 		})
 	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)

@@ -95,18 +95,32 @@ func Reference(key string) string { return "${properties:" + key + "}" }
 
 var reference = regexp.MustCompile(`^\$\{properties:([\w.-]+)\}$`)
 
+// referencedKeys returns the keys that a setting follows. As in Kafka, a listener's key falls back to the general one.
+func referencedKeys(s Setting) []string {
+	if m := reference.FindStringSubmatch(s.Value); m != nil {
+		return []string{m[1], prefixOfListener.ReplaceAllString(m[1], "")}
+	}
+	return nil
+}
+
 // followReferences replaces the references in yaml with the values of their keys.
 func followReferences(yaml, properties []Setting) {
 	for i, s := range yaml {
-		m := reference.FindStringSubmatch(s.Value)
-		if m == nil {
-			continue
+		keys, at := referencedKeys(s), -1
+		for _, key := range keys {
+			if at < 0 {
+				at = slices.IndexFunc(properties, func(p Setting) bool { return p.Key == key })
+			}
 		}
-		if at := slices.IndexFunc(properties, func(p Setting) bool { return p.Key == m[1] }); at >= 0 {
+		switch k, _ := findKey(s.Key); {
+		case keys == nil:
+		case at >= 0:
 			p := properties[at]
 			yaml[i].Value, yaml[i].written, yaml[i].unresolved, yaml[i].err = strings.TrimSpace(p.Value), s.Value, p.unresolved, p.err
-		} else {
-			yaml[i].err = fmt.Errorf("config: %s %s refers to %s, but no properties file sets that key: correct the reference, or write the value itself", s.Key, s.Source, m[1])
+		case k != nil && k.Name == keys[1] && properties != nil: // the broker uses its default too
+			yaml[i].Value, yaml[i].unresolved = k.Default, ""
+		default:
+			yaml[i].err = fmt.Errorf("config: %s %s refers to %s, but no properties file sets that key: correct the reference, or write the value itself", s.Key, s.Source, keys[0])
 		}
 	}
 }
