@@ -32,8 +32,8 @@ type broker struct {
 	advertised []endpoint  // Kafka's default if the key is not set
 	protocols  [][2]string // the protocol map in its order; Kafka's default if the key is not set
 	clients    []listener
-	ports      []int     // those that the file names, and those that init has chosen
-	variables  []setting // the settings that kcoord reads from the file, but whose variables only the broker has
+	ports      []int             // those that the file names, and those that init has chosen
+	copied     map[string]string // the settings that kcoord cannot read from the file, because it lacks their variables or the move changes them
 }
 
 // endpoint is an entry of listeners or advertised.listeners.
@@ -111,7 +111,7 @@ func (b *broker) refuse(v value, page, format string, args ...any) {
 
 // readBroker applies Kafka's rules to a file. Kafka advertises canonicalName for an empty host.
 func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, error) {
-	b := &broker{file: file}
+	b := &broker{file: file, copied: map[string]string{}}
 	controllers := list(strings.ToUpper(b.get("controller.listener.names").text))
 	b.readEndpoints(controllers)
 	replication := b.get("inter.broker.listener.name")
@@ -133,8 +133,11 @@ func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, err
 			continue
 		}
 		if text, isFromVariable, err := file.Resolve(e); isFromVariable && err == nil { // kcoord check reports the errors that matter
-			b.variables = append(b.variables, setting{e.Key, text})
+			b.copied[e.Key] = text
 		}
+	}
+	if b.overridesAfterMove() != "" {
+		b.copied[overridesKey] = b.get(overridesKey).text
 	}
 	return b, b.err
 }
@@ -301,9 +304,7 @@ func (b *broker) readStore(l *listener, page, fileKey, textKey string, otherKeys
 		b.refuse(file, page, "kcoord cannot use a path that depends on where the broker starts: write the full path")
 	}
 	for _, key := range append([]string{fileKey, textKey}, otherKeys...) {
-		if v := b.getFor(*l, key); v.text != "" {
-			l.tls = append(l.tls, v)
-		}
+		l.tls = append(l.tls, b.getFor(*l, key))
 	}
 }
 

@@ -120,7 +120,15 @@ func (p *Plan) planIssuer() (string, error) {
 		if err != nil {
 			return "", refuse(mutualTLSPage, "listener %s in %s: %w", l.name, p.broker.file.Name, err)
 		}
-		p.install(file{p.broker.loopbackTruststore(l), store, int(p.brokerUser.Uid), int(p.brokerUser.Gid), 0o600})
+		path := p.broker.loopbackTruststore(l)
+		p.install(file{path, store, int(p.brokerUser.Uid), int(p.brokerUser.Gid), 0o600})
+		if !slices.Contains(p.kept, path) {
+			continue
+		}
+		kept, err := ssl.Open(ssl.Settings{TruststoreLocation: path, TruststorePassword: l.tlsValue("ssl.truststore.password").text})
+		if err != nil || !slices.ContainsFunc(kept.Trusted(), issuer.Equal) {
+			return "", usererror.Errorf("%s does not trust kcoord's issuer, so the broker would refuse all clients: remove the file", path)
+		}
 	}
 	return pemText(issuer), nil
 }

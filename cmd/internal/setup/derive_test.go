@@ -101,7 +101,7 @@ func TestDerive(t *testing.T) {
 				text = strings.ReplaceAll(read(t, "../../../test/production/testdata/server.properties"), "NUMBER", "1")
 			}
 			d := derivation{folder: folder, hosts: []string{"kafka1.example.com", "kafka2.example.com", "kafka3.example.com"}}
-			show := []string{"listener", "advertised", "ssl", "upstream"}
+			show := []string{"listener", "advertised", "ssl", "upstream", "max"}
 			for _, arg := range td.CmdArgs {
 				switch arg.Key {
 				case "nodes":

@@ -75,8 +75,9 @@ func readIfExists(path string) ([]byte, error) {
 
 // record is what a run leaves for later runs.
 type record struct {
-	Checksums map[string][]string `json:"checksums"` // of all that init has written to a path
-	Lines     []line              `json:"lines"`
+	Checksums  map[string][]string `json:"checksums"` // of all that init has written to a path
+	Lines      []line              `json:"lines"`
+	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
 }
 
 func readRecord(at paths) (r record, _ error) {

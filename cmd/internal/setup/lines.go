@@ -45,6 +45,9 @@ func (b *broker) lines(issuer string) (all []line) {
 	if !slices.Equal(protocols, b.protocols) {
 		add(protocolsKey, joinProtocols(protocols), joinProtocols(b.protocols))
 	}
+	if overrides := b.overridesAfterMove(); overrides != "" {
+		add(overridesKey, overrides, "")
+	}
 	for _, l := range b.clients {
 		if file := l.tlsValue(truststoreKey); file.text != "" {
 			add(l.ownKey(truststoreKey), b.loopbackTruststore(l), file.Value)
@@ -53,6 +56,22 @@ func (b *broker) lines(issuer string) (all []line) {
 		}
 	}
 	return all
+}
+
+const overridesKey = "max.connections.per.ip.overrides"
+
+// overridesAfterMove lifts the broker's limit for loopback, from which all clients will come. kcoord applies the limits
+// for their own addresses. The result is empty if loopback has no limit.
+func (b *broker) overridesAfterMove() string {
+	all := list(b.get(overridesKey).text)
+	others := slices.DeleteFunc(slices.Clone(all), func(entry string) bool {
+		host, _, _ := strings.Cut(entry, ":")
+		return isLoopback(strings.TrimSpace(host))
+	})
+	if b.get("max.connections.per.ip").text == "" && len(others) == len(all) {
+		return ""
+	}
+	return strings.Join(append(others, "127.0.0.1:2147483647"), ",")
 }
 
 // loopbackTruststore returns the path of the store that also trusts the issuer. The broker cannot read /etc/kcoord.

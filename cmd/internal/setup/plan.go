@@ -46,9 +46,10 @@ type Plan struct {
 	kcoord, brokerUser *syscall.Credential
 	service, brokers   unit // kcoord's, and the broker's
 
-	broker   *broker
-	hasMoved bool
-	node     node
+	broker      *broker
+	isFormatted bool
+	hasMoved    bool
+	node        node
 
 	steps   []step
 	changed []string // the files that the steps write
@@ -100,6 +101,11 @@ func (p *Plan) readMachine(ctx context.Context) (err error) {
 	if p.service, err = p.machine.unit(ctx, kcoordUnit); err != nil {
 		return err
 	}
+	membership, err := datafolder.ReadMembership(p.paths.data)
+	if err != nil {
+		return err
+	}
+	p.isFormatted = membership != nil
 	if err := p.checkEarlierSetUp(ctx); err != nil {
 		return err
 	}
@@ -124,11 +130,7 @@ func (p *Plan) checkEarlierSetUp(ctx context.Context) error {
 		return refuse(ownPortPage, "%s has your own settings, so kcoord init changes nothing: follow the manual's steps to take the broker's port", path)
 	}
 	watch, err := p.machine.unit(ctx, "kcoord-watch.service")
-	if err != nil {
-		return err
-	}
-	membership, err := datafolder.ReadMembership(p.paths.data)
-	if err == nil && (membership != nil || datafolder.IsUsed(p.paths.data) || p.service.isActive() || watch.isActive()) {
+	if err == nil && (p.isFormatted || datafolder.IsUsed(p.paths.data) || p.service.isActive() || watch.isActive()) {
 		return refuse(growPage, "kcoord has already run with the data in %s, so kcoord init changes nothing: follow the manual's steps to form a quorum", p.paths.data)
 	}
 	return err
@@ -150,7 +152,8 @@ func (p *Plan) readBroker(context.Context) error {
 	if p.broker, err = readBroker(file, p.machine.names[0]); err != nil {
 		return err
 	}
-	p.node, err = newNode(p.broker, list(strings.Join(p.options.Nodes, ",")), slices.Clone(p.machine.names), p.options.QuorumPort)
+	p.record.QuorumPort = cmp.Or(p.options.QuorumPort, p.record.QuorumPort)
+	p.node, err = newNode(p.broker, list(strings.Join(p.options.Nodes, ",")), slices.Clone(p.machine.names), p.record.QuorumPort)
 	p.node.brokerUser = nameOrID(cmp.Or(p.brokers["User"], "root"), p.brokerUser.Uid)
 	return err
 }
@@ -170,6 +173,10 @@ func (p *Plan) planGroups(ctx context.Context) error {
 			group, err := user.LookupGroupId(strconv.Itoa(int(id)))
 			if err != nil {
 				return usererror.Errorf("the user kcoord cannot read %s: add it to the group %d, which is not in /etc/group", path, id)
+			}
+			// The broker's user may be able to name any file in its settings.
+			if p.brokerUser.Uid != 0 && id != p.brokerUser.Gid && !slices.Contains(p.brokerUser.Groups, id) {
+				return usererror.Errorf("the user kcoord cannot read %s, and the broker is not in the group %s: give the file the broker's group, or add kcoord to that group yourself", path, group.Name)
 			}
 			p.kcoord.Groups = append(p.kcoord.Groups, id)
 			p.join("kcoord", group.Name, "read "+path)
@@ -253,7 +260,7 @@ func (p *Plan) password(installed string) (password string, err error) {
 	switch {
 	case where != "":
 		password, err = textfile.Read(where)
-	case installed != "":
+	case installed != "" && p.isFormatted: // otherwise it may have failed the check
 		return installed, nil
 	default:
 		where = "your answer"
@@ -311,15 +318,11 @@ func (p *Plan) install(f file) {
 
 // planService starts kcoord, and ties the broker to it.
 func (p *Plan) planService(context.Context) error {
-	membership, err := datafolder.ReadMembership(p.paths.data)
-	if err != nil {
-		return err
-	}
 	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
-	if p.steps != nil || membership == nil || !p.service.isActive() {
+	if p.steps != nil || !p.isFormatted || !p.service.isActive() {
 		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed", kcoord)
 	}
-	if membership == nil {
+	if !p.isFormatted {
 		text, voters := "Format "+p.paths.data+".", "--auto"
 		if !p.node.isVoter() {
 			voters = "--no-initial-controllers"

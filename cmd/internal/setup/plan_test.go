@@ -42,6 +42,7 @@ type site struct {
 	ca      *ssltest.CA
 
 	brokerGroup       uint32 // a member can read the broker's files
+	brokerUser        string
 	members           map[string]bool
 	isRunning, isTied bool
 	failing           string   // commands with this text fail
@@ -88,6 +89,8 @@ func (s *site) appendTo(path, text string) { write(s, path, read(s.T, path)+text
 func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, command ...string) (string, error) {
 	text, last := strings.ReplaceAll(strings.Join(command, " "), s.root, ""), command[len(command)-1]
 	switch {
+	case command[0] == "id" && last == "stranger":
+		return "4242", nil
 	case command[0] == "id" && command[1] == "-u":
 		return fmt.Sprint(os.Getuid() + strings.Count(last, "operator")), nil
 	case command[0] == "id" && (command[1] == "-g" || last == "operator" && s.members[last]):
@@ -101,7 +104,7 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	case command[0] == "test":
 		return "", fs.ErrPermission
 	case command[1] == "show" && last == "broker":
-		return "Id=broker.service\nLoadState=loaded\nUser=\nMainPID=7\n" + map[bool]string{true: "BindsTo=kcoord.service"}[s.isTied], nil
+		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + map[bool]string{true: "BindsTo=kcoord.service"}[s.isTied], nil
 	case command[1] == "show":
 		return map[bool]string{true: "ActiveState=active\nUnitFileState=enabled"}[s.isRunning && last == kcoordUnit], nil
 	case command[0] == "gpasswd":
@@ -233,8 +236,9 @@ func TestFirstRun(t *testing.T) {
 
 func TestLaterRunsChangeNothing(t *testing.T) {
 	s := newSite(t)
+	s.options.QuorumPort = 7000
 	_, first := s.mustInit()
-	s.options.CA, s.options.AccountPasswordFile = "", ""
+	s.options.CA, s.options.AccountPasswordFile, s.options.QuorumPort = "", "", 0
 	os.RemoveAll(s.root + "/home/operator")
 	for _, lines := range []string{tokensFile, moveFile, backFile} { // the first is empty
 		s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/"+lines))
@@ -305,6 +309,18 @@ func TestRunHidesTheOperatorsVariables(t *testing.T) {
 	}
 }
 
+func TestMistypedPasswordIsAskedAgain(t *testing.T) {
+	s := newSite(t)
+	s.failing = "check"
+	s.init()
+	s.failing, s.options.AccountPasswordFile = "", ""
+	s.options.AskPassword = func() (string, error) { return "TYPED-SECRET", nil }
+	s.mustInit()
+	if got := s.load().Account.SASL.Password; got != "TYPED-SECRET" {
+		t.Errorf("the password is %q", got)
+	}
+}
+
 func TestObserverDoesNotWait(t *testing.T) {
 	s := newSite(t)
 	s.options.Nodes = []string{"a", "b", "c", "kafka1.example.com"}
@@ -336,9 +352,14 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"cannot see /home/": func(s *site) {
 			s.appendTo(s.options.Properties, "ssl.keystore.location="+s.options.AccountPasswordFile)
 		},
-		"--quorum-port 9091 is not free":   func(s *site) { s.options.QuorumPort = 9091 },
-		"remove --account-certificate":     func(s *site) { s.options.AccountCertificate = s.ca.Keystore },
-		"with --account-certificate FILE":  func(s *site) { s.useMutualTLS("PEM", s.ca.Truststore); s.options.AccountCertificate = "" },
+		"--quorum-port 9091 is not free":  func(s *site) { s.options.QuorumPort = 9091 },
+		"remove --account-certificate":    func(s *site) { s.options.AccountCertificate = s.ca.Keystore },
+		"with --account-certificate FILE": func(s *site) { s.useMutualTLS("PEM", s.ca.Truststore); s.options.AccountCertificate = "" },
+		"does not trust kcoord's issuer": func(s *site) {
+			s.useMutualTLS("PEM", s.ca.Truststore)
+			write(s, s.root+"/etc/kafka/kcoord-client.truststore", read(s.T, s.ca.Truststore))
+		},
+		"the broker is not in the group":   func(s *site) { s.brokerUser = "stranger" },
 		"init.json is damaged":             func(s *site) { write(s, s.root+"/etc/kcoord/init.json", "{") },
 		"the variable PASSWORD is not set": func(s *site) { s.useVariable() },
 	} {

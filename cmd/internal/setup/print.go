@@ -61,7 +61,7 @@ func (p *Plan) printSettings(w io.Writer) {
 		say(w, "kcoord connects to %s without a login.", l.name)
 	}
 	say(w, "The other machines need port %d, and Prometheus needs port %d.", p.node.quorum, p.node.http)
-	if p.node.quorum != quorumPort && p.options.QuorumPort == 0 {
+	if p.node.quorum != quorumPort && p.record.QuorumPort == 0 {
 		say(w, "If another machine chooses a different port than %d, give all of them --quorum-port.", p.node.quorum)
 	}
 	if p.node.admin != adminPort {
@@ -71,26 +71,28 @@ func (p *Plan) printSettings(w io.Writer) {
 
 // PrintNextSteps shows the broker's lines for the move and for the way back.
 func (p *Plan) PrintNextSteps(w io.Writer) {
+	wait := "kcoord wait"
+	if p.node.admin != adminPort {
+		wait += fmt.Sprintf(" --admin 127.0.0.1:%d", p.node.admin)
+	}
 	fmt.Fprintln(w, "\nkcoord runs, and the broker stops and starts with it.")
 	if p.service.isActive() && slices.Contains(p.changed, p.paths.own(settingsFile)) {
 		say(w, "It still has its old settings: run `kcoord config reload`, which says whether it needs a restart.")
 	}
-	for _, way := range []struct{ title, lines, file string }{
-		{"When kcoord runs on all machines, move one broker at a time. Its new lines are:", moveText(p.record.Lines), moveFile},
-		{"For the way back, the lines are:", backText(p.record.Lines), backFile},
+	for _, way := range []struct{ title, lines, file, first string }{
+		{"When kcoord runs on all machines, move one broker at a time. Its new lines are:", moveText(p.record.Lines), moveFile,
+			"Before the first move, `" + wait + "` must succeed. Without a quorum, transactions stall."},
+		{"For the way back, the lines are:", backText(p.record.Lines), backFile,
+			"First give all groups and transactional ids back to the brokers, and turn their verification on:\n" + manual + "start/production.md#6-remove-kcoord"},
 	} {
 		fmt.Fprintf(w, "\n%s\n\n", way.title)
 		for line := range strings.Lines(way.lines) {
 			fmt.Fprint(w, "  ", line)
 		}
-		fmt.Fprint(w, "\nThe last line of a key counts, so you can append them:\n\n")
+		fmt.Fprintf(w, "\n%s\nThe last line of a key counts, so you can then append the lines:\n\n", way.first)
 		fmt.Fprintln(w, " ", shell.Command("sudo cat %s | sudo tee -a %s", p.paths.own(way.file), p.broker.file.Name))
 		fmt.Fprintln(w, " ", shell.Command("sudo systemctl restart %s", p.brokers["Id"]))
-		if p.node.admin == adminPort {
-			fmt.Fprintln(w, "  kcoord wait")
-		} else {
-			fmt.Fprintf(w, "  kcoord wait --admin 127.0.0.1:%d\n", p.node.admin)
-		}
+		fmt.Fprintln(w, " ", wait)
 	}
 }
 

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -102,8 +103,11 @@ func settings(b *broker, n node, at paths) string {
 		{"admin.tokens.file", at.own(tokensFile)},
 		{"http", config.Address{Host: "0.0.0.0", Port: n.http}.String()},
 	}, clientSettings(b), upstreamSettings(b, n, at), quorumSettings(b, n, at))
-	if b.variables != nil {
-		all = append(append(all, setting{"", "The broker gets these values from its environment."}), b.variables...)
+	if len(b.copied) > 0 {
+		all = append(all, setting{"", "Copies of the broker's settings, which kcoord cannot follow."})
+	}
+	for _, key := range slices.Sorted(maps.Keys(b.copied)) {
+		all = append(all, setting{key, b.copied[key]})
 	}
 	all = append(all, setting{"", "The brokers stay the coordinators until you remove these lines."},
 		setting{"broker.groups", ".*"}, setting{"broker.transactional.ids", ".*"})
@@ -134,10 +138,13 @@ func clientSettings(b *broker) []setting {
 	}
 	for _, l := range b.clients {
 		for _, v := range l.tls {
-			text := config.Reference(v.Key)
-			// kcoord lacks the broker's variables. And the move adds the issuer, which kcoord's own port must not trust.
-			if v.isFromVariable || v.Key == l.ownKey(truststoreKey) || v.Key == l.ownKey(trustedTextKey) {
+			text := config.Reference(l.ownKey(v.name))
+			// The move adds the issuer to the listener's own trust store, and kcoord's port must not trust it.
+			switch isTrust := v.name == truststoreKey || v.name == trustedTextKey; {
+			case v.isFromVariable, isTrust && v.Key != v.name:
 				text = v.text
+			case isTrust:
+				text = config.Reference(v.name)
 			}
 			all = append(all, setting{b.prefix(l) + v.name, text})
 		}
