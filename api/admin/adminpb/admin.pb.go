@@ -98,7 +98,9 @@ type DescribeNodeResponse struct {
 	// Absent unless it is requested, and in releases before 0.7.0.
 	Replicas *Replicas `protobuf:"bytes,9,opt,name=replicas,proto3,oneof" json:"replicas,omitempty"`
 	// The node's clock, in milliseconds since 1970.
-	NowMs         int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
+	NowMs int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
+	// The setting sidecar.takes.port. Tools then reach the broker at "advertised", because only kcoord can use "upstream".
+	TakesPort     bool `protobuf:"varint,11,opt,name=takes_port,json=takesPort,proto3" json:"takes_port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -201,6 +203,13 @@ func (x *DescribeNodeResponse) GetNowMs() int64 {
 		return x.NowMs
 	}
 	return 0
+}
+
+func (x *DescribeNodeResponse) GetTakesPort() bool {
+	if x != nil {
+		return x.TakesPort
+	}
+	return false
 }
 
 // Replicas describes the partitions of all topics that kcoord's account may describe.
@@ -3699,7 +3708,7 @@ const file_admin_proto_rawDesc = "" +
 	"\vadmin.proto\x12\x0fkcoord.admin.v1\"O\n" +
 	"\x13DescribeNodeRequest\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\bR\tcondition\x12\x1a\n" +
-	"\breplicas\x18\x02 \x01(\bR\breplicas\"\x88\x03\n" +
+	"\breplicas\x18\x02 \x01(\bR\breplicas\"\xa7\x03\n" +
 	"\x14DescribeNodeResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06listen\x18\x02 \x01(\tR\x06listen\x12\x1e\n" +
@@ -3713,7 +3722,9 @@ const file_admin_proto_rawDesc = "" +
 	"\x04page\x18\b \x01(\tR\x04page\x12:\n" +
 	"\breplicas\x18\t \x01(\v2\x19.kcoord.admin.v1.ReplicasH\x01R\breplicas\x88\x01\x01\x12\x15\n" +
 	"\x06now_ms\x18\n" +
-	" \x01(\x03R\x05nowMsB\f\n" +
+	" \x01(\x03R\x05nowMs\x12\x1d\n" +
+	"\n" +
+	"takes_port\x18\v \x01(\bR\ttakesPortB\f\n" +
 	"\n" +
 	"_conditionB\v\n" +
 	"\t_replicas\"\x80\x02\n" +

@@ -69,7 +69,7 @@ func limitAdmin(l net.Listener, connections int, a *admin.Access) net.Listener {
 func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string) *admin.Server {
 	o := admin.Options{Coordinator: &s.nodes, Versions: &s.nodes, Broker: broker, Listener: s.kafka, Log: s.log, Node: &adminpb.DescribeNodeResponse{
 		Version: s.version, Listen: addressOf(l.kafka, ""), Advertised: advertised, Upstream: s.config.Upstream, Instance: s.instance,
-		WatchesOnly: s.config.WatchesOnly, Page: s.pageURL(l),
+		WatchesOnly: s.config.WatchesOnly, Page: s.pageURL(l), TakesPort: s.config.TakesPort,
 	}}
 	if q := s.quorum; q != nil {
 		o.Router, o.Quorum = q.roles.route, q.replica

@@ -32,7 +32,11 @@ type release struct {
 
 // RollbackCommand returns the command for a report about the brokers. It does not use the admin API.
 func (s *versionsView) RollbackCommand() string {
-	return shell.Command("kcoord downgrade --to 3.9.1 --source %s", s.Node.GetUpstream())
+	source := s.Node.GetUpstream()
+	if s.Node.GetTakesPort() {
+		source = s.Node.GetAdvertised()
+	}
+	return shell.Command("kcoord downgrade --to 3.9.1 --source %s", source)
 }
 
 func (p *Page) loadVersions(ctx context.Context, v *view) any {
