@@ -66,6 +66,7 @@ func TestSidecarsWithSASLAndTLS(t *testing.T) {
 	for _, b := range k.Brokers {
 		secure := b.Listeners()["SECURE"]
 		secure.Advertised = freeport.Address()
+		b.Settings["advertised.listeners"] = fmt.Sprintf("SECURE://%s,INTERNAL://%s", secure.Advertised, b.Direct) // clients would bypass kcoord on the others
 		n := rig.NewNode(t, rig.Settings{
 			"listeners": "SASL_SSL://" + secure.Advertised, "ssl.keystore.type": "PEM", "ssl.keystore.location": rig.SecuredFile("server.pem"),
 			"upstream": secure.Address, "upstream.security.protocol": "SASL_SSL",
@@ -119,6 +120,9 @@ func trusting(t *testing.T) *tls.Config {
 
 func TestCoordinatorBrokers(t *testing.T) {
 	split := rig.NewSplit(t, 1, 3, rig.Settings{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"}, nil)
+	for _, n := range split.Kcoord.Nodes { // the rig's direct listener needs attention unless it is the account's
+		n.Settings["listener.name.plaintext.upstream"], n.Settings["upstream"] = n.Settings["upstream"], string(split.BrokerOf(n).Direct)
+	}
 	split.StartSplit()
 	s := &site{t: t, nodes: split.Kcoord.Nodes, topic: split.CreateTopic(t, "orders", 1).Name, client: []kgo.Opt{kgo.SeedBrokers(split.Bootstrap()...)}, limit: limit}
 	s.awaitHealth()
