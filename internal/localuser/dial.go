@@ -17,9 +17,9 @@ func (e StrangerError) Error() string {
 	return fmt.Sprintf("the port belongs to the user %q, not to %q", e.Found.Name, e.Expected.Name)
 }
 
-var errNewListener = errors.New("the port was opened or closed during the attempt")
+var errNoSocket = errors.New("the address is not on this machine, or its port was opened or closed just now")
 
-// Dial connects to an address. If that is on this machine, it fails unless the socket there belongs to a user.
+// Dial connects to an address of this machine. It fails unless the socket there belongs to a user.
 //
 // A connection has no owner until its server accepts it, so the listening socket counts. That must be the same socket before and
 // after the connect, because no other user can bind its address meanwhile.
@@ -36,13 +36,10 @@ func Dial(ctx context.Context, address string, owner User) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	ends := socket{addressOf(nc.LocalAddr()), addressOf(nc.RemoteAddr())}
-	if !ends.isLocal() {
-		return nc, nil
-	}
-	earlier, _ := before.Load(ends.remote)
-	if s, _ := socketAt(ends.remote); earlier != s {
-		err = errNewListener
+	remote := addressOf(nc.RemoteAddr())
+	earlier, _ := before.Load(remote)
+	if s, _ := socketAt(remote); earlier != s {
+		err = errNoSocket
 	} else if err = s.BelongsTo(owner); err == nil {
 		return nc, nil
 	}

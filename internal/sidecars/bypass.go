@@ -1,6 +1,7 @@
 package sidecars
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -36,6 +37,9 @@ func (f Facts) Unmoved() []int32 {
 // checkSharedPorts fails if clients can bypass a sidecar that takes its broker's ports. Other sidecars cannot be held to that,
 // because their brokers' own ports stay open.
 func (f Facts) checkSharedPorts() error {
+	if f.AwaitsSidecars && len(f.Shared) > 0 {
+		return errors.New("kcoord does not know the brokers of all sidecars yet: repeat the command")
+	}
 	for _, broker := range distinct(slices.Concat(f.Live, f.Coordinators())) {
 		shared, isShared := f.Shared[broker]
 		switch unserved := Unserved(f.Settings[broker], f.Sidecars[broker]); {
@@ -47,6 +51,8 @@ func (f Facts) checkSharedPorts() error {
 		case f.keepsPort(broker):
 			return fmt.Errorf("broker %d has not moved to loopback, so clients can bypass kcoord: set %s in its %s, and restart it",
 				broker, strings.Join(shared.Upstreams, " and "), listenersKey)
+		case len(f.unadvertised(broker)) > 0:
+			return fmt.Errorf("broker %d does not advertise its sidecar at %s: correct its %s", broker, strings.Join(f.unadvertised(broker), " and "), advertisedKey)
 		case unserved != nil:
 			return fmt.Errorf("clients can bypass kcoord on the listener %s of broker %d: add it to the sidecar's listeners, or remove it from the broker", unserved[0], broker)
 		}

@@ -64,7 +64,7 @@ type Account struct {
 	Shared *SharedPort
 }
 
-// Guard has the user who must own the sockets at some addresses, if these are on this machine. While a broker is down, any
+// Guard has the user who must own the sockets at some addresses of this machine. While a broker is down, any
 // other user could listen in its place, and would get the logins. The zero value guards no address.
 type Guard struct {
 	User      localuser.User

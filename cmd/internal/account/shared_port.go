@@ -60,7 +60,8 @@ func (p *SharedPort) Inspect(ctx context.Context) (f Finding) {
 			"set %[1]s:%[4]s in the line listener.security.protocol.map of server.properties, and restart the broker", name, p.upstream, unmoved.Protocol, moved.Protocol))
 	case f.BrokerHasPort:
 		f.Mistake = p.probe(ctx, front, p.l.Listen, unmoved, moved, fmt.Errorf("the broker's listener %s uses %s, but is not on %s: "+
-			"set %[1]s://%[3]s in the line listeners of server.properties (or, for the way back, %[1]s:%[4]s in listener.security.protocol.map), and restart the broker",
+			"set %[1]s://%[3]s in the line listeners of server.properties, and restart the broker. "+
+			"To undo the move instead, set %[1]s:%[4]s in listener.security.protocol.map",
 			name, moved.Protocol, p.upstream, unmoved.Protocol))
 	}
 	return f

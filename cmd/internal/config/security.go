@@ -39,7 +39,7 @@ type Upstream struct {
 	SASL           login.Settings
 	Spelling       Spelling // for errors
 
-	// BrokerUser must own the sockets at BrokerAddresses, if these are on this machine. It is empty without sidecar.broker.user.
+	// BrokerUser must own the sockets at BrokerAddresses. It is empty without sidecar.broker.user.
 	BrokerUser      string
 	BrokerAddresses []string
 	// Shared is the listener whose port the broker has until it moves to Servers. It is nil without sidecar.takes.port, and has no

@@ -18,7 +18,7 @@ func sidecarKeys() []Key {
 			"Each listener has the address that the broker's listener had. kcoord holds the port only while the broker listens at the listener's `upstream`, "+
 				"which must be a loopback address with another port. It needs `sidecar.broker.user`."),
 		text(brokerUserKey, "a user's name or number, or empty", func(c *Config) *string { return &c.BrokerUser },
-			"The Linux user that the broker runs as. kcoord sends nothing to an `upstream` on this machine whose socket belongs to another user. Empty: kcoord does not check."),
+			"The Linux user that the broker runs as. kcoord sends nothing to an `upstream` unless its socket on this machine belongs to that user. Empty: kcoord does not check."),
 	}
 }
 

@@ -39,7 +39,7 @@ func (s *server) watchIsolation() {
 // standing asks the other sidecars if this node has no leader. It uses their client ports, because the quorum ports may
 // be the problem. Releases up to 0.4.0 give no evidence.
 func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
-	if q.roles.hasLeader() {
+	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // an unmoved broker does not need its sidecar
 		return sidecars.Connected
 	}
 	status := q.replica.Status()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -152,6 +153,10 @@ func (s *server) logUpstream(ctx context.Context) {
 		}
 	}
 	if c, ok := s.upstream.Cluster(); ok {
-		s.log.Info().Str("cluster", c.ID).Int32("node", c.NodeID).Msgf("the broker at %s responds", s.config.Upstream)
+		at := s.config.Upstream
+		if l := s.config.Account.Shared; l != nil { // the broker may not have moved yet
+			at = cmp.Or(l.Advertise, l.Listen)
+		}
+		s.log.Info().Str("cluster", c.ID).Int32("node", c.NodeID).Msgf("the broker at %s responds", at)
 	}
 }

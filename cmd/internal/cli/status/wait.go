@@ -44,7 +44,7 @@ func (*WaitCommand) Help() string {
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
-		"Unlike kcoord status, it ignores the problems of groups, and clients that bypass kcoord."
+		"Unlike kcoord status, it ignores the problems of groups, and clients that bypass kcoord, unless a broker has taken its port back while kcoord coordinates groups."
 }
 
 // Run prints each new reason to wait on stderr.
@@ -166,6 +166,9 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 			return reason, nil
 		}
 	}
+	if err := w.checkOwnsNoGroups(ctx, api); err != nil {
+		return "", err
+	}
 	if node, err = api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{Replicas: true}); err != nil {
 		return "", err
 	}
@@ -181,6 +184,20 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return "", errors.New("this server cannot tell whether the next restart stops a partition: upgrade it, and restart it")
 	}
 	return "", nil
+}
+
+// checkOwnsNoGroups stops a rolling restart that would send the clients of kcoord's groups to the brokers, as after a tool has
+// restored server.properties.
+func (w *waiter) checkOwnsNoGroups(ctx context.Context, api cli.API) error {
+	if len(w.portsAtBroker) == 0 {
+		return nil
+	}
+	list, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
+	if err == nil && len(list.GetGroups()) > 0 {
+		return usererror.Errorf("the broker has the port %s, so clients bypass kcoord, although it coordinates groups: "+
+			"move the broker to loopback again, or give back all groups and transactional ids", table.Plain(w.portsAtBroker[0]))
+	}
+	return err
 }
 
 // checkQuorum compares the voters with the previous round, because a follower of a busy leader always lacks a few entries.

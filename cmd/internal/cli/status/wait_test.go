@@ -79,6 +79,16 @@ func TestWaitGivesUpAtALastingMistake(t *testing.T) {
 	}
 }
 
+func TestWaitAcceptsAnUnmovedBrokerOnlyWithoutGroups(t *testing.T) {
+	unmoved := recoveredServer().with("DescribeNode", `condition {ports_at_broker: "k1:9093"} replicas {restart_risks {}}`)
+	if got := unmoved.with("ListGroups", ``).wait(t); got != "<nil> after 5s" {
+		t.Errorf("without groups: %s", got)
+	}
+	if got := unmoved.with("ListGroups", `groups {}`).wait(t); !strings.HasSuffix(got, "give back all groups and transactional ids after 5s") {
+		t.Errorf("with a group: %s", got)
+	}
+}
+
 func TestWaitEnds(t *testing.T) {
 	var busy []string
 	for end := range 60 {
