@@ -32,7 +32,8 @@ func rollingOut(moved int) *fakeCluster {
 	f.place([]int32{1, 2, 3})
 	f.set(cordonKey, "", 3)
 	for id, b := range f.brokers {
-		if b.client, b.between = itself, itself; int(id) > 3-moved {
+		b.client, b.between = itself, itself
+		if int(id) > 3-moved {
 			b.client = inQuorum
 		}
 	}
