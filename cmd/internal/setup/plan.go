@@ -51,10 +51,11 @@ type Plan struct {
 	hasMoved    bool
 	node        node
 
-	steps   []step
-	changed []string // the files that the steps write
-	kept    []string // the files that differ from init's, because a person has edited them
-	err     error    // the first file that could not be read
+	steps    []step
+	changed  []string // the files that the steps write
+	replaced []file   // those of them that exist, with their present content
+	kept     []string // the files that differ from init's, because a person has edited them
+	err      error    // the first file that could not be read
 }
 
 type step struct {
@@ -300,6 +301,7 @@ func (p *Plan) install(f file) {
 		return
 	case sum == packagedSettings || slices.Contains(p.record.Checksums[f.path], sum):
 		verb = "Replace"
+		p.replaced = append(p.replaced, file{f.path, old, f.uid, f.gid, f.mode})
 	default:
 		p.kept = append(p.kept, f.path)
 		return
@@ -321,6 +323,9 @@ func (p *Plan) planService(context.Context) error {
 	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
 	if p.steps != nil || !p.isFormatted || !p.service.isActive() {
 		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed", kcoord)
+		if p.isFormatted && p.replaced != nil {
+			p.steps[len(p.steps)-1].restoreOnFailure(p.replaced)
+		}
 	}
 	if !p.isFormatted {
 		text, voters := "Format "+p.paths.data+".", "--auto"
@@ -347,6 +352,23 @@ func (p *Plan) planService(context.Context) error {
 		p.command("Let "+p.brokers["Id"]+" stop and start with kcoord.", nil, "correct that", reload)
 	}
 	return nil
+}
+
+// restoreOnFailure keeps a node that has worked from restarting with files that have failed the step.
+func (s *step) restoreOnFailure(files []file) {
+	run := s.run
+	s.run = func(ctx context.Context, out io.Writer) error {
+		failure := run(ctx, out)
+		if failure == nil {
+			return nil
+		}
+		for _, f := range files {
+			if err := f.write(); err != nil {
+				return fmt.Errorf("%w; the earlier %s could not be restored: %w", failure, f.path, err)
+			}
+		}
+		return fmt.Errorf("%w; the earlier files are back in place", failure)
+	}
 }
 
 // command adds a step that runs commands. It shows the output of those that run as kcoord.

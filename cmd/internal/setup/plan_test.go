@@ -248,6 +248,21 @@ func TestLaterRunsChangeNothing(t *testing.T) {
 	}
 }
 
+func TestFailedCheckKeepsWorkingFiles(t *testing.T) {
+	s := newSite(t)
+	s.mustInit()
+	s.failing = "check"
+	write(t, s.options.AccountPasswordFile, "WRONG-SECRET")
+	if _, _, err := s.init(); err == nil || s.load().Account.SASL.Password != "ACCOUNT-SECRET" {
+		t.Errorf("the password was replaced: %v", err)
+	}
+	s.failing = ""
+	s.mustInit()
+	if s.load().Account.SASL.Password != "WRONG-SECRET" {
+		t.Error("init no longer recognizes its file")
+	}
+}
+
 func TestRunContinuesAfterAFailure(t *testing.T) {
 	for failing, mustNotRun := range map[string]string{"gpasswd": "check", "check": "format", "format": "enable", "enable": "is-active", "is-active": "nothing"} {
 		s := newSite(t)
