@@ -51,7 +51,7 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.limits()
 	d.line("## kcoord's own settings")
-	d.section(slices.Concat(ownKeys(), legacyCommitKeys(), legacyClientKeys()))
+	d.section(slices.Concat(ownKeys(), sidecarKeys(), legacyCommitKeys(), legacyClientKeys()))
 	d.security()
 	d.line("")
 	d.line("## Settings of a quorum")
