@@ -3,6 +3,7 @@ package production
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +13,13 @@ import (
 const (
 	page     = "../../docs/start/production.md"
 	examples = "../../examples/production/"
+)
+
+// These are indexes of the page's sections.
+const (
+	moveSection    = 2 // the brokers give up their port
+	rollOutEnd     = 4 // kcoord coordinates before this section
+	upgradeSection = 5
 )
 
 type section struct {
@@ -104,8 +112,8 @@ func TestMatches(t *testing.T) {
 
 func TestPageShowsTheFiles(t *testing.T) {
 	shown := fenced.FindAllStringSubmatch(read(t, page), -1)
-	if len(shown) != 3 || shown[1][1] != read(t, examples+"kafka1.yaml") || shown[2][1] != read(t, examples+"prometheus.yml") {
-		t.Fatal("the page must show a broker's settings, kafka1.yaml and prometheus.yml")
+	if len(shown) != 2 || shown[1][1] != read(t, examples+"prometheus.yml") {
+		t.Fatal("the page must show a broker's settings and prometheus.yml")
 	}
 	broker := strings.ReplaceAll(read(t, "testdata/server.properties"), "NUMBER", "1")
 	for line := range strings.Lines(shown[0][1]) {
@@ -115,13 +123,22 @@ func TestPageShowsTheFiles(t *testing.T) {
 	}
 }
 
-func TestFilesDifferAsThePageSays(t *testing.T) {
-	own := regexp.MustCompile(`(?m)^(advertised.listeners|upstream|quorum.node.id|quorum.advertise): .*`)
-	for _, number := range []string{"2", "3"} {
-		want := own.ReplaceAllStringFunc(read(t, examples+"kafka1.yaml"), strings.NewReplacer("kafka1", "kafka"+number, ": 1", ": "+number).Replace)
-		if file := "kafka" + number + ".yaml"; read(t, examples+file) != want {
-			t.Errorf("%s should be:\n%s", file, want)
+func TestRollOutIsShort(t *testing.T) {
+	const limit = 32
+	sections, count := readPage(t), 0
+	for index, title := range map[int]string{moveSection: "Send the clients", rollOutEnd - 1: "Move the applications", upgradeSection: "Upgrade"} {
+		if !strings.Contains(sections[index].title, title) {
+			t.Fatalf("section %d is %q, want %q", index, sections[index].title, title)
 		}
+	}
+	for _, s := range sections[:rollOutEnd] {
+		for _, c := range slices.Concat(s.blocks...) {
+			count += map[string]int{"laptop": 1, "kafka1": 1, "each": 3}[c.prompt]
+		}
+	}
+	t.Logf("%d commands", count)
+	if count > limit {
+		t.Errorf("it takes %d commands until kcoord coordinates, want at most %d", count, limit)
 	}
 }
 

@@ -5,6 +5,8 @@ package production
 import (
 	"context"
 	"fmt"
+	"maps"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,34 +25,22 @@ func TestMain(m *testing.M) { rig.Main(m) }
 // commandLimit lets kcoord wait give up by itself.
 const commandLimit = 11 * time.Minute
 
-// upgradeSection begins with a newer package on the laptop.
-const upgradeSection = "5. Upgrade kcoord"
-
 func TestPage(t *testing.T) {
 	prepare(t)
 	rig.Isolate(t, func(network *rig.Network) {
-		s, authority := startSite(t, network)
-		w := startWorkload(t, s, authority)
-		packages := os.Getenv(packagesVariable)
-		rig.Check(t, os.CopyFS(s.laptop, os.DirFS(examples)))
-		rig.Output(t, exec.Command("cp", filepath.Join(packages, "kcoord.deb"), s.laptop))
-		o := &operator{t: t, site: s, workload: w, variables: map[*machine]string{}}
-		for _, section := range readPage(t) {
-			t.Log(section.title)
-			if section.title == upgradeSection {
-				o.checkMetrics()
-				o.checkStrangers()
-				rig.Output(t, exec.Command("cp", filepath.Join(packages, "new/kcoord.deb"), s.laptop))
-			}
-			for _, b := range section.blocks {
-				o.follow(b)
-			}
-			if section.title == upgradeSection {
-				o.checkUpgrade()
-				o.checkEarlyRemoval()
-			}
-		}
-		w.finish()
+		o, sections := newOperator(t, network, example), readPage(t)
+		o.workload = startWorkload(t, o.site)
+		o.rollOut(sections[:rollOutEnd])
+		o.checkRenewal()
+		o.follow(sections[rollOutEnd:upgradeSection])
+		o.checkMetrics()
+		o.checkStrangers()
+		o.fetchPackage("new/kcoord.deb")
+		o.follow(sections[upgradeSection : upgradeSection+1])
+		o.checkUpgrade()
+		o.checkEarlyRemoval()
+		o.follow(sections[upgradeSection+1:])
+		o.workload.finish()
 	})
 }
 
@@ -58,22 +48,82 @@ func TestPage(t *testing.T) {
 type operator struct {
 	t         *testing.T
 	site      *site
-	workload  *workload
+	workload  *workload           // nil until the applications run
 	variables map[*machine]string // the assignments in each machine's shell so far
+}
+
+func newOperator(t *testing.T, network *rig.Network, c cluster) *operator {
+	o := &operator{t: t, site: startSite(t, network, c), variables: map[*machine]string{}}
+	rig.Check(t, os.CopyFS(o.site.laptop, os.DirFS(examples)))
+	o.fetchPackage("kcoord.deb")
+	return o
+}
+
+func (o *operator) fetchPackage(file string) {
+	rig.Output(o.t, exec.Command("cp", filepath.Join(os.Getenv(packagesVariable), file), o.site.laptop))
 }
 
 var assignment = regexp.MustCompile(`^\w+='[^']*'$`)
 
-// follow runs a block once, and retries nothing. The applications must then go on.
-func (o *operator) follow(b block) {
-	for _, commands := range b.byPrompt() {
-		for _, m := range o.machinesOf(commands[0].prompt) {
-			for _, c := range commands {
-				o.run(m, c)
+// follow runs each block once, and retries nothing. The applications must go on after each.
+func (o *operator) follow(sections []section) {
+	for _, s := range sections {
+		o.t.Log(s.title)
+		for _, b := range s.blocks {
+			for _, commands := range b.byPrompt() {
+				for _, m := range o.machinesOf(commands[0].prompt) {
+					for _, c := range commands {
+						o.run(m, c)
+					}
+				}
+			}
+			if o.workload != nil {
+				o.workload.awaitProgress()
 			}
 		}
 	}
-	o.workload.awaitProgress()
+}
+
+// rollOut follows the last sections of the roll-out. Then kcoord must coordinate, and no client may get around it.
+func (o *operator) rollOut(sections []section) {
+	o.follow(sections)
+	o.run(o.site.machines[0], command{script: "kcoord status", output: "…Groups 2 at kcoord, 0…Txn ids 1 at kcoord, 0…Nothing needs attention."})
+	for _, m := range o.site.machines {
+		o.checkPorts(m)
+	}
+}
+
+// checkPorts connects from another address to each port on which a process of the machine listens. Only kcoord may answer,
+// and the broker on its ports for brokers and controllers.
+func (o *operator) checkPorts(m *machine) {
+	want := map[string]string{"9090": "java", "9091": "java", "9095": "kcoord", "9096": "kcoord"}
+	for _, l := range o.site.listeners {
+		want[l.port] = "kcoord"
+	}
+	got, sockets := map[string]string{}, rig.Output(o.t, m.command(o.t.Context(), "sudo ss --no-header --listening --tcp --numeric --processes"))
+	for _, socket := range regexp.MustCompile(`:(\d+) +\S+ +users:\(\("([^"]+)"`).FindAllStringSubmatch(sockets, -1) {
+		if nc, err := net.Dial("tcp", net.JoinHostPort(m.ip, socket[1])); err == nil {
+			got[socket[1]] += socket[2]
+			rig.Check(o.t, nc.Close())
+		}
+	}
+	if !maps.Equal(got, want) {
+		o.t.Errorf("the open ports of %s are %v, want %v:\n%s", m.name, got, want, sockets)
+	}
+}
+
+// checkRenewal renews the certificate of kafka1 as the page says. kcoord's settings and both processes must stay.
+func (o *operator) checkRenewal() {
+	const script = "sudo cat /etc/kcoord/kcoord.yaml /etc/kcoord/*.properties; sudo systemctl show --property InvocationID kcoord kafka"
+	m := o.site.machines[0]
+	state := func() string { return rig.Output(o.t, m.command(o.t.Context(), "sudo sh -c '"+script+"'")) }
+	before := state()
+	o.run(nil, command{script: "./certificates.sh kafka1.example.com; scp kafka1.pem kafka1:", output: "…"})
+	o.run(m, command{script: "sudo kcoord init --nodes kafka1.example.com,kafka2.example.com,kafka3.example.com --yes", output: "…"})
+	o.run(m, command{script: "sudo cmp kafka1.pem /etc/kcoord/node.pem"})
+	if after := state(); after != before {
+		o.t.Errorf("a second kcoord init has changed\n%s\nto\n%s", before, after)
+	}
 }
 
 // machinesOf returns nil for the laptop.
@@ -92,6 +142,7 @@ func (o *operator) machinesOf(prompt string) []*machine {
 func (o *operator) run(m *machine, c command) {
 	ctx, cancel := context.WithTimeout(o.t.Context(), commandLimit)
 	defer cancel()
+	c.script, c.output = o.site.adapt(c.script), o.site.adapt(c.output)
 	cmd, name := o.site.onLaptop(ctx, c.script), "laptop"
 	if m != nil {
 		cmd, name = m.command(ctx, o.variables[m]+c.script), m.name
@@ -152,7 +203,7 @@ func prepare(t *testing.T) {
 		return
 	}
 	rig.NewBrokers(t, 1, nil) // lets Java start sooner
-	billing, reports := describeApps(nil, "")
+	billing, reports := describeApps(&site{cluster: example})
 	billing.Command(t)
 	reports.Command(t)
 

@@ -18,7 +18,9 @@ import (
 
 // site is the cluster with which the page begins, and the operator's laptop.
 type site struct {
+	cluster
 	t        *testing.T
+	keys     string // the folder with the authority of the brokers, and with the certificates of brokers and clients
 	machines []*machine
 	laptop   string // the folder in which its commands run
 	programs string // the laptop's folder with scp
@@ -47,12 +49,16 @@ SuccessExitStatus=143
 Restart=on-failure
 `
 
-// keyStores writes the authority ca.crt, and a key store for each host in its arguments.
+// keyStores writes the authority ca.crt, a key store for each host in its arguments, and a certificate for each user.
 const keyStores = `new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
 $new -subj /CN=kafka-ca -keyout ca.key -out ca.crt
 for host; do
   $new -subj /CN=$host -CA ca.crt -CAkey ca.key -keyout key -out crt -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:$host
   openssl pkcs12 -export -inkey key -in crt -out $host.p12 -passout pass:KEYSTORE_PASSWORD
+done
+for user in admin shop kcoord; do
+  $new -subj /CN=$user -CA ca.crt -CAkey ca.key -keyout key -out crt -addext basicConstraints=CA:FALSE
+  cat key crt >$user.pem
 done`
 
 // scp stands in for the real one. Its folder has a link to the root of each machine.
@@ -65,12 +71,12 @@ for path; do
   *) paths+=("$path") ;;
   esac
 done
-exec cp "${paths[@]}"
+cp "${paths[@]}" && chown -R --reference="${paths[-1]}" "${paths[-1]}"
 `
 
-// startSite boots three machines, and waits for their brokers. It returns the file of their authority.
-func startSite(t *testing.T, network *rig.Network) (s *site, authority string) {
-	s = &site{t: t, laptop: t.TempDir(), programs: t.TempDir()}
+// startSite boots three machines, and waits for their brokers.
+func startSite(t *testing.T, network *rig.Network, c cluster) *site {
+	s := &site{cluster: c, t: t, keys: t.TempDir(), laptop: t.TempDir(), programs: t.TempDir()}
 	write(t, filepath.Join(s.programs, "scp"), scp)
 	hosts, names := map[*machine]rig.Host{}, "127.0.0.1 localhost\n"
 	keys := exec.Command("sh", "-ec", keyStores, "sh")
@@ -80,28 +86,33 @@ func startSite(t *testing.T, network *rig.Network) (s *site, authority string) {
 		s.machines, hosts[m], keys.Args = append(s.machines, m), h, append(keys.Args, m.host())
 		names += fmt.Sprintln(m.ip, m.host(), m.name)
 	}
-	keys.Dir = t.TempDir()
+	keys.Dir = s.keys
 	rig.Output(t, keys)
 	write(t, filepath.Join(keys.Dir, "hosts"), names)
 	rig.Output(t, exec.Command("mount", "--bind", filepath.Join(keys.Dir, "hosts"), "/etc/hosts")) // only in the test's namespace
 
 	for _, m := range s.machines {
-		m.boot(t, hosts[m], s.filesOf(m, keys.Dir))
+		m.boot(t, hosts[m], s.filesOf(m))
 		rig.Check(t, os.Symlink(m.root(), filepath.Join(s.programs, m.name)))
 	}
 	rig.Retry(t, "the brokers", s.checkBrokers)
-	return s, filepath.Join(keys.Dir, "ca.crt")
+	return s
 }
 
 // filesOf returns the files that a machine has before the page begins.
-func (s *site) filesOf(m *machine, keys string) map[string]string {
+func (s *site) filesOf(m *machine) map[string]string {
+	settings := s.adapt(read(s.t, "testdata/server.properties") + s.settings)
 	files := map[string]string{
-		"etc/hosts":                        read(s.t, filepath.Join(keys, "hosts")),
-		"etc/kafka/ca.crt":                 read(s.t, filepath.Join(keys, "ca.crt")),
-		"etc/kafka/broker.p12":             read(s.t, filepath.Join(keys, m.host()+".p12")),
-		"etc/kafka/server.properties":      strings.ReplaceAll(read(s.t, "testdata/server.properties"), "NUMBER", strings.TrimPrefix(m.name, "kafka")),
-		"etc/systemd/system/kafka.service": brokerUnit,
-		"home/operator/admin.properties":   read(s.t, rig.WriteProperties(s.t, javaLogin("", "admin", "/etc/kafka/ca.crt"))),
+		s.adapt("/etc/kafka/server.properties"):               strings.ReplaceAll(settings, "NUMBER", strings.TrimPrefix(m.name, "kafka")),
+		s.adapt("/etc/systemd/system/kafka.service"):          s.adapt(brokerUnit),
+		"/etc/systemd/system/multi-user.target.d/broker.conf": s.adapt("[Unit]\nWants=kafka.service\n"),
+		"/home/operator/admin.properties":                     read(s.t, rig.WriteProperties(s.t, s.listeners[0].javaLogin("", "admin", "/home/operator"))),
+	}
+	for name, source := range map[string]string{
+		"/etc/hosts": "hosts", "/etc/kafka/ca.crt": "ca.crt", "/etc/kafka/broker.p12": m.host() + ".p12",
+		"/home/operator/ca.crt": "ca.crt", "/home/operator/admin.pem": "admin.pem", "/home/operator/kcoord.pem": "kcoord.pem",
+	} {
+		files[s.adapt(name)] = read(s.t, filepath.Join(s.keys, source))
 	}
 	for script, class := range tools {
 		java := rig.Java(context.Background(), rig.Jars(s.t, rig.KafkaVersion), class)
@@ -115,6 +126,14 @@ func (s *site) onLaptop(ctx context.Context, script string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
 	cmd.Dir, cmd.Env = s.laptop, append(os.Environ(), "PATH="+s.programs+":"+os.Getenv("PATH"))
 	return cmd
+}
+
+// addresses returns those of a listener on all machines.
+func (s *site) addresses(l listener) (all []string) {
+	for _, m := range s.machines {
+		all = append(all, m.host()+":"+l.port)
+	}
+	return all
 }
 
 // checkBrokers returns an error until all brokers have joined the cluster.

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -38,27 +39,19 @@ type workload struct {
 }
 
 // describeApps returns the exactly-once application and the plain consumer.
-func describeApps(bootstrap []string, authority string) (billing, reports apps.App) {
+func describeApps(s *site) (billing, reports apps.App) {
+	first, last := s.listeners[0], s.listeners[len(s.listeners)-1]
 	billing = apps.App{
-		Library: "java", Kind: apps.Copy, Name: "billing", Bootstrap: bootstrap, Input: "orders", Output: "invoices",
-		Settings: javaLogin("common.", user, authority),
+		Library: "java", Kind: apps.Copy, Name: "billing", Bootstrap: s.addresses(first), Input: "orders", Output: "invoices",
+		Settings: first.javaLogin("common.", user, s.keys),
 	}
-	reports = apps.App{Library: "librdkafka", Kind: "classic", Name: "reports", Bootstrap: bootstrap, Input: "orders", Settings: rig.Settings{
-		"common.security.protocol": "SASL_SSL", "common.ssl.ca.location": authority,
-		"common.sasl.mechanism": "SCRAM-SHA-512", "common.sasl.username": user, "common.sasl.password": user,
-	}}
+	reports = apps.App{
+		Library: "librdkafka", Kind: "classic", Name: "reports", Bootstrap: s.addresses(last), Input: "orders", Settings: last.librdkafkaLogin(user, s.keys),
+	}
 	return billing, reports
 }
 
-func javaLogin(prefix, name, authority string) rig.Settings {
-	return rig.Settings{
-		prefix + "security.protocol": "SASL_SSL", prefix + "ssl.truststore.type": "PEM", prefix + "ssl.truststore.location": authority,
-		prefix + "sasl.mechanism":   "SCRAM-SHA-512",
-		prefix + "sasl.jaas.config": fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%s password=%[1]s;", name),
-	}
-}
-
-func startWorkload(t *testing.T, s *site, authority string) *workload {
+func startWorkload(t *testing.T, s *site) *workload {
 	w := &workload{t: t, invoices: txnworker.Topic{Broker: string(s.direct()), Name: "invoices", Partitions: partitions}}
 	orders := w.invoices
 	orders.Name = "orders"
@@ -67,12 +60,8 @@ func startWorkload(t *testing.T, s *site, authority string) *workload {
 	}
 	grantRights(t, s)
 
-	var bootstrap []string
-	for _, m := range s.machines {
-		bootstrap = append(bootstrap, m.host()+":9093")
-	}
-	w.startOrders(bootstrap, authority)
-	billing, reports := describeApps(bootstrap, authority)
+	w.startOrders(s)
+	billing, reports := describeApps(s)
 	w.billing, w.reports = rig.Background(t, "billing", billing.Command(t)), rig.Background(t, "reports", reports.Command(t))
 	w.awaitProgress()
 	return w
@@ -86,7 +75,7 @@ func grantRights(t *testing.T, s *site) {
 	for _, m := range s.machines {
 		client := kadm.NewClient(rig.Address(m.host() + ":9091").Franz(t))
 		rig.Await(t, "the rights at "+m.name, func() bool {
-			found, err := client.DescribeACLs(t.Context(), kadm.NewACLs().Allow().AllowHosts().TransactionalIDs().
+			found, err := client.DescribeACLs(t.Context(), kadm.NewACLs().Allow("User:"+user).AllowHosts().TransactionalIDs().
 				ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny))
 			return err == nil && len(found[0].Described) > 0
 		})
@@ -94,11 +83,19 @@ func grantRights(t *testing.T, s *site) {
 }
 
 // startOrders writes an order to each partition, five times a second.
-func (w *workload) startOrders(bootstrap []string, authority string) {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(read(w.t, authority)))
-	client := rig.Address(bootstrap[0]).Franz(w.t, kgo.SeedBrokers(bootstrap...), kgo.UnknownTopicRetries(-1),
-		kgo.DialTLSConfig(&tls.Config{RootCAs: roots}), kgo.SASL(scram.Auth{User: user, Pass: user}.AsSha512Mechanism()))
+func (w *workload) startOrders(s *site) {
+	file, bootstrap := filepath.Join(s.keys, user+".pem"), s.addresses(s.listeners[0])
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM([]byte(read(w.t, filepath.Join(s.keys, "ca.crt"))))
+	options := []kgo.Opt{kgo.SeedBrokers(bootstrap...), kgo.UnknownTopicRetries(-1), kgo.DialTLSConfig(config)}
+	if s.listeners[0].protocol == "SSL" {
+		certificate, err := tls.LoadX509KeyPair(file, file)
+		rig.Check(w.t, err)
+		config.Certificates = []tls.Certificate{certificate}
+	} else {
+		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: user}.AsSha512Mechanism()))
+	}
+	client := rig.Address(bootstrap[0]).Franz(w.t, options...)
 	w.stopOrders = rig.InBackground(w.t, func(ctx context.Context) {
 		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
 			for p := range int32(partitions) {

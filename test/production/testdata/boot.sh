@@ -42,10 +42,11 @@ cp $units/systemd-journald.service $units/systemd-journald.socket $units/systemd
 rm -rf $units $units-generators /etc/systemd/system /etc/kcoord /var/lib/kcoord /var/lib/kafka /var/log/journal
 mv /run/kept $units
 for target in sysinit basic sockets network-online; do echo '[Unit]' >$units/$target.target; done
-printf '[Unit]\nWants=systemd-journald.service kafka.service\n' >$units/multi-user.target
+printf '[Unit]\nWants=systemd-journald.service\n' >$units/multi-user.target
 printf '[Journal]\nReadKMsg=no\nAudit=\n' >/etc/systemd/journald.conf
 echo "$name" >/etc/hostname
 cp -R "/outside$files/." /
+broker_folder=$(find "/outside$files" -name server.properties -printf /%P | xargs -r dirname)
 umount -l /outside
 
 id operator >/dev/null 2>&1 || useradd --gid users --home-dir /home/operator operator
@@ -53,6 +54,6 @@ mkdir -p /home/operator
 chown -R operator /home/operator
 echo 'operator ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/operator
 id kafka >/dev/null 2>&1 || useradd --system --user-group kafka
-chgrp -R kafka /etc/kafka
-chmod -R o= /etc/kafka
+chgrp -R kafka "${broker_folder:=/etc/kafka}"
+chmod -R o= "$broker_folder"
 exec env -i container=other /usr/lib/systemd/systemd --unit=multi-user.target --log-target=journal
