@@ -4,8 +4,8 @@
 //	go test -v -tags kafka,full ./test/production    runs the page's commands, and logs their output
 //
 // TestPage boots three machines. Each has its own network, files, processes and systemd, and a broker with SASL, TLS
-// and ACLs. kcoord comes from the deb, and an ordinary user types the commands. TestMutualTLS repeats the roll-out on
-// a cluster with other ports, names and paths.
+// and ACLs. kcoord comes from the deb, and an ordinary user types the commands. Other tests repeat the roll-out on
+// other clusters, or begin with sidecars on a port of their own.
 // TestDropIns boots one machine, whose broker is a stand-in.
 // The tests need root on Debian, and systemd, sudo, ip, ss, curl, OpenSSL 3 and promtool.
 // Only scp is a stand-in.

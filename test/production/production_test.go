@@ -40,6 +40,7 @@ func TestPage(t *testing.T) {
 		o.checkUpgrade()
 		o.checkEarlyRemoval()
 		o.follow(sections[upgradeSection+1:])
+		o.run(o.site.machines[0], command{script: "kafka-acls.sh $ADMIN --list --principal User:kcoord", output: "ACLs for principal `User:kcoord`"})
 		o.workload.finish()
 	})
 }

@@ -3,6 +3,8 @@
 package production
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -33,4 +35,70 @@ func TestMutualTLS(t *testing.T) {
 		o.rollOut(readPage(t)[:rollOutEnd])
 		o.workload.finish()
 	})
+}
+
+// TestTwoListeners also forgets each of the two edits once. No application runs yet, because that cuts off a broker.
+func TestTwoListeners(t *testing.T) {
+	c := cluster{
+		differences: append([]string{
+			"CLIENT://:9093", "APPS://:7443,OFFICE://0.0.0.0:7092",
+			"CLIENT://127.0.0.1:19093", "APPS://127.0.0.1:19443,OFFICE://127.0.0.1:19092",
+			"CLIENT://kafkaNUMBER.example.com:9093", "APPS://kafkaNUMBER.example.com:7443,OFFICE://kafkaNUMBER.example.com:7092",
+			"CONTROLLER:PLAINTEXT", "CONTROLLER:PLAINTEXT,OFFICE:SASL_PLAINTEXT",
+			"clients connect to kafka1.example.com:9093", "clients connect to kafka1.example.com:7443…",
+		}, elsewhere...),
+		settings: "listener.name.office.sasl.enabled.mechanisms=SCRAM-SHA-512\n" +
+			"listener.name.office.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;\n",
+		listeners: []listener{{"7443", "SASL_SSL"}, {"7092", "SASL_PLAINTEXT"}},
+	}
+	prepare(t)
+	rig.Isolate(t, func(network *rig.Network) {
+		o, sections := newOperator(t, network, c), readPage(t)
+		o.follow(sections[:moveSection])
+		o.forget("listener.security.protocol.map")
+		o.forget("listeners")
+		o.restartWith("cat /etc/kcoord/back.properties")
+		o.run(o.site.machines[2], command{script: "kcoord wait", output: "…The broker still has the port…"})
+		o.workload = startWorkload(t, o.site)
+		o.rollOut(sections[moveSection:rollOutEnd])
+		o.workload.finish()
+	})
+}
+
+// TestFromOwnPort lets sidecars on port 9193 coordinate, and then takes the steps in docs/coordinator/sidecar.md.
+func TestFromOwnPort(t *testing.T) {
+	const (
+		ownPort = `sudo sed -i '/^sidecar/d; s/:9093/:9193/; s/127.0.0.1:19093/'$(hostname).example.com':9093/; s/SASL_PLAINTEXT/SASL_SSL/' /etc/kcoord/kcoord.yaml
+			sudo sed -i '/^advertised/s/:9093/:9193/' /etc/kafka/server.properties`
+		brokersPort = `sudo sed -i 's/:9193/:9093/; s/^upstream: .*/upstream: 127.0.0.1:19093/; /^upstream.security/s/SSL/PLAINTEXT/' /etc/kcoord/kcoord.yaml
+			printf 'sidecar.takes.port: true\nsidecar.broker.user: kafka\n' | sudo tee -a /etc/kcoord/kcoord.yaml
+			sudo sed -i 's|CLIENT://:9093|CLIENT://127.0.0.1:19093|; s/:9193/:9093/; s/CLIENT:SASL_SSL/CLIENT:SASL_PLAINTEXT/' /etc/kafka/server.properties`
+	)
+	restartAfter := func(edits string) []section {
+		return []section{{"edit and restart", []block{{{"each", edits, "…"}, {"each", "sudo systemctl restart kcoord; kcoord wait", "…Ready…"}}}}}
+	}
+	prepare(t)
+	rig.Isolate(t, func(network *rig.Network) {
+		o, sections := newOperator(t, network, example), readPage(t)
+		o.workload = startWorkload(t, o.site)
+		o.follow(slices.Concat(sections[:moveSection], restartAfter(ownPort), sections[moveSection+1:rollOutEnd]))
+		o.rollOut(restartAfter(brokersPort))
+		o.workload.finish()
+	})
+}
+
+// forget moves the broker of kafka3 without one line. kcoord wait must fail, and name that line.
+func (o *operator) forget(key string) {
+	o.restartWith("sh -c 'cat /etc/kcoord/back.properties; grep -v ^" + key + "= /etc/kcoord/move.properties'")
+	out := rig.Output(o.t, o.site.machines[2].command(o.t.Context(), "! kcoord wait"))
+	o.t.Logf("without the line %s:\n%s", key, out)
+	_, last, _ := strings.Cut(out, "kcoord: ")
+	if !strings.Contains(last, " "+key) || strings.Contains(last, "gave up") {
+		o.t.Errorf("kcoord wait does not name the line %s", key)
+	}
+}
+
+// restartWith appends the output of a command to the file of kafka3's broker, and restarts that broker.
+func (o *operator) restartWith(lines string) {
+	o.run(o.site.machines[2], command{script: "sudo " + lines + " | sudo tee -a /etc/kafka/server.properties; sudo systemctl restart kafka", output: "…"})
 }
