@@ -44,11 +44,11 @@ func TestNetlinkAndTablesFindTheSameListener(t *testing.T) {
 		{"tcp", "127.0.0.1:0", "127.0.0.1", false}, {"tcp4", ":0", "127.0.0.1", true}, {"tcp", ":0", "127.0.0.1", true},
 		{"tcp", ":0", "::1", true}, {"tcp", "[::1]:0", "::1", false},
 	} {
-		if l, err := net.Listen("tcp", net.JoinHostPort(c.target, "0")); err != nil { // IPv6 is off
+		probe, err := net.Listen("tcp", net.JoinHostPort(c.target, "0"))
+		if err != nil { // IPv6 is off
 			continue
-		} else {
-			l.Close()
 		}
+		probe.Close()
 		l, err := net.Listen(c.network, c.address)
 		if err != nil {
 			t.Fatal(err)
