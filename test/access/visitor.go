@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -40,28 +39,29 @@ func (v Visitor) Dial(ctx context.Context, _, address string) (nc net.Conn, err 
 		_ = c.Control(func(fd uintptr) { err = syscall.Fchown(int(fd), v.User, -1) })
 		return err
 	}}
-	var dialing sync.WaitGroup
-	dialing.Go(func() {
-		if err = v.enterNetwork(); err == nil {
-			nc, err = dialer.DialContext(ctx, "tcp", address)
-		}
-	})
-	dialing.Wait()
-	return nc, err
-}
-
-// enterNetwork changes the namespace of the goroutine's thread, which then ends with the goroutine.
-func (v Visitor) enterNetwork() error {
 	if v.Network == "" {
-		return nil
+		return dialer.DialContext(ctx, "tcp", address)
 	}
+	// The thread must return to its namespace, and must not end. Linux would kill the processes that the rig has started on it.
 	runtime.LockOSThread()
-	network, err := os.Open(v.Network)
+	own, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer network.Close()
-	return unix.Setns(int(network.Fd()), unix.CLONE_NEWNET)
+	defer own.Close()
+	other, err := os.Open(v.Network)
+	if err == nil {
+		defer other.Close()
+		err = unix.Setns(int(other.Fd()), unix.CLONE_NEWNET)
+	}
+	if err == nil {
+		nc, err = dialer.DialContext(ctx, "tcp", address)
+	}
+	if err := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err != nil {
+		return nil, err
+	}
+	runtime.UnlockOSThread()
+	return nc, err
 }
 
 // TryRoutes checks that the visitor gets exactly the routes of a role, and the further ones.
