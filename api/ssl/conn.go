@@ -89,12 +89,12 @@ func (s *Stores) handshake(ctx context.Context, c *Conn) (*Conn, error) {
 	}
 	c.NetConn().Close()
 	switch {
-	case errors.As(err, new(x509.UnknownAuthorityError)) && s.settings.TruststoreCertificates != "":
-		err = s.settings.errorf("%w: to trust it, add its authority to $truststore.certificates", err)
+	case errors.As(err, new(x509.UnknownAuthorityError)) && s.settings().TruststoreCertificates != "":
+		err = s.settings().errorf("%w: to trust it, add its authority to $truststore.certificates", err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		err = s.settings.errorf("%w: to trust it, add its authority to $truststore.location", err)
+		err = s.settings().errorf("%w: to trust it, add its authority to $truststore.location", err)
 	case errors.As(err, new(x509.HostnameError)):
-		err = s.settings.errorf("%w: add the host to the certificate, or set $endpoint.identification.algorithm to an empty value", err)
+		err = s.settings().errorf("%w: add the host to the certificate, or set $endpoint.identification.algorithm to an empty value", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
 		err = fmt.Errorf("%w: use the same security protocol on both sides", err)
 	case err.Error() == "local error: tls: bad record MAC": // OpenSSL does not encrypt its alert about a bad certificate

@@ -88,7 +88,7 @@ func (i *Issuer) sign(client *x509.Certificate, authority *tls.Certificate, now 
 		return nil, fmt.Errorf("the certificate of %q has expired: give the client a new one", Principal(client))
 	}
 	if now.After(authority.Leaf.NotAfter) {
-		return nil, i.stores.settings.errorf("the certificate in $keystore.location has expired: replace it")
+		return nil, i.stores.settings().errorf("the certificate in $keystore.location has expired: replace it")
 	}
 	template := &x509.Certificate{
 		RawSubject: client.RawSubject, // encoding it again could change the principal

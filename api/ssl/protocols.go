@@ -86,9 +86,9 @@ func (p protocols) maxFor(hello *tls.ClientHelloInfo) uint16 {
 }
 
 // checkSuite refuses a connection whose suite is not listed. Go ignores the list when it negotiates TLSv1.3.
-func (s *Stores) checkSuite(state tls.ConnectionState) error {
-	if listed := s.protocols.suites; listed != nil && !slices.Contains(listed, state.CipherSuite) {
-		return s.settings.errorf("%s was negotiated but is not in $cipher.suites: add it there, or disable it on the other side",
+func (c *content) checkSuite(state tls.ConnectionState) error {
+	if listed := c.protocols.suites; listed != nil && !slices.Contains(listed, state.CipherSuite) {
+		return c.settings.errorf("%s was negotiated but is not in $cipher.suites: add it there, or disable it on the other side",
 			tls.CipherSuiteName(state.CipherSuite))
 	}
 	return nil

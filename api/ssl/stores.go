@@ -18,9 +18,7 @@ import (
 // Stores is a key store and a trust store, with the protocols that connections may use. Both stores are optional. It is
 // safe for concurrent use.
 type Stores struct {
-	settings  Settings
-	protocols protocols
-	isIssuer  bool // the key store must contain a certificate authority
+	isIssuer bool // the key store must contain a certificate authority
 
 	reloading  sync.Mutex
 	current    atomic.Pointer[content]
@@ -29,6 +27,9 @@ type Stores struct {
 
 // content is the result of one load. It never changes.
 type content struct {
+	settings  Settings
+	protocols protocols
+
 	sources sources
 	own     *tls.Certificate // nil without a key store
 	trusted *x509.CertPool   // nil: the system's authorities
@@ -49,15 +50,8 @@ type source struct {
 func Open(settings Settings) (*Stores, error) { return open(settings, false) }
 
 func open(settings Settings, isIssuer bool) (*Stores, error) {
-	if err := settings.check(); err != nil {
-		return nil, err
-	}
-	protocols, err := settings.parseProtocols()
-	if err != nil {
-		return nil, err
-	}
-	s := &Stores{settings: settings, protocols: protocols, isIssuer: isIssuer, handshakes: strangers.NewLimit(maxHandshakes, handshakePatience)}
-	if _, err := s.Reload(); err != nil {
+	s := &Stores{isIssuer: isIssuer, handshakes: strangers.NewLimit(maxHandshakes, handshakePatience)}
+	if _, err := s.Use(settings); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -67,23 +61,42 @@ func open(settings Settings, isIssuer bool) (*Stores, error) {
 func (s *Stores) Reload() (changed bool, err error) {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
-	var next content
-	if next.sources, err = s.settings.read(); err != nil {
+	return s.load(s.settings())
+}
+
+// Use is like Reload, but also replaces the settings.
+func (s *Stores) Use(settings Settings) (changed bool, err error) {
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
+	return s.load(settings)
+}
+
+func (s *Stores) settings() Settings { return s.current.Load().settings }
+
+func (s *Stores) load(settings Settings) (changed bool, err error) {
+	next := content{settings: settings}
+	if err := settings.check(); err != nil {
 		return false, err
 	}
-	if old := s.current.Load(); old != nil && old.sources == next.sources {
+	if next.protocols, err = settings.parseProtocols(); err != nil {
+		return false, err
+	}
+	if next.sources, err = settings.read(); err != nil {
+		return false, err
+	}
+	if old := s.current.Load(); old != nil && old.settings == settings && old.sources == next.sources {
 		return false, nil
 	}
-	if s.settings.HasKeystore() {
-		if next.own, err = s.settings.decodeKeystore(next.sources.keystore, next.sources.key); err != nil {
+	if settings.HasKeystore() {
+		if next.own, err = settings.decodeKeystore(next.sources.keystore, next.sources.key); err != nil {
 			return false, err
 		}
 	}
 	if s.isIssuer && !canSign(next.own.Leaf) {
-		return false, s.settings.errorf("%s: the certificate may not sign others: use one with CA:TRUE and keyCertSign", next.sources.keystore.name)
+		return false, settings.errorf("%s: the certificate may not sign others: use one with CA:TRUE and keyCertSign", next.sources.keystore.name)
 	}
-	if s.settings.HasTruststore() {
-		if next.authorities, err = s.settings.decodeTruststore(next.sources.truststore); err != nil {
+	if settings.HasTruststore() {
+		if next.authorities, err = settings.decodeTruststore(next.sources.truststore); err != nil {
 			return false, err
 		}
 		next.trusted = newPool(next.authorities)
@@ -149,20 +162,21 @@ func (s *Stores) Trusted() []*x509.Certificate { return s.current.Load().authori
 func (s *Stores) ServerConfig() *tls.Config { return s.serverConfig() }
 
 func (s *Stores) serverConfig() *tls.Config {
-	cfg := s.configForClients()
+	cfg := s.current.Load().configForClients()
 	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		cfg := s.configForClients()
-		cfg.MaxVersion = s.protocols.maxFor(hello)
+		c := s.current.Load()
+		cfg := c.configForClients()
+		cfg.MaxVersion = c.protocols.maxFor(hello)
 		return cfg, nil
 	}
 	return cfg
 }
 
-func (s *Stores) configForClients() *tls.Config {
-	cfg := s.config()
-	if s.settings.ClientAuth == ClientAuthRequested {
+func (c *content) configForClients() *tls.Config {
+	cfg := c.config()
+	if c.settings.ClientAuth == ClientAuthRequested {
 		cfg.ClientAuth = tls.VerifyClientCertIfGiven
-	} else if s.settings.ChecksClients() {
+	} else if c.settings.ChecksClients() {
 		cfg.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	return cfg
@@ -170,30 +184,30 @@ func (s *Stores) configForClients() *tls.Config {
 
 // ClientConfig returns the configuration of a connection to addr (HOST:PORT). It does not follow reloads.
 func (s *Stores) ClientConfig(addr string) *tls.Config {
-	cfg := s.config()
-	cfg.MaxVersion, cfg.ServerName = s.protocols.clientMax, addr
+	c := s.current.Load()
+	cfg := c.config()
+	cfg.MaxVersion, cfg.ServerName = c.protocols.clientMax, addr
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		cfg.ServerName = host
 	}
-	if s.settings.SkipEndpointIdentification {
+	if c.settings.SkipEndpointIdentification {
 		// Go checks the chain and the name together, or not at all.
 		cfg.InsecureSkipVerify = true
 		cfg.VerifyConnection = func(state tls.ConnectionState) error {
 			if err := verifyChain(state.PeerCertificates, cfg.RootCAs); err != nil {
 				return err
 			}
-			return s.checkSuite(state)
+			return c.checkSuite(state)
 		}
 	}
 	return cfg
 }
 
 // config returns the part that listeners and clients have in common.
-func (s *Stores) config() *tls.Config {
-	c := s.current.Load()
+func (c *content) config() *tls.Config {
 	cfg := &tls.Config{
-		MinVersion: s.protocols.min, MaxVersion: s.protocols.max, CipherSuites: s.protocols.suites,
-		RootCAs: c.trusted, ClientCAs: c.trusted, VerifyConnection: s.checkSuite, SessionTicketsDisabled: true,
+		MinVersion: c.protocols.min, MaxVersion: c.protocols.max, CipherSuites: c.protocols.suites,
+		RootCAs: c.trusted, ClientCAs: c.trusted, VerifyConnection: c.checkSuite, SessionTicketsDisabled: true,
 		DynamicRecordSizingDisabled: true, // small records help only browsers, and each costs a system call
 	}
 	if c.own != nil {
