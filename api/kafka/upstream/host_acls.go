@@ -52,7 +52,8 @@ func (h *hostACLs) init(isWatched bool) {
 	}
 }
 
-var noACLs = &hostacl.Set{}
+// assumedNoACLs stands for an authorizer that has only answered with errors. Unlike noACLs, it does not outlast a denial.
+var noACLs, assumedNoACLs = &hostacl.Set{}, &hostacl.Set{}
 
 var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)
 
@@ -127,21 +128,27 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		return min(max(aclPauseFactor*time.Since(began), minACLPause), maxACLPause)
 	}
 	isDenied, isHidden := errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, hostacl.ErrHidden)
-	if h.failures++; ctx.Err() != nil || !isHidden && h.failures < maxACLFailures {
+	known := h.set.Load()
+	isRefusing := known != nil && known.WhyUnknown() != nil // one error must not end that
+	if h.failures++; ctx.Err() != nil || !isDenied && (!isHidden || isRefusing) && h.failures < maxACLFailures {
 		return minACLPause
 	}
 	l.close()
 	if isHidden && !isDenied && !h.hadAny { // such an authorizer has rules of its own
-		if known := h.set.Load(); h.failures == 1 || known == nil || known.WhyUnknown() != nil {
+		if known == nil || isRefusing {
+			h.failures = 1
+			h.set.Store(assumedNoACLs)
+		}
+		if h.failures == 1 {
 			b.o.Log.Warn().Err(err).Msg("the brokers' authorizer shows no ACLs, so its rules for hosts apply to kcoord's address: enforce them with a firewall")
 		}
-		h.set.Store(noACLs)
 		h.problem.Store(nil)
 		return min(minACLPause<<min(h.failures-1, 10), unsupportedACLPause) // the error may be temporary
 	}
 	advice := "see the brokers' logs"
 	if isDenied {
-		advice = "grant its account Describe on the cluster"
+		advice, h.failures = "grant its account Describe on the cluster", 0
+		h.set.CompareAndSwap(assumedNoACLs, nil)
 	}
 	b.keepHostACLs(err, advice)
 	if h.set.Load().WhyUnknown() != nil { // clients are waiting
@@ -174,7 +181,7 @@ func (b *Broker) storeHostACLs(set *hostacl.Set) {
 		h.reported = &areAny
 	}
 	old := h.set.Load()
-	if old != nil && old.Equal(set) {
+	if old != nil && old != assumedNoACLs && old.Equal(set) {
 		return
 	}
 	h.set.Store(set)

@@ -151,3 +151,25 @@ func TestOneErrorHidesNoACLsForLong(t *testing.T) {
 		}
 	})
 }
+
+func TestOneErrorAmongDenialsAdmitsNobody(t *testing.T) {
+	for failingRead := 1; failingRead <= 5; failingRead++ {
+		synctest.Test(t, func(t *testing.T) {
+			b, reads := newBroker(), 0
+			b.acls = func() kmsg.Response {
+				if reads++; reads == failingRead {
+					return showing(kerr.UnknownServerError.Code)()
+				}
+				return showing(kerr.ClusterAuthorizationFailed.Code)()
+			}
+			up := b.open(t, Options{WatchHostACLs: true})
+			time.Sleep(minACLPause + time.Second) // fake time; the first error may be that of another authorizer
+			for range 100 {
+				if set, err := up.HostACLs(t.Context()); err != nil || set.WhyUnknown() == nil {
+					t.Fatalf("read %d has failed: the ACLs count as known (%v)", failingRead, err)
+				}
+				time.Sleep(minACLPause / 2) // fake time
+			}
+		})
+	}
+}
