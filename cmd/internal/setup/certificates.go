@@ -46,8 +46,12 @@ func (p *Plan) planCertificates() error {
 	if err := checkNodeCertificate(node, authority, host); err != nil {
 		return refuse(quorumPage, "%s and %s are not valid for the node %s: %w: create them with certificates.sh", node, authority, host, err)
 	}
+	if p.isFormatted && !sharesAuthority(authority, installed(quorumCAFile)) {
+		return usererror.Errorf("%s is not the authority of this quorum: run certificates.sh in the folder with the original quorum-ca.pem and quorum-ca.key", authority)
+	}
 	p.copy(node, nodeFile)
 	p.copy(authority, quorumCAFile)
+	p.replaced = nil // these two are verified, and a check also fails because the earlier ones have expired
 	if p.broker.hasTLS() {
 		ca := cmp.Or(p.options.CA, firstFile(installed(brokerCAFile)))
 		if ca == "" {
@@ -72,6 +76,16 @@ func (p *Plan) planCertificates() error {
 		p.copy(account, accountFile)
 	}
 	return nil
+}
+
+// sharesAuthority reports whether two files have a certificate in common. An unreadable installed file may be replaced by any.
+func sharesAuthority(given, installed string) bool {
+	old, err := ssl.Open(ssl.Settings{TruststoreLocation: installed})
+	if err != nil {
+		return true
+	}
+	next, err := ssl.Open(ssl.Settings{TruststoreLocation: given})
+	return err == nil && slices.ContainsFunc(next.Trusted(), func(c *x509.Certificate) bool { return slices.ContainsFunc(old.Trusted(), c.Equal) })
 }
 
 func checkNodeCertificate(node, authority, host string) error {

@@ -26,6 +26,7 @@ const (
 	growPage        = manual + "operate/quorum.md#grow-from-one-kcoord-to-three"
 	securityPage    = manual + "operate/security.md"
 	mutualTLSPage   = securityPage + "#set-up-mutual-tls"
+	passwordPage    = securityPage + "#change-the-accounts-password"
 	kerberosPage    = securityPage + "#log-in-with-iam-or-kerberos"
 	certificatePage = securityPage + "#certificates"
 )

@@ -48,7 +48,7 @@ type file struct {
 	mode     fs.FileMode
 }
 
-// write replaces the file in one step. Nobody else can read it before it has its owner and its mode.
+// write replaces the file atomically. It sets the owner and the mode first, so that no other user can ever read a secret.
 func (f file) write() error {
 	temporary, err := os.CreateTemp(filepath.Dir(f.path), ".kcoord-init-*")
 	if err != nil {

@@ -213,7 +213,8 @@ func (p *Plan) planFiles(context.Context) (err error) {
 	// A moved broker's file no longer shows what its clients use. For example, it has no TLS.
 	lines := p.broker.lines(issuer)
 	if p.hasMoved && !slices.Equal(lines, p.record.Lines) {
-		return refuse(ownPortPage, "the listeners in %s have changed since the broker's move: edit kcoord's settings by hand", p.broker.file.Name)
+		return refuse(ownPortPage, "the listeners in %s have changed since the broker's move: edit kcoord's settings by hand, and copy a new certificate to %s",
+			p.broker.file.Name, p.paths.own(nodeFile))
 	}
 	p.record.Lines = lines
 	path := p.paths.own(settingsFile)
@@ -231,6 +232,9 @@ func (p *Plan) planFiles(context.Context) (err error) {
 		}
 		if err := checkFit(existing, p.broker); err != nil {
 			return refuse(ownPortPage, "%s was edited, and %w: correct that file and the broker's by hand", path, err)
+		}
+		if login := existing.Account.SASL; p.node.password != "" && (login.Username != p.node.account || login.Password != p.node.password) {
+			return refuse(passwordPage, "%s was edited, so kcoord init does not change its login: set upstream.sasl.username and upstream.sasl.password there", path)
 		}
 	}
 	if firstFile(p.paths.own(tokensFile)) == "" {

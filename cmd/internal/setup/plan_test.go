@@ -132,7 +132,7 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	return "", nil
 }
 
-// init returns the plan, and what is printed after its steps.
+// init returns the printed plan, and the advice that follows its steps.
 func (s *site) init() (plan, next string, _ error) {
 	s.calls = nil
 	m := Machine{root: s.root, folder: s.root + "/home/operator", names: []string{"kafka1"}, operator: "operator", program: "kcoord", run: s.run}
@@ -260,6 +260,42 @@ func TestFailedCheckKeepsWorkingFiles(t *testing.T) {
 	s.mustInit()
 	if s.load().Account.SASL.Password != "WRONG-SECRET" {
 		t.Error("init no longer recognizes its file")
+	}
+}
+
+// With expired certificates, the check fails until most nodes have new ones.
+func TestRenewalOutlastsAFailedCheck(t *testing.T) {
+	s := newSite(t)
+	s.mustInit()
+	s.failing = "check"
+	renewed := s.giveCertificate("kafka1.example.com", "node.pem")
+	if _, _, err := s.init(); err == nil || read(t, s.root+"/etc/kcoord/node.pem") != renewed {
+		t.Errorf("the old certificate is back: %v", err)
+	}
+}
+
+func TestRenewalKeepsTheAuthority(t *testing.T) {
+	s := newSite(t)
+	s.mustInit()
+	path := s.root + "/home/operator/quorum-ca.pem"
+	original := read(t, path)
+	s.ca = ssltest.NewCA(t, "quorum")
+	s.giveCertificate("kafka1.example.com", "node.pem")
+	write(t, path, read(t, s.ca.Truststore))
+	if _, _, err := s.changesNothing(); !strings.Contains(fmt.Sprint(err), "is not the authority of this quorum") {
+		t.Errorf("with another authority: %v", err)
+	}
+	s.appendTo(path, original)
+	s.mustInit()
+}
+
+func TestNewPasswordForEditedSettingsIsRefused(t *testing.T) {
+	s := newSite(t)
+	s.mustInit()
+	s.appendTo(s.root+"/etc/kcoord/kcoord.yaml", "# mine\n")
+	write(t, s.options.AccountPasswordFile, "NEW-SECRET")
+	if _, _, err := s.changesNothing(); !strings.Contains(fmt.Sprint(err), "does not change its login") {
+		t.Errorf("got %v", err)
 	}
 }
 
