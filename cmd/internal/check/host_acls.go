@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,7 +31,14 @@ func (c *checker) hostACLs(context.Context) {
 		}
 		return
 	}
-	type finding struct{ subject, effect string }
+	type finding struct {
+		subject, effect string
+		level           Level
+	}
+	own := c.conn.LocalIP
+	if c.config.TakesPort { // also before the move
+		own = netip.MustParseAddrPort(c.config.Listeners[0].Upstream.Servers[0]).Addr() // config has validated it
+	}
 	var findings []finding
 	rights := map[finding][]string{}
 	for _, a := range set.WithHosts() {
@@ -38,14 +46,17 @@ func (c *checker) hostACLs(context.Context) {
 		if a.IsDenial {
 			verb = "deny"
 		}
-		f := finding{fmt.Sprintf("ACLs %s %q from host %s", verb, a.Principal, a.Host), c.effectOf(set, a)}
+		f := finding{fmt.Sprintf("ACLs %s %q from host %s", verb, a.Principal, a.Host), c.effectOf(set, a, own), Warn}
+		if c.config.TakesPort && (a.IsDenial && a.AppliesAt(own) || !a.IsDenial && set.IsLostAt(a, own)) {
+			f.level = Fail // kcoord init must stop, because the move would lock clients out
+		}
 		if rights[f] == nil {
 			findings = append(findings, f)
 		}
 		rights[f] = append(rights[f], a.Right())
 	}
 	for _, f := range findings {
-		c.add(Warn, "%s: %s. %s", f.subject, strings.Join(rights[f], ", "), f.effect)
+		c.add(f.level, "%s: %s. %s", f.subject, strings.Join(rights[f], ", "), f.effect)
 	}
 	if !c.conn.Serves(kmsg.CreateDelegationToken) {
 		c.add(Warn, "This broker does not tell kcoord a client's user name. So kcoord applies each user's ACLs for hosts to all clients that log in. Upgrade to Kafka 3.6 or later.")
@@ -53,14 +64,15 @@ func (c *checker) hostACLs(context.Context) {
 }
 
 // effectOf says how an ACL works differently behind kcoord.
-func (c *checker) effectOf(set *hostacl.Set, a *hostacl.ACL) string {
+func (c *checker) effectOf(set *hostacl.Set, a *hostacl.ACL, own netip.Addr) string {
 	const refusal = "For most requests, kcoord closes the connection instead of returning Kafka's error."
-	own := c.conn.LocalIP
 	switch {
 	case !c.config.Authorize && !c.config.AuthorizesIfNeeded():
 		return "With authorization.enable=false, kcoord ignores the host. Remove that setting."
 	case a.IsDenial && a.AppliesAt(own):
 		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it denies this to all hosts. Use a firewall or another user instead.", own)
+	case !a.IsDenial && set.IsLostAt(a, own) && c.config.TakesPort:
+		return fmt.Sprintf("The moved broker sees every client at %s, so it refuses these clients. Add the same ACLs for that address. kcoord then refuses the other hosts.", own)
 	case !a.IsDenial && set.IsLostAt(a, own):
 		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it refuses these clients. Add the same ACLs for the address of each kcoord, "+
 			"once all of them run this version. kcoord then refuses the other hosts.", own)

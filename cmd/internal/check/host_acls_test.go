@@ -1,12 +1,15 @@
 package check
 
 import (
+	"fmt"
+	"os"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 func TestACLsForHosts(t *testing.T) {
@@ -16,7 +19,7 @@ func TestACLsForHosts(t *testing.T) {
 			b.KeepControl()
 			return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: code, Resources: accesstest.ACLs(acls...)}, nil, true
 		})
-		return run(t, append(settings, "upstream="+b.ListenAddrs()[0], "listen=127.0.0.1:0", "data="+t.TempDir())...)
+		return run(t, append([]string{"upstream=" + b.ListenAddrs()[0], "listen=127.0.0.1:0", "data=" + t.TempDir()}, settings...)...)
 	}
 	acls := []string{
 		"deny User:bob 10.0.0.7 read topic a", "deny User:bob 10.0.0.7 all group b*", "deny User:eve 127.0.0.1 read topic a",
@@ -32,6 +35,10 @@ func TestACLsForHosts(t *testing.T) {
 	} {
 		expect(t, all, Warn, want)
 	}
+	all = check(0, acls, "sidecar.takes.port=true", fmt.Sprint("sidecar.broker.user=", os.Geteuid()), "listen="+freeport.Address())
+	expect(t, all, Fail, `WRITE on topic "a". The moved broker sees every client at 127.0.0.1, so it refuses these clients.`)
+	expect(t, all, Fail, "so it denies this to all hosts")
+	expect(t, all, Warn, `ACLs deny "User:bob" from host 10.0.0.7`)
 	expect(t, check(0, acls[:1], "authorization.enable=false"), Warn, "kcoord ignores the host")
 	expect(t, check(0, acls[3:4], "authorization.enable=false"), Warn, "kcoord ignores the host")
 	expect(t, check(kerr.ClusterAuthorizationFailed.Code, nil), Fail, "lacks Describe on the cluster, so it cannot read the ACLs")
