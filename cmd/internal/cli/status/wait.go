@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +45,7 @@ func (*WaitCommand) Help() string {
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
-		"Unlike kcoord status, it ignores the problems of groups, and clients that bypass kcoord, unless a broker has taken its port back while kcoord coordinates groups."
+		"Unlike kcoord status, it ignores the problems of groups, and clients that bypass kcoord, unless a broker has taken its port back while kcoord coordinates."
 }
 
 // Run prints each new reason to wait on stderr.
@@ -166,7 +167,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 			return reason, nil
 		}
 	}
-	if err := w.checkOwnsNoGroups(ctx, api); err != nil {
+	if err := w.checkOwnsNothing(ctx, api); err != nil {
 		return "", err
 	}
 	if node, err = api.DescribeNode(ctx, &adminpb.DescribeNodeRequest{Replicas: true}); err != nil {
@@ -186,16 +187,23 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	return "", nil
 }
 
-// checkOwnsNoGroups stops a rolling restart that would send the clients of kcoord's groups to the brokers, as after a tool has
-// restored server.properties.
-func (w *waiter) checkOwnsNoGroups(ctx context.Context, api cli.API) error {
+// checkOwnsNothing stops a rolling restart that would send kcoord's clients to the brokers, as after a tool has restored
+// server.properties.
+func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	if len(w.portsAtBroker) == 0 {
 		return nil
 	}
-	list, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})
-	if err == nil && len(list.GetGroups()) > 0 {
-		return usererror.Errorf("the broker has the port %s, so clients bypass kcoord, although it coordinates groups: "+
-			"move the broker to loopback again, or give back all groups and transactional ids", table.Plain(w.portsAtBroker[0]))
+	refusal := usererror.Errorf("the broker has the port %s, so clients bypass kcoord, although it coordinates: "+
+		"move the broker to loopback, or give back all groups and transactional ids", table.Plain(w.portsAtBroker[0]))
+	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Paged: true})
+	if len(groups.GetGroups()) > 0 || groups.GetNextPage() != 0 {
+		return refusal
+	} else if err != nil {
+		return err
+	}
+	ids, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{})
+	if slices.ContainsFunc(ids.GetTransactions(), func(id *adminpb.ListedTransaction) bool { return id.GetOwner() != "broker" }) {
+		return refusal
 	}
 	return err
 }

@@ -79,13 +79,18 @@ func TestWaitGivesUpAtALastingMistake(t *testing.T) {
 	}
 }
 
-func TestWaitAcceptsAnUnmovedBrokerOnlyWithoutGroups(t *testing.T) {
+func TestWaitAcceptsAnUnmovedBrokerOnlyIfKcoordOwnsNothing(t *testing.T) {
+	const refusal = "give back all groups and transactional ids after 5s"
 	unmoved := recoveredServer().with("DescribeNode", `condition {ports_at_broker: "k1:9093"} replicas {restart_risks {}}`)
-	if got := unmoved.with("ListGroups", ``).wait(t); got != "<nil> after 5s" {
-		t.Errorf("without groups: %s", got)
-	}
-	if got := unmoved.with("ListGroups", `groups {}`).wait(t); !strings.HasSuffix(got, "give back all groups and transactional ids after 5s") {
-		t.Errorf("with a group: %s", got)
+	for _, c := range []struct{ groups, ids, want string }{
+		{``, ``, "<nil> after 5s"},
+		{``, `transactions {owner: "broker" needs_kcoord: true}`, "<nil> after 5s"},
+		{`groups {}`, ``, refusal},
+		{``, `transactions {owner: "kcoord"}`, refusal},
+	} {
+		if got := unmoved.with("ListGroups", c.groups).with("ListTransactions", c.ids).wait(t); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%+v: %s", c, got)
+		}
 	}
 }
 
