@@ -41,7 +41,7 @@ func (f Facts) checkSharedPorts() error {
 		return errors.New("kcoord does not know the brokers of all sidecars yet: repeat the command")
 	}
 	for _, broker := range distinct(slices.Concat(f.Live, f.Coordinators())) {
-		shared, isShared := f.Shared[broker]
+		_, isShared := f.Shared[broker]
 		switch unserved := Unserved(f.Settings[broker], f.Sidecars[broker]); {
 		case !isShared:
 		case f.Unanswered[broker] != nil:
@@ -49,8 +49,8 @@ func (f Facts) checkSharedPorts() error {
 		case f.keepsPort(broker) && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d is down, so kcoord cannot tell whether it has moved to loopback: start it", broker)
 		case f.keepsPort(broker):
-			return fmt.Errorf("broker %d has not moved to loopback, so clients can bypass kcoord: set %s in its %s, and restart it",
-				broker, strings.Join(shared.Upstreams, " and "), listenersKey)
+			return fmt.Errorf("broker %d has not moved to loopback, so clients can bypass kcoord: add all lines of its move to server.properties "+
+				"(kcoord init writes them to /etc/kcoord/move.properties), and restart it", broker)
 		case len(f.unadvertised(broker)) > 0:
 			return fmt.Errorf("broker %d does not advertise its sidecar at %s: correct its %s", broker, strings.Join(f.unadvertised(broker), " and "), advertisedKey)
 		case unserved != nil:
