@@ -32,9 +32,9 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 		}
 		var err error
 		wasAccepting := socket.IsAccepting()
-		hasMoved := p.listener.HasBrokerMoved
-		if hasMoved != nil {
-			err = socket.Refuse(!hasMoved())
+		mayTake := p.listener.MayTakePort
+		if mayTake != nil {
+			err = socket.Refuse(!mayTake())
 		} else if p.listener.Gateway == nil {
 			err = socket.Refuse(s.isFollowerWithoutBroker(ctx, p))
 		} else if n := s.o.Upstream.Node(p.node); n != nil {
@@ -46,10 +46,10 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 		hasFailed = err != nil
 		switch isAccepting := socket.IsAccepting(); {
 		case isAccepting == wasAccepting, s.isDraining():
-		case hasMoved != nil && isAccepting:
+		case mayTake != nil && isAccepting:
 			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("the broker listens on loopback, so kcoord has taken its port")
-		case hasMoved != nil:
-			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("the broker no longer listens on loopback, so kcoord has released its port")
+		case mayTake != nil:
+			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("the broker has left its socket on loopback, so kcoord has released its port")
 		case wasAccepting:
 			s.o.Log.Info().Stringer("port", socket.Addr()).Msg("a port refuses connections until its broker is back")
 		}
@@ -62,7 +62,7 @@ func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0
 	}
-	return s.o.Quorum != nil || p.listener.HasBrokerMoved != nil
+	return s.o.Quorum != nil || p.listener.MayTakePort != nil
 }
 
 // isFollowerWithoutBroker reports whether a sidecar's port must refuse connections. After a failed refresh it tries to connect like

@@ -22,9 +22,9 @@ type Listener struct {
 	Advertised string
 	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
-	// HasBrokerMoved is nil unless a sidecar shares its port with its broker. It reports whether the broker listens where Dial
-	// connects. Otherwise the port must be free, because the broker may need it at its next start.
-	HasBrokerMoved func() bool
+	// MayTakePort is nil unless a sidecar shares its port with its broker. It returns false unless the broker listens where Dial
+	// connects, because the broker may need the port at its next start.
+	MayTakePort func() bool
 
 	TLS       *ssl.Stores // nil: connections are not encrypted
 	SASL      bool        // clients must authenticate with SASL

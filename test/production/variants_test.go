@@ -37,7 +37,8 @@ func TestMutualTLS(t *testing.T) {
 	})
 }
 
-// TestTwoListeners also forgets each of the two edits once. No application runs yet, because that cuts off a broker.
+// TestTwoListeners also forgets each of the two edits once, and lets only the broker ask for certificates. No application runs yet,
+// because these mistakes cut off a broker.
 func TestTwoListeners(t *testing.T) {
 	c := cluster{
 		differences: append([]string{
@@ -57,7 +58,9 @@ func TestTwoListeners(t *testing.T) {
 		o.follow(sections[:moveSection])
 		o.forget("listener.security.protocol.map")
 		o.forget("listeners")
-		o.restartWith("cat /etc/kcoord/back.properties")
+		o.restartWith("sh -c 'cat /etc/kcoord/move.properties; echo listener.name.client.ssl.client.auth=required'")
+		o.expectMistake("ssl.client.auth")
+		o.restartWith("sh -c 'cat /etc/kcoord/back.properties; echo listener.name.client.ssl.client.auth=none'")
 		o.run(o.site.machines[2], command{script: "kcoord wait", output: "…The broker still has the port…"})
 		o.workload = startWorkload(t, o.site)
 		o.rollOut(sections[moveSection:rollOutEnd])
@@ -87,11 +90,16 @@ func TestFromOwnPort(t *testing.T) {
 	})
 }
 
-// forget moves the broker of kafka3 without one line. kcoord wait must fail, and name that line.
+// forget moves the broker of kafka3 without one line.
 func (o *operator) forget(key string) {
 	o.restartWith("sh -c 'cat /etc/kcoord/back.properties; grep -v ^" + key + "= /etc/kcoord/move.properties'")
+	o.expectMistake(key)
+}
+
+// expectMistake runs kcoord wait on kafka3. It must fail, and name a key of the broker's file.
+func (o *operator) expectMistake(key string) {
 	out := rig.Output(o.t, o.site.machines[2].command(o.t.Context(), "! kcoord wait"))
-	o.t.Logf("without the line %s:\n%s", key, out)
+	o.t.Logf("with a mistake in %s:\n%s", key, out)
 	_, last, _ := strings.Cut(out, "kcoord: ")
 	if !strings.Contains(last, " "+key) || strings.Contains(last, "gave up") {
 		o.t.Errorf("kcoord wait does not name the line %s", key)

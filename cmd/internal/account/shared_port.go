@@ -26,10 +26,10 @@ func OpenSharedPort(l config.Listener) (*SharedPort, error) {
 	return &SharedPort{l: l, upstream: l.Upstream.Servers[0], user: g.User}, err
 }
 
-// HasMoved reports whether the broker's user listens at the upstream. It opens no connection.
-func (p *SharedPort) HasMoved() bool {
+// Moved returns the broker's socket at the upstream, or false if the broker's user has none there. It opens no connection.
+func (p *SharedPort) Moved() (localuser.Socket, bool) {
 	s, exists := localuser.ListeningAt(p.upstream)
-	return exists && s.BelongsTo(p.user) == nil
+	return s, exists && s.BelongsTo(p.user) == nil
 }
 
 // Finding tells where the broker listens. Both booleans are false while it is down.

@@ -1,20 +1,15 @@
 package check
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/sidecars"
 )
-
-// clientAuths is sorted by strictness.
-var clientAuths = []string{ssl.ClientAuthNone, ssl.ClientAuthRequested, ssl.ClientAuthRequired}
 
 // brokersTLS checks that kcoord's listeners can stand in for those of the running broker, which may have other settings than its file.
 func (c *checker) brokersTLS(of kadm.ResourceConfig) {
@@ -29,13 +24,8 @@ func (c *checker) brokersTLS(of kadm.ResourceConfig) {
 			continue
 		}
 		l, prefix := c.config.Listeners[i], "listener.name."+strings.ToLower(name)+"."
-		auth := values[prefix+"ssl.client.auth"]
-		if l.Protocol == config.SSL { // KIP-684
-			auth = cmp.Or(auth, values["ssl.client.auth"])
-		}
-		if auth = strings.ToLower(auth); slices.Index(clientAuths, auth) > max(0, slices.Index(clientAuths, l.SSL.ClientAuth)) {
-			c.add(Fail, "The broker has ssl.client.auth=%s for listener %s, but kcoord does not, so it admits clients without a certificate. "+
-				"Set up mutual TLS in kcoord (%s#set-up-mutual-tls).", auth, name, securityPage)
+		if err := l.CheckClientAuth(name, values); err != nil {
+			c.add(Fail, "kcoord admits clients without a certificate: %v. Set up mutual TLS in kcoord (%s#set-up-mutual-tls).", err, securityPage)
 		}
 		if key := prefix + "ssl.keystore.location"; values[key] != l.SSL.KeystoreLocation {
 			overriding = append(overriding, key)

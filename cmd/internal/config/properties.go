@@ -118,7 +118,7 @@ func followReferences(yaml, properties []Setting) {
 			p := properties[at]
 			yaml[i].Value, yaml[i].written, yaml[i].unresolved, yaml[i].err = strings.TrimSpace(p.Value), s.Value, p.unresolved, p.err
 		case k != nil && k.Name == keys[1] && properties != nil: // the broker uses its default too
-			yaml[i].Value, yaml[i].unresolved = k.Default, ""
+			yaml[i].Value, yaml[i].written, yaml[i].unresolved = k.Default, s.Value, ""
 		default:
 			yaml[i].err = fmt.Errorf("config: %s %s refers to %s, but no properties file sets that key: correct the reference, or write the value itself", s.Key, s.Source, keys[0])
 		}

@@ -35,7 +35,11 @@ func TestMain(m *testing.M) {
 	var sources config.Sources
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
-		sources.Flags = append(sources.Flags, config.Setting{Key: key, Value: value, Source: "as --set"})
+		if key == "config" {
+			sources.YAML = value
+		} else {
+			sources.Flags = append(sources.Flags, config.Setting{Key: key, Value: value, Source: "as --set"})
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -44,7 +48,7 @@ func TestMain(m *testing.M) {
 	}()
 	c, err := config.Load(sources)
 	if err == nil {
-		err = Run(ctx, Options{Config: c})
+		err = Run(ctx, Options{Config: c, Load: func() (config.Config, error) { return config.Load(sources) }})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

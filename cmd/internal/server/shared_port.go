@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/localuser"
 	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -23,6 +25,16 @@ const inspectInterval = 500 * time.Millisecond
 type sharedPort struct {
 	*account.SharedPort
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
+
+	// cleared is the socket of the moved broker for which kcoord may open the port. A restart of the broker makes a new one.
+	cleared  atomic.Pointer[localuser.Socket]
+	followed localuser.Socket // the latest whose TLS settings kcoord has applied; only inspect uses it
+}
+
+func (p *sharedPort) mayOpen() bool {
+	socket, hasMoved := p.Moved()
+	cleared := p.cleared.Load()
+	return hasMoved && cleared != nil && *cleared == socket
 }
 
 // sharePort replaces openPort. It leaves the port to the broker.
@@ -38,7 +50,8 @@ func (l *clientListener) sharePort() error {
 	if err != nil {
 		return err
 	}
-	l.socket, l.shared, l.HasBrokerMoved = heldsocket.NewRefusing(addr), &sharedPort{SharedPort: port}, port.HasMoved
+	l.socket, l.shared = heldsocket.NewRefusing(addr), &sharedPort{SharedPort: port}
+	l.MayTakePort = l.shared.mayOpen
 	return nil
 }
 
@@ -107,8 +120,9 @@ func (s *server) watchSharedPorts() {
 
 // inspect logs only changes.
 func (s *server) inspect(ctx context.Context, l *clientListener) {
-	hadPort := l.hasPort()
+	hadPort, tlsMistake := l.hasPort(), s.clearPort(l)
 	before, now := l.finding(), l.shared.Inspect(ctx)
+	now.Mistake = cmp.Or(now.Mistake, tlsMistake)
 	if hadPort || l.hasPort() { // the socket is this process's, which may have the same user as the broker
 		now.BrokerHasPort = false
 	}
@@ -118,4 +132,50 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 	} else if now.BrokerHasPort && !before.BrokerHasPort {
 		s.log.Info().Msgf("the broker still has the port %s; kcoord takes it when the broker listens on %s", l.address(), l.config.Upstream.Servers[0])
 	}
+}
+
+// clearPort lets kcoord open the port for a broker that has started on loopback. It returns the operator's mistake, if there is one.
+func (s *server) clearPort(l *clientListener) error {
+	socket, hasMoved := l.shared.Moved()
+	if !hasMoved || socket == l.shared.followed {
+		return nil
+	}
+	mustRefuse, err := s.followTLS(l)
+	if !mustRefuse {
+		l.shared.cleared.Store(&socket)
+	}
+	if err == nil {
+		l.shared.followed = socket
+	}
+	return err
+}
+
+// followTLS applies the TLS settings in the broker's file, as the broker has done at its start. After an error, mustRefuse tells
+// whether the old settings would admit clients that the file excludes.
+func (s *server) followTLS(l *clientListener) (mustRefuse bool, _ error) {
+	if l.TLS == nil {
+		return false, nil
+	}
+	next, err := s.load()
+	if err != nil {
+		return false, fmt.Errorf("listener %s may lack new TLS settings of the broker: %w", l.Name, err)
+	}
+	if err := l.config.CheckClientAuth(l.Name, next.BrokersClientAuth); err != nil && !l.config.Upstream.Protocol.HasTLS() {
+		return true, fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	followed, err := s.current.FollowTLS(next)
+	isChanged := false
+	if err == nil {
+		isChanged, err = l.TLS.Use(followed.Listeners[slices.Index(s.clientListeners, l)].SSL)
+	}
+	if err != nil {
+		return l.config.SSL.ChecksClients(), fmt.Errorf("listener %s cannot use the broker's new TLS settings: %w", l.Name, err)
+	}
+	s.current = followed.Follow(s.brokers)
+	if isChanged {
+		s.log.Info().Msgf("listener %s uses the broker's new TLS settings", l.Name)
+	}
+	return false, nil
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -108,6 +109,57 @@ func TestPortGoesToKcoordAndBack(t *testing.T) {
 		m.startBroker(t, wildcard, true)
 		awaitUnmoved()
 	}
+}
+
+func TestPortFollowsTheBrokersTLS(t *testing.T) {
+	t.Parallel()
+	m, folder := newMachine(t), t.TempDir()
+	write := func(name, text string) string {
+		path := filepath.Join(folder, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	renewed := m.ca.Sign(t, &x509.Certificate{DNSNames: []string{"localhost"}})
+	write("server.properties", "ssl.keystore.location="+m.certificate.Keystore)
+	n := m.startSidecar(t, os.Geteuid(), "PLAINTEXT config="+write("kcoord.yaml", "properties: server.properties\n"+
+		"listener.name.ssl.ssl.keystore.location: ${properties:ssl.keystore.location}\nlistener.name.ssl.ssl.enabled.protocols: ${properties:ssl.enabled.protocols}"))
+	broker := m.startBroker(t, m.loopback, false)
+	restartWith := func(lines string) {
+		broker.Close()
+		write("server.properties", lines)
+		broker = m.startBroker(t, m.loopback, false)
+	}
+	expectTLS := func(certificate ssltest.Certificate, version uint16) {
+		t.Helper()
+		eventually(t, func() error {
+			state := m.connect(t, true).(*tls.Conn).ConnectionState()
+			return errors.Join(expect("the certificate fits", state.PeerCertificates[0].Equal(certificate.Leaf), true), expect("version", state.Version, version))
+		})
+	}
+	expectTLS(m.certificate, tls.VersionTLS13)
+
+	restartWith("ssl.enabled.protocols=TLSv1.2\nssl.keystore.location=" + renewed.Keystore)
+	expectTLS(renewed, tls.VersionTLS12)
+
+	restartWith("ssl.keystore.location=/missing")
+	expectFailure(t, n, "/readyz", "cannot use the broker's new TLS settings")
+	expectTLS(renewed, tls.VersionTLS12) // it admits no one whom the broker would refuse
+
+	restartWith("ssl.client.auth=required\nssl.keystore.location=" + renewed.Keystore)
+	expectFailure(t, n, "/readyz", "the broker has ssl.client.auth=required for listener SSL, but kcoord does not")
+	eventually(t, func() error {
+		nc, err := net.Dial("tcp", m.public())
+		if err == nil {
+			nc.Close()
+		}
+		return expect("the port is open", err == nil, false)
+	})
+
+	write("server.properties", "ssl.keystore.location="+renewed.Keystore)
+	expectTLS(renewed, tls.VersionTLS13)
+	eventually(t, func() error { return n.serves("/readyz", "ok\n") })
 }
 
 func TestForgottenEditIsNamed(t *testing.T) {
