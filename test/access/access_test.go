@@ -234,7 +234,7 @@ func TestMemberOfTheGroup(t *testing.T) {
 	rig.Expect(t, fmt.Sprint(err), "may not use this kcoord") // on the same connection
 }
 
-// A user namespace shows all users that it lacks as nobody.
+// In a user namespace, the kernel reports each unmapped user as nobody.
 func TestUsersOutsideTheNamespace(t *testing.T) {
 	t.Parallel()
 	n, _ := start(t, nil)
