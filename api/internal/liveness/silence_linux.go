@@ -28,6 +28,9 @@ func silenceOf(socket *net.TCPConn) (s silence, err error) {
 }
 
 func silenceIn(info *unix.TCPInfo) silence {
+	if info.State == unix.BPF_TCP_CLOSE { // a reset ends the connection, but leaves the probe that it answers counted
+		return silence{}
+	}
 	if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
 		// The peer has room, but gets nothing. If packets are lost only towards it, its own retransmissions still arrive.
 		// Before Linux 6.15, so many retransmissions take 13 s. Before 5.4, the window is unknown.

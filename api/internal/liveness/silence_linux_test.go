@@ -17,3 +17,10 @@ func TestAcknowledgementsWithoutProgress(t *testing.T) {
 		t.Errorf("with an open window: got %+v, want %+v", got, want)
 	}
 }
+
+func TestResetIsNoSilence(t *testing.T) {
+	info := unix.TCPInfo{State: unix.BPF_TCP_CLOSE, Probes: 1, Last_ack_recv: 70000, Last_data_recv: 70000}
+	if got := silenceIn(&info); got.owesAck {
+		t.Errorf("got %+v", got)
+	}
+}
