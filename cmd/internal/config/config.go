@@ -93,8 +93,8 @@ type Config struct {
 
 	// Ignored lists keys in the properties file that only concern the broker or its plugins.
 	Ignored []string
-	// BrokersClientAuth has the keys ssl.client.auth of the properties file. Only Load sets it.
-	BrokersClientAuth map[string]string
+	// BrokersFile has the values of the properties file that a shared port must fit. Only Load sets it.
+	BrokersFile map[string]string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
 	Unsupported []string
 	// Warnings describes valid settings that may not have the intended effect.
@@ -157,7 +157,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 		return Config{}, err
 	}
 	var rest otherKeys
-	brokersClientAuth := clientAuthsIn(all)
+	brokersFile := sharedPortValues(all)
 	if all, err = rest.remove(all); err != nil {
 		return Config{}, err
 	}
@@ -198,7 +198,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 			return Config{}, client.explainError(err)
 		}
 	}
-	c.BrokersClientAuth = brokersClientAuth
+	c.BrokersFile = brokersFile
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
 	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings, warnOfAdminVariable(all))
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
@@ -255,7 +255,7 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 	}
 	read := func(file string) ([]Setting, error) {
 		return files.readProperties(file, sources.Env, func(key string) bool {
-			return IsReadFromProperties(key) || referenced[key] || isClientAuth(key)
+			return IsReadFromProperties(key) || referenced[key] || concernsSharedPort(key)
 		})
 	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)

@@ -5,14 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/api/ssl"
 )
 
-// A sidecar on its broker's port ends the clients' TLS, so the broker's settings for TLS have an effect only through kcoord.
+// A sidecar on its broker's port ends the clients' TLS, and hides their addresses. So the broker's settings for both have an effect
+// only through kcoord.
 
-const clientAuthKey = "ssl.client.auth"
+const clientAuthKey, perIPKey, overridesKey = "ssl.client.auth", "max.connections.per.ip", "max.connections.per.ip.overrides"
 
 // clientAuths is sorted by strictness.
 var clientAuths = []string{ssl.ClientAuthNone, ssl.ClientAuthRequested, ssl.ClientAuthRequired}
@@ -30,13 +32,29 @@ func (l Listener) CheckClientAuth(name string, broker map[string]string) error {
 	return nil
 }
 
-func isClientAuth(key string) bool { return strings.HasSuffix(key, clientAuthKey) }
+// CheckLoopbackLimit fails if the settings of a moved broker count all clients of l as one host.
+func (l Listener) CheckLoopbackLimit(broker map[string]string) error {
+	limit, err := strconv.Atoi(strings.TrimSpace(broker[perIPKey]))
+	loopback, _ := parseAddress(l.Upstream.Servers[0]) // it was checked before
+	hasOverride := slices.ContainsFunc(split(broker[overridesKey], ","), func(entry string) bool {
+		return strings.HasPrefix(entry, loopback.Host+":") || strings.HasPrefix(entry, "localhost:")
+	})
+	if err != nil || limit == maxInt32 || hasOverride {
+		return nil
+	}
+	return fmt.Errorf("the broker accepts only %d connections from all clients together, because they come from %s: "+
+		"add %[2]s:%d to the line %s of server.properties, and restart the broker", limit, loopback.Host, maxInt32, overridesKey)
+}
 
-// clientAuthsIn returns the values of ssl.client.auth in the properties file, by their keys.
-func clientAuthsIn(all []Setting) map[string]string {
+func concernsSharedPort(key string) bool {
+	return strings.HasSuffix(key, clientAuthKey) || key == perIPKey || key == overridesKey
+}
+
+// sharedPortValues returns the values in the properties file that the checks above need.
+func sharedPortValues(all []Setting) map[string]string {
 	values := map[string]string{}
 	for _, s := range all {
-		if s.properties && isClientAuth(s.Key) {
+		if s.properties && concernsSharedPort(s.Key) {
 			values[s.Key] = s.Value
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/account"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/heldsocket"
 	"github.com/kcoord/kcoord/internal/localuser"
@@ -28,7 +29,7 @@ type sharedPort struct {
 
 	// cleared is the socket of the moved broker for which kcoord may open the port. A restart of the broker makes a new one.
 	cleared  atomic.Pointer[localuser.Socket]
-	followed localuser.Socket // the latest whose TLS settings kcoord has applied; only inspect uses it
+	followed localuser.Socket // the latest for which the broker's file had no mistake; only inspect uses it
 }
 
 func (p *sharedPort) mayOpen() bool {
@@ -140,7 +141,7 @@ func (s *server) clearPort(l *clientListener) error {
 	if !hasMoved || socket == l.shared.followed {
 		return nil
 	}
-	mustRefuse, err := s.followTLS(l)
+	mustRefuse, err := s.followBrokersFile(l)
 	if !mustRefuse {
 		l.shared.cleared.Store(&socket)
 	}
@@ -150,32 +151,39 @@ func (s *server) clearPort(l *clientListener) error {
 	return err
 }
 
-// followTLS applies the TLS settings in the broker's file, as the broker has done at its start. After an error, mustRefuse tells
-// whether the old settings would admit clients that the file excludes.
-func (s *server) followTLS(l *clientListener) (mustRefuse bool, _ error) {
-	if l.TLS == nil {
-		return false, nil
-	}
+// followBrokersFile reads the broker's file again, as the broker has done at its start. After an error, mustRefuse tells whether
+// kcoord would admit clients that the file excludes.
+func (s *server) followBrokersFile(l *clientListener) (mustRefuse bool, _ error) {
 	next, err := s.load()
 	if err != nil {
-		return false, fmt.Errorf("listener %s may lack new TLS settings of the broker: %w", l.Name, err)
+		return false, fmt.Errorf("listener %s may lack new settings of the broker: %w", l.Name, err)
 	}
-	if err := l.config.CheckClientAuth(l.Name, next.BrokersClientAuth); err != nil && !l.config.Upstream.Protocol.HasTLS() {
+	if err := l.config.CheckClientAuth(l.Name, next.BrokersFile); err != nil && !l.config.Upstream.Protocol.HasTLS() {
 		return true, fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", err)
+	}
+	if err := s.followTLS(l, next); err != nil {
+		return l.config.SSL.ChecksClients(), fmt.Errorf("listener %s cannot use the broker's new TLS settings: %w", l.Name, err)
+	}
+	return false, l.config.CheckLoopbackLimit(next.BrokersFile)
+}
+
+func (s *server) followTLS(l *clientListener, next config.Config) error {
+	if l.TLS == nil {
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	followed, err := s.current.FollowTLS(next)
-	isChanged := false
-	if err == nil {
-		isChanged, err = l.TLS.Use(followed.Listeners[slices.Index(s.clientListeners, l)].SSL)
-	}
 	if err != nil {
-		return l.config.SSL.ChecksClients(), fmt.Errorf("listener %s cannot use the broker's new TLS settings: %w", l.Name, err)
+		return err
+	}
+	isChanged, err := l.TLS.Use(followed.Listeners[slices.Index(s.clientListeners, l)].SSL)
+	if err != nil {
+		return err
 	}
 	s.current = followed.Follow(s.brokers)
 	if isChanged {
 		s.log.Info().Msgf("listener %s uses the broker's new TLS settings", l.Name)
 	}
-	return false, nil
+	return nil
 }

@@ -111,7 +111,7 @@ func TestPortGoesToKcoordAndBack(t *testing.T) {
 	}
 }
 
-func TestPortFollowsTheBrokersTLS(t *testing.T) {
+func TestPortFollowsTheBrokersFile(t *testing.T) {
 	t.Parallel()
 	m, folder := newMachine(t), t.TempDir()
 	write := func(name, text string) string {
@@ -157,7 +157,12 @@ func TestPortFollowsTheBrokersTLS(t *testing.T) {
 		return expect("the port is open", err == nil, false)
 	})
 
-	write("server.properties", "ssl.keystore.location="+renewed.Keystore)
+	limited := "max.connections.per.ip=200\nssl.keystore.location=" + renewed.Keystore
+	write("server.properties", limited)
+	expectTLS(renewed, tls.VersionTLS13)
+	expectFailure(t, n, "/readyz", "add 127.0.0.1:2147483647 to the line max.connections.per.ip.overrides")
+
+	restartWith(limited + "\nmax.connections.per.ip.overrides=10.0.0.1:5, 127.0.0.1:2147483647")
 	expectTLS(renewed, tls.VersionTLS13)
 	eventually(t, func() error { return n.serves("/readyz", "ok\n") })
 }
