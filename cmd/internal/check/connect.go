@@ -72,6 +72,10 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
+			if u.Shared != nil { // the broker may not have moved to the upstream yet
+				addr = "this machine's broker"
+				note += " Check that the account exists there, and that kcoord has its password."
+			}
 			c.add(refusal, "kcoord cannot log in on %s with its %s settings: %v.%s", addr, u.Spelling.Text("upstream.*"), u.Spelling.Wrap(login), note)
 			break
 		}

@@ -272,6 +272,8 @@ func (p *Plan) password(installed string) (password string, err error) {
 		password, err = p.options.AskPassword()
 	}
 	switch password = strings.TrimSpace(password); { // kcoord's settings have no spaces around their values
+	case err != nil && installed != "" && p.isFormatted:
+		return "", usererror.Errorf("cannot read the account's password: %w: to keep the installed one, leave out --account-password-file", err)
 	case err != nil:
 		return "", usererror.Errorf("cannot read the account's password: %w", err)
 	case password == "" || strings.Contains(password, "\n"):
@@ -326,7 +328,7 @@ func (p *Plan) install(f file) {
 func (p *Plan) planService(context.Context) error {
 	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
 	if p.steps != nil || !p.isFormatted || !p.service.isActive() {
-		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed", kcoord)
+		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed (`kcoord rights` prints the commands for all rights)", kcoord)
 		if p.isFormatted && p.replaced != nil {
 			p.steps[len(p.steps)-1].restoreOnFailure(p.replaced)
 		}

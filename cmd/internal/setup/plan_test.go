@@ -234,6 +234,11 @@ func TestFirstRun(t *testing.T) {
 	}
 }
 
+// afterMove returns the advice of a first run without its part about the move.
+func afterMove(first string) string {
+	return first[:strings.Index(first, "\nWhen kcoord runs")] + first[strings.Index(first, "\nFor the way back"):]
+}
+
 func TestLaterRunsChangeNothing(t *testing.T) {
 	s := newSite(t)
 	s.options.QuorumPort = 7000
@@ -242,7 +247,11 @@ func TestLaterRunsChangeNothing(t *testing.T) {
 	os.RemoveAll(s.root + "/home/operator")
 	for _, lines := range []string{tokensFile, moveFile, backFile} { // the first is empty
 		s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/"+lines))
-		if plan, next, err := s.changesNothing(); err != nil || next != first || !strings.Contains(plan, "Nothing needs to change.") {
+		want := first
+		if lines == moveFile {
+			want = afterMove(first)
+		}
+		if plan, next, err := s.changesNothing(); err != nil || next != want || !strings.Contains(plan, "Nothing needs to change.") {
 			t.Errorf("after %s: %v\n%s%s", lines, err, plan, next)
 		}
 	}
@@ -325,7 +334,7 @@ func TestEditsStayAndCertificatesAreRenewed(t *testing.T) {
 	s.appendTo(s.root+"/etc/kcoord/tokens", "# mine\n")
 	s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/move.properties"))
 	plan, next, err := s.changesNothing()
-	if err != nil || next != first || strings.Count(plan, "Keeping ") != 2 {
+	if err != nil || next != afterMove(first) || strings.Count(plan, "Keeping ") != 2 {
 		t.Errorf("%v\n%s%s", err, plan, next)
 	}
 
@@ -455,7 +464,7 @@ func TestOnlyTheLoopbackListenerTrustsTheIssuer(t *testing.T) {
 		s.useMutualTLS(storeType, store)
 		_, first := s.mustInit()
 		s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/move.properties"))
-		if _, next, err := s.changesNothing(); err != nil || next != first || !strings.Contains(next, "client.ssl.truststore.location=/etc/kafka/kcoord-client.truststore\n") {
+		if _, next, err := s.changesNothing(); err != nil || next != afterMove(first) || !strings.Contains(first, "client.ssl.truststore.location=/etc/kafka/kcoord-client.truststore\n") {
 			t.Errorf("%s: %v\n%s", storeType, err, next)
 		}
 

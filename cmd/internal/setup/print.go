@@ -68,9 +68,6 @@ func (p *Plan) printSettings(w io.Writer) {
 	if p.node.quorum != quorumPort && p.record.QuorumPort == 0 {
 		say(w, "If another machine chooses a different port than %d, give all of them --quorum-port.", p.node.quorum)
 	}
-	if p.node.admin != adminPort {
-		say(w, "Port %d is taken, so kcoord's commands need: export KCOORD_ADMIN=127.0.0.1:%d", adminPort, p.node.admin)
-	}
 }
 
 // PrintNextSteps shows the broker's lines for the move and for the way back.
@@ -83,12 +80,16 @@ func (p *Plan) PrintNextSteps(w io.Writer) {
 	if p.service.isActive() && slices.Contains(p.changed, p.paths.own(settingsFile)) {
 		say(w, "It still has its old settings: run `kcoord config reload`, which says whether it needs a restart.")
 	}
-	for _, way := range []struct{ title, lines, file, first string }{
+	ways := []struct{ title, lines, file, first string }{
 		{"When kcoord runs on all machines, move one broker at a time. Its new lines are:", moveText(p.record.Lines), moveFile,
 			"Before the first move, `" + wait + "` must succeed. Without a quorum, transactions stall."},
 		{"For the way back, the lines are:", backText(p.record.Lines), backFile,
 			"First give all groups and transactional ids back to the brokers, and turn their verification on:\n" + manual + "start/production.md#6-remove-kcoord"},
-	} {
+	}
+	if p.hasMoved {
+		ways = ways[1:]
+	}
+	for _, way := range ways {
 		fmt.Fprintf(w, "\n%s\n\n", way.title)
 		for line := range strings.Lines(way.lines) {
 			fmt.Fprint(w, "  ", line)
@@ -97,6 +98,9 @@ func (p *Plan) PrintNextSteps(w io.Writer) {
 		fmt.Fprintln(w, " ", shell.Command("sudo cat %s | sudo tee -a %s", p.paths.own(way.file), p.broker.file.Name))
 		fmt.Fprintln(w, " ", shell.Command("sudo systemctl restart %s", p.brokers["Id"]))
 		fmt.Fprintln(w, " ", wait)
+	}
+	if p.node.admin != adminPort {
+		fmt.Fprintf(w, "\nThe broker has port %d, so each shell needs this line for kcoord's commands:\n\n  export KCOORD_ADMIN=127.0.0.1:%d\n", adminPort, p.node.admin)
 	}
 }
 
