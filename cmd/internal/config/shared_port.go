@@ -34,12 +34,12 @@ func (l Listener) CheckClientAuth(name string, broker map[string]string) error {
 
 // CheckLoopbackLimit fails if the settings of a moved broker count all clients of l as one host.
 func (l Listener) CheckLoopbackLimit(broker map[string]string) error {
-	limit, err := strconv.Atoi(strings.TrimSpace(broker[perIPKey]))
-	loopback, _ := parseAddress(l.Upstream.Servers[0]) // it was checked before
+	limit, _ := strconv.Atoi(strings.TrimSpace(broker[perIPKey])) // 0 if it is not set
+	loopback, _ := parseAddress(l.Upstream.Servers[0])            // it was checked before
 	hasOverride := slices.ContainsFunc(split(broker[overridesKey], ","), func(entry string) bool {
 		return strings.HasPrefix(entry, loopback.Host+":") || strings.HasPrefix(entry, "localhost:")
 	})
-	if err != nil || limit == maxInt32 || hasOverride {
+	if limit == 0 || limit == maxInt32 || hasOverride {
 		return nil
 	}
 	return fmt.Errorf("the broker accepts only %d connections from all clients together, because they come from %s: "+
