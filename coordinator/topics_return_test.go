@@ -18,8 +18,11 @@ import (
 // changingTopic is a cluster in which the topic "t" can vanish or get another id.
 type changingTopic struct {
 	oneTopic
-	catalog atomic.Pointer[group.Catalog]
+	catalog      atomic.Pointer[group.Catalog]
+	isUnobserved atomic.Bool // kcoord has not seen a client delete the topic
 }
+
+func (c *changingTopic) SawDeletion([16]byte) bool { return !c.isUnobserved.Load() }
 
 // show gives the topic an id. The id 0 hides it.
 func (c *changingTopic) show(id byte) {
@@ -106,6 +109,21 @@ func runReturnTest(t *testing.T, run func(*returnTest)) {
 		defer func() { tt.node.Close(); tt.backend.Close() }()
 		noError(t, tt.commit("g", 1, 7))
 		run(tt)
+	})
+}
+
+func TestLateResponseToADeletionEndsTheDoubt(t *testing.T) {
+	runReturnTest(t, func(t *returnTest) {
+		t.cluster.isUnobserved.Store(true)
+		t.replace(0)
+		req := group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{
+			Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
+		}}
+		if err := t.node.topics.Verify(req); err == nil {
+			t.Error("the topic may still exist, but a fetch gets an answer")
+		}
+		t.cluster.isUnobserved.Store(false)
+		noError(t.T, t.node.topics.Verify(req))
 	})
 }
 

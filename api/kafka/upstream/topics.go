@@ -82,7 +82,7 @@ func (l listing) isIncomplete(earlier listing) bool {
 }
 
 func (t *Topics) init(b *Broker) {
-	t.changes.byName, t.changes.deletedAt = map[string]doubt{}, map[[16]byte]time.Time{}
+	t.changes = changes{byName: map[string]doubt{}, deletedAt: map[[16]byte]time.Time{}, proven: map[string]provenDeletion{}}
 	t.verification.askedAt = map[string]time.Time{}
 	t.b, t.stale, t.catalogChanges = b, true, map[string]group.Topic{}
 	t.byName, t.byID, t.missing, t.deleting = map[string]*Topic{}, map[[16]byte]*Topic{}, map[string]*missingTopic{}, map[string]int{}

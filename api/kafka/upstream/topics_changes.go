@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -16,7 +17,17 @@ type changes struct {
 	ofAll     doubt // from changes whose topics are unknown
 	// deletedAt has the ids of the topics that clients have deleted, or have tried to delete with an unknown outcome.
 	deletedAt map[[16]byte]time.Time
+	// proven has the topics whose deletion the refreshes have proven, by name. The response to the client may still be on its way.
+	proven map[string]provenDeletion
 }
+
+type provenDeletion struct {
+	topic *Topic
+	at    time.Time
+}
+
+// keepProven is longer than clients wait for a response.
+const keepProven = time.Minute
 
 // keepDeletions is longer than transactions usually last. An open one delays the removal of a topic's offsets.
 const keepDeletions = time.Hour
@@ -32,7 +43,7 @@ func (t *Topics) SawDeletion(id [16]byte) bool {
 
 // REQUIRES: mu held.
 func (t *Topics) noteDeletion(name string) {
-	topic := t.byName[name]
+	topic := cmp.Or(t.byName[name], t.changes.proven[name].topic)
 	if m := t.missing[name]; m != nil { // a refresh was faster than the response
 		topic = m.topic
 	}
@@ -73,6 +84,7 @@ func (c *changes) noteRefresh(start refreshStart) {
 	c.refreshed = start.changes
 	maps.DeleteFunc(c.byName, func(_ string, d doubt) bool { return hasEnded(d) })
 	maps.DeleteFunc(c.deletedAt, func(_ [16]byte, at time.Time) bool { return start.at.Sub(at) > keepDeletions })
+	maps.DeleteFunc(c.proven, func(_ string, d provenDeletion) bool { return start.at.Sub(d.at) > keepProven })
 	if hasEnded(c.ofAll) {
 		c.ofAll = doubt{}
 	}

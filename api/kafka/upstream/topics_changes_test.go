@@ -45,3 +45,18 @@ func TestChangeAffectsOnlyItsTopics(t *testing.T) {
 		expect("while other topics keep being deleted", true, true)
 	})
 }
+
+func TestResponseAfterTheProofOfADeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(Topic{"a", id(1), 1}, Topic{"b", id(2), 1}, Topic{"other", id(3), 1})
+		up := b.open(t, Options{Refresh: time.Second})
+		<-up.Ready()
+		b.with(func() { delete(b.topics, "a"); delete(b.topics, "b") })
+		time.Sleep(10 * time.Second) // fake time
+		v := up.Topics()
+		v.ChangedByName([]string{"a"}, true)
+		if v.IsMissing("a") || !v.SawDeletion(id(1)) || v.SawDeletion(id(2)) {
+			t.Errorf("a is missing: %t, seen deletions: %t and %t", v.IsMissing("a"), v.SawDeletion(id(1)), v.SawDeletion(id(2)))
+		}
+	})
+}

@@ -126,6 +126,9 @@ func (t *Topics) updateSuspects(resp *kmsg.MetadataResponse, suspects []string) 
 	}
 	for _, name := range suspects {
 		if m := t.missing[name]; slices.Contains(absent, name) {
+			if m != nil {
+				t.changes.proven[name] = provenDeletion{m.topic, time.Now()}
+			}
 			delete(t.missing, name)
 			t.noteDeleted(name)
 			deleted[name] = [16]byte{}

@@ -27,7 +27,9 @@ func (c *Checker) isInDoubt(name string) bool {
 		return true
 	}
 	absent, isAbsent := c.stored.absence(name)
-	return isAbsent && c.o.Topics.ID(name) == [16]byte{} && time.Since(time.UnixMilli(absent.until)).Abs() < maxAbsence
+	isRecent := isAbsent && time.Since(time.UnixMilli(absent.until)).Abs() < maxAbsence
+	// The response to a deletion can arrive after its proof.
+	return isRecent && c.o.Topics.ID(name) == [16]byte{} && !c.o.Topics.SawDeletion(absent.id)
 }
 
 // expect starts the search for a topic that was deleted while no coordinator ran.
