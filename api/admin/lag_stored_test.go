@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -87,6 +88,7 @@ func TestLossWithoutScrapes(t *testing.T) {
 		go s.lags.SampleLogs(w.t.Context())
 		time.Sleep(90 * time.Second)
 		w.commit("g", 0, logs.end())
+		synctest.Wait() // the history can get the commit after the client has its response
 		found, err := tracker.Report(w.t.Context(), w.node, nil)
 		if a := found["g"]; err != nil || a == nil || a.Reset.Kind() != "went-past-lost-records" {
 			w.t.Errorf("%+v, %v", a, err)
