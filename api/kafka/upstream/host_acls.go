@@ -39,9 +39,10 @@ type hostACLs struct {
 	problem atomic.Pointer[string] // why the latest read has failed, and what to do
 
 	// Only watchHostACLs uses these fields.
-	failures int
-	hadAny   bool  // the latest successful read, even before the start, found an ACL for a host
-	reported *bool // the latest argument that Options.OnHostACLs has accepted
+	failures  int   // of the same kind, in a row
+	wasHidden bool  // their kind
+	hadAny    bool  // the latest successful read, even before the start, found an ACL for a host
+	reported  *bool // the latest argument that Options.OnHostACLs has accepted
 }
 
 func (h *hostACLs) init(isWatched bool) {
@@ -128,6 +129,9 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		return min(max(aclPauseFactor*time.Since(began), minACLPause), maxACLPause)
 	}
 	isDenied, isHidden := errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, hostacl.ErrHidden)
+	if isHidden != h.wasHidden {
+		h.failures, h.wasHidden = 0, isHidden
+	}
 	known := h.set.Load()
 	isRefusing := known != nil && known.WhyUnknown() != nil // one error must not end that
 	if h.failures++; ctx.Err() != nil || !isDenied && (!isHidden || isRefusing) && h.failures < maxACLFailures {
