@@ -47,7 +47,7 @@ func (c *checker) hostACLs(context.Context) {
 			verb = "deny"
 		}
 		f := finding{fmt.Sprintf("ACLs %s %q from host %s", verb, a.Principal, a.Host), c.effectOf(set, a, own), Warn}
-		if c.config.TakesPort && (a.IsDenial && a.AppliesAt(own) || !a.IsDenial && set.IsLostAt(a, own)) {
+		if c.hasUnmovedListener && (a.IsDenial && a.AppliesAt(own) || !a.IsDenial && set.IsLostAt(a, own)) {
 			f.level = Fail // kcoord init must stop, because the move would lock clients out
 		}
 		if rights[f] == nil {
@@ -72,7 +72,7 @@ func (c *checker) effectOf(set *hostacl.Set, a *hostacl.ACL, own netip.Addr) str
 	case a.IsDenial && a.AppliesAt(own):
 		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it denies this to all hosts. Use a firewall or another user instead.", own)
 	case !a.IsDenial && set.IsLostAt(a, own) && c.config.TakesPort:
-		return fmt.Sprintf("The moved broker sees every client at %s, so it refuses these clients. Add the same ACLs for that address. kcoord then refuses the other hosts.", own)
+		return fmt.Sprintf("The moved broker sees every client at %s, so it refuses these clients on its listeners for clients. Add the same ACLs for that address. kcoord then refuses the other hosts.", own)
 	case !a.IsDenial && set.IsLostAt(a, own):
 		return fmt.Sprintf("The broker sees every client of this kcoord at %s, so it refuses these clients. Add the same ACLs for the address of each kcoord, "+
 			"once all of them run this version. kcoord then refuses the other hosts.", own)

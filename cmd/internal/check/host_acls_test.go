@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,6 +20,9 @@ func TestACLsForHosts(t *testing.T) {
 			b.KeepControl()
 			return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: code, Resources: accesstest.ACLs(acls...)}, nil, true
 		})
+		if i := slices.Index(settings, "listen=BROKER"); i >= 0 {
+			settings[i] = "listen=" + b.ListenAddrs()[0]
+		}
 		return run(t, append([]string{"upstream=" + b.ListenAddrs()[0], "listen=127.0.0.1:0", "data=" + t.TempDir()}, settings...)...)
 	}
 	acls := []string{
@@ -35,8 +39,10 @@ func TestACLsForHosts(t *testing.T) {
 	} {
 		expect(t, all, Warn, want)
 	}
-	all = check(0, acls, "sidecar.takes.port=true", fmt.Sprint("sidecar.broker.user=", os.Geteuid()), "listen="+freeport.Address())
-	expect(t, all, Fail, `WRITE on topic "a". The moved broker sees every client at 127.0.0.1, so it refuses these clients.`)
+	moved := []string{"sidecar.takes.port=true", fmt.Sprint("sidecar.broker.user=", os.Geteuid()), "listen=" + freeport.Address()}
+	expect(t, check(0, acls, moved...), Warn, "The moved broker sees every client")
+	all = check(0, acls, append(moved, "listen=BROKER", "upstream="+freeport.Address())...)
+	expect(t, all, Fail, `WRITE on topic "a". The moved broker sees every client at 127.0.0.1, so it refuses these clients`)
 	expect(t, all, Fail, "so it denies this to all hosts")
 	expect(t, all, Warn, `ACLs deny "User:bob" from host 10.0.0.7`)
 	expect(t, check(0, acls[:1], "authorization.enable=false"), Warn, "kcoord ignores the host")
