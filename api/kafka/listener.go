@@ -22,8 +22,8 @@ type Listener struct {
 	Advertised string
 	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
-	// MayTakePort is nil unless a sidecar shares its port with its broker. It returns false unless the broker listens where Dial
-	// connects, because the broker may need the port at its next start.
+	// MayTakePort is nil unless a sidecar shares its port with its broker. It returns true if the broker listens where Dial
+	// connects, and if the listener is as strict as the broker's. A broker that is down may need the port at its next start.
 	MayTakePort func() bool
 
 	TLS       *ssl.Stores // nil: connections are not encrypted

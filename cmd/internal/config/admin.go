@@ -9,7 +9,7 @@ import (
 // LoadAdmin reads only the settings admin and admin.*, for a command that calls the admin API. So a mistake in another
 // setting does not cut the operator off from a running kcoord.
 func LoadAdmin(sources Sources) (Config, error) {
-	all, _, err := sources.settings(textReader{isLenient: true})
+	all, _, _, err := sources.settings(textReader{isLenient: true})
 	if err != nil {
 		return Config{}, err
 	}

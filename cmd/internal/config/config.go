@@ -93,8 +93,8 @@ type Config struct {
 
 	// Ignored lists keys in the properties file that only concern the broker or its plugins.
 	Ignored []string
-	// BrokersFile has the values of the properties file that a shared port must fit. Only Load sets it.
-	BrokersFile map[string]string
+	// propertiesFile is the path of that file, or "". Only Load sets it.
+	propertiesFile string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
 	Unsupported []string
 	// Warnings describes valid settings that may not have the intended effect.
@@ -152,12 +152,11 @@ func Load(sources Sources) (Config, error) {
 }
 
 func (sources Sources) load(files textReader) (Config, error) {
-	all, client, err := sources.settings(files)
+	all, client, propertiesFile, err := sources.settings(files)
 	if err != nil {
 		return Config{}, err
 	}
 	var rest otherKeys
-	brokersFile := sharedPortValues(all)
 	if all, err = rest.remove(all); err != nil {
 		return Config{}, err
 	}
@@ -198,7 +197,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 			return Config{}, client.explainError(err)
 		}
 	}
-	c.BrokersFile = brokersFile
+	c.propertiesFile = propertiesFile
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
 	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings, warnOfAdminVariable(all))
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
@@ -238,12 +237,12 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.
-func (sources Sources) settings(files textReader) (all []Setting, client clientFile, _ error) {
+func (sources Sources) settings(files textReader) (all []Setting, client clientFile, propertiesFile string, _ error) {
 	env := fromEnv(sources.Env)
 	byEnv, env := take(env, "config")
 	yaml, err := readFirst(files.readYAML, Setting{Key: "config", Value: sources.YAML, Source: "as --config"}, byEnv)
 	if err != nil {
-		return nil, client, err
+		return nil, client, "", err
 	}
 	byYAML, yaml := take(yaml, "properties")
 	byEnv, env = take(env, "properties")
@@ -254,19 +253,20 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 		}
 	}
 	read := func(file string) ([]Setting, error) {
+		propertiesFile = file
 		return files.readProperties(file, sources.Env, func(key string) bool {
-			return IsReadFromProperties(key) || referenced[key] || concernsSharedPort(key)
+			return IsReadFromProperties(key) || referenced[key]
 		})
 	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
 	if err != nil {
-		return nil, client, err
+		return nil, client, "", err
 	}
 	followReferences(yaml, properties)
 	if sources.CommandConfig != "" {
 		client, err = readClientFile(sources.CommandConfig, accountKeysIn(slices.Concat(properties, yaml, env, sources.Flags)))
 		if err != nil {
-			return nil, client, err
+			return nil, client, "", err
 		}
 	} else if isClientFile(properties) {
 		client.warnings = []string{misplacedClientFile(cmp.Or(sources.Properties, byEnv.Value, byYAML.Value), "--properties")}
@@ -281,7 +281,7 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 			all = append(all, expandHome(s))
 		}
 	}
-	return all, client, nil
+	return all, client, propertiesFile, nil
 }
 
 // readFirst reads the first file that one of the settings names.

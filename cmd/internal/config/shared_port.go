@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,40 +35,61 @@ func (l Listener) CheckClientAuth(name string, broker map[string]string) error {
 
 // CheckLoopbackLimit fails if the settings of a moved broker count all clients of l as one host.
 func (l Listener) CheckLoopbackLimit(broker map[string]string) error {
-	limit, _ := strconv.Atoi(strings.TrimSpace(broker[perIPKey])) // 0 if it is not set
-	loopback, _ := parseAddress(l.Upstream.Servers[0])            // it was checked before
+	limit := strings.TrimSpace(broker[perIPKey])
+	loopback, _ := parseAddress(l.Upstream.Servers[0]) // it was checked before
 	hasOverride := slices.ContainsFunc(split(broker[overridesKey], ","), func(entry string) bool {
 		return strings.HasPrefix(entry, loopback.Host+":") || strings.HasPrefix(entry, "localhost:")
 	})
-	if limit == 0 || limit == maxInt32 || hasOverride {
+	if limit == "" || limit == strconv.Itoa(maxInt32) || hasOverride {
 		return nil
 	}
-	return fmt.Errorf("the broker accepts only %d connections from all clients together, because they come from %s: "+
+	return fmt.Errorf("the broker accepts only %s connections from all clients together, because they come from %s: "+
 		"add %[2]s:%d to the line %s of server.properties, and restart the broker", limit, loopback.Host, maxInt32, overridesKey)
 }
 
-func concernsSharedPort(key string) bool {
-	return strings.HasSuffix(key, clientAuthKey) || key == perIPKey || key == overridesKey
+// BrokersFile is the present content of the properties file.
+type BrokersFile struct {
+	Values   map[string]string
+	settings []Setting
 }
 
-// sharedPortValues returns the values in the properties file that the checks above need.
-func sharedPortValues(all []Setting) map[string]string {
-	values := map[string]string{}
-	for _, s := range all {
-		if s.properties && concernsSharedPort(s.Key) {
-			values[s.Key] = s.Value
+// ReadBrokersFile reads only the properties file again, so that a mistake in kcoord's own file hides nothing. Without such a
+// file, the result is empty.
+func (c Config) ReadBrokersFile() (f BrokersFile, err error) {
+	if c.propertiesFile == "" {
+		return f, nil
+	}
+	used := []string{perIPKey, overridesKey}
+	for _, s := range c.followedTLS() {
+		used = append(used, referencedKeys(s)...)
+	}
+	f.settings, err = textReader{isLenient: true}.readProperties(c.propertiesFile, os.Environ(), func(key string) bool {
+		return slices.Contains(used, key) || strings.HasSuffix(key, clientAuthKey)
+	})
+	f.Values = map[string]string{}
+	for _, s := range f.settings {
+		f.Values[s.Key] = s.Value
+	}
+	return f, err
+}
+
+// followedTLS returns the listeners' settings ssl.* that follow the properties file, with their references as values.
+func (c Config) followedTLS() (all []Setting) {
+	for key, s := range c.settings {
+		if k, _ := findKey(key); strings.HasPrefix(k.Name, "ssl.") && reference.MatchString(s.written) {
+			s.Key, s.Value = key, s.written
+			all = append(all, s)
 		}
 	}
-	return values
+	return all
 }
 
-// FollowTLS returns c with the values that next has for the listeners' settings ssl.*, if they follow the broker's file.
-func (c Config) FollowTLS(next Config) (Config, error) {
-	merged := maps.Clone(c.settings)
-	for key, s := range c.settings {
-		if k, _ := findKey(key); strings.HasPrefix(k.Name, "ssl.") && reference.MatchString(s.written) && next.settings[key].written == s.written {
-			merged[key] = next.settings[key]
-		}
+// FollowTLS returns c with the values that a file has for those settings.
+func (c Config) FollowTLS(f BrokersFile) (Config, error) {
+	merged, followed := maps.Clone(c.settings), c.followedTLS()
+	followReferences(followed, f.settings)
+	for _, s := range followed {
+		merged[s.Key] = s
 	}
 	running, err := newConfig(merged, c.WatchesOnly)
 	running.Ignored, running.Unsupported, running.Warnings = c.Ignored, c.Unsupported, c.Warnings

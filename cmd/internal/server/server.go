@@ -66,11 +66,13 @@ type server struct {
 	producerIDs *upstream.ProducerIDs
 	markers     *upstream.Markers
 	reloads     chan chan<- *adminpb.ReloadSettingsResponse // see requestReload
-	failed      chan error                                  // errors that end the process
-	instance    string                                      // random id by which kcoord's commands recognize this process
-	listening   atomic.Bool                                 // true while kcoord accepts Kafka clients
-	closers     []func(context.Context) error
-	coreClosers int // how many of the first closers belong to storage, the broker and the coordinator
+
+	followedFiles chan config.BrokersFile // see clearPort
+	failed        chan error              // errors that end the process
+	instance      string                  // random id by which kcoord's commands recognize this process
+	listening     atomic.Bool             // true while kcoord accepts Kafka clients
+	closers       []func(context.Context) error
+	coreClosers   int // how many of the first closers belong to storage, the broker and the coordinator
 
 	isScopeNoted atomic.Bool               // see noteFeaturesScope
 	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
@@ -116,8 +118,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		load: o.Load, version: o.Version, systemd: newSystemdNotifier(), config: c, fileLimits: divideFileLimit(openFileLimit()), log: log.Logger,
 		metrics: registry{prometheus.NewRegistry()}, failed: make(chan error, 3), instance: rand.Text(), isEmbedded: o.StartBroker != nil,
 		fatal: log.StorageFailed, idleMemory: cmp.Or(int64(c.IdleMemory), memory.Setup().Idle()), isolation: sidecars.NewIsolation(),
-		reloads:      make(chan chan<- *adminpb.ReloadSettingsResponse),
-		checkCommand: o.CheckCommand,
+		reloads:       make(chan chan<- *adminpb.ReloadSettingsResponse),
+		followedFiles: make(chan config.BrokersFile, 1),
+		checkCommand:  o.CheckCommand,
 	}
 	splice.Limit(s.fileLimits.pipes)
 	s.brokerSettings = brokersettings.New(s.log, slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey})...)
@@ -170,6 +173,8 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 			s.reload("SIGHUP")
 		case answer := <-s.reloads:
 			answer <- s.reload("config reload")
+		case file := <-s.followedFiles:
+			s.noteFollowedFile(file)
 		case b := <-s.brokerSettings.Updates():
 			s.followBrokers(config.Brokers(b))
 		case <-ctx.Done():

@@ -28,8 +28,11 @@ type sharedPort struct {
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
 
 	// cleared is the socket of the moved broker for which kcoord may open the port. A restart of the broker makes a new one.
-	cleared  atomic.Pointer[localuser.Socket]
-	followed localuser.Socket // the latest for which the broker's file had no mistake; only inspect uses it
+	cleared atomic.Pointer[localuser.Socket]
+
+	// Only inspect uses these fields.
+	followed     localuser.Socket // the latest whose TLS settings kcoord has applied
+	limitMistake error            // it lasts as long as that socket, because the broker reads its file only at its start
 }
 
 func (p *sharedPort) mayOpen() bool {
@@ -121,9 +124,9 @@ func (s *server) watchSharedPorts() {
 
 // inspect logs only changes.
 func (s *server) inspect(ctx context.Context, l *clientListener) {
-	hadPort, tlsMistake := l.hasPort(), s.clearPort(l)
+	hadPort, fileMistake := l.hasPort(), s.clearPort(l)
 	before, now := l.finding(), l.shared.Inspect(ctx)
-	now.Mistake = cmp.Or(now.Mistake, tlsMistake)
+	now.Mistake = cmp.Or(now.Mistake, fileMistake)
 	if hadPort || l.hasPort() { // the socket is this process's, which may have the same user as the broker
 		now.BrokerHasPort = false
 	}
@@ -137,53 +140,54 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 
 // clearPort lets kcoord open the port for a broker that has started on loopback. It returns the operator's mistake, if there is one.
 func (s *server) clearPort(l *clientListener) error {
-	socket, hasMoved := l.shared.Moved()
-	if !hasMoved || socket == l.shared.followed {
+	p := l.shared
+	socket, hasMoved := p.Moved()
+	if !hasMoved {
 		return nil
+	} else if socket == p.followed {
+		return p.limitMistake
 	}
-	mustRefuse, err := s.followBrokersFile(l)
-	if !mustRefuse {
-		l.shared.cleared.Store(&socket)
-	}
+	file, err := s.config.ReadBrokersFile()
 	if err == nil {
-		l.shared.followed = socket
+		err = s.followTLS(l, file)
+	}
+	switch stricter := l.config.CheckClientAuth(l.Name, file.Values); {
+	case stricter != nil && !l.config.Upstream.Protocol.HasTLS():
+		p.cleared.Store(nil)
+		return fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", stricter)
+	case err != nil && l.config.SSL.ChecksClients(): // the old trust store may admit others
+		return fmt.Errorf("listener %s cannot follow the broker's file, so its port stays closed: %w", l.Name, err)
+	case err != nil:
+		p.cleared.Store(&socket)
+		return fmt.Errorf("listener %s cannot follow the broker's file, so it keeps its old settings: %w", l.Name, err)
+	}
+	p.cleared.Store(&socket)
+	p.followed, p.limitMistake = socket, l.config.CheckLoopbackLimit(file.Values)
+	select {
+	case s.followedFiles <- file:
+	default: // another listener has just sent the same file
+	}
+	return p.limitMistake
+}
+
+// followTLS applies the TLS settings in the broker's file, as the broker has done at its start.
+func (s *server) followTLS(l *clientListener, file config.BrokersFile) error {
+	followed, err := s.config.FollowTLS(file)
+	if err != nil || l.TLS == nil {
+		return err
+	}
+	isChanged, err := l.TLS.Use(followed.Listeners[slices.Index(s.clientListeners, l)].SSL)
+	if isChanged {
+		s.log.Info().Msgf("listener %s uses the broker's new TLS settings", l.Name)
 	}
 	return err
 }
 
-// followBrokersFile reads the broker's file again, as the broker has done at its start. After an error, mustRefuse tells whether
-// kcoord would admit clients that the file excludes.
-func (s *server) followBrokersFile(l *clientListener) (mustRefuse bool, _ error) {
-	next, err := s.load()
-	if err != nil {
-		return false, fmt.Errorf("listener %s may lack new settings of the broker: %w", l.Name, err)
-	}
-	if err := l.config.CheckClientAuth(l.Name, next.BrokersFile); err != nil && !l.config.Upstream.Protocol.HasTLS() {
-		return true, fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", err)
-	}
-	if err := s.followTLS(l, next); err != nil {
-		return l.config.SSL.ChecksClients(), fmt.Errorf("listener %s cannot use the broker's new TLS settings: %w", l.Name, err)
-	}
-	return false, l.config.CheckLoopbackLimit(next.BrokersFile)
-}
-
-func (s *server) followTLS(l *clientListener, next config.Config) error {
-	if l.TLS == nil {
-		return nil
-	}
+// noteFollowedFile updates the settings that kcoord shows. Only the goroutine of Run may call it.
+func (s *server) noteFollowedFile(file config.BrokersFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	followed, err := s.current.FollowTLS(next)
-	if err != nil {
-		return err
+	if followed, err := s.current.FollowTLS(file); err == nil { // followTLS has accepted the same values
+		s.current = followed.Follow(s.brokers)
 	}
-	isChanged, err := l.TLS.Use(followed.Listeners[slices.Index(s.clientListeners, l)].SSL)
-	if err != nil {
-		return err
-	}
-	s.current = followed.Follow(s.brokers)
-	if isChanged {
-		s.log.Info().Msgf("listener %s uses the broker's new TLS settings", l.Name)
-	}
-	return nil
 }

@@ -144,9 +144,10 @@ func TestPortFollowsTheBrokersFile(t *testing.T) {
 	expectTLS(renewed, tls.VersionTLS12)
 
 	restartWith("ssl.keystore.location=/missing")
-	expectFailure(t, n, "/readyz", "cannot use the broker's new TLS settings")
+	expectFailure(t, n, "/readyz", "so it keeps its old settings")
 	expectTLS(renewed, tls.VersionTLS12) // it admits no one whom the broker would refuse
 
+	write("kcoord.yaml", "half: [edited") // must not hide the next mistake
 	restartWith("ssl.client.auth=required\nssl.keystore.location=" + renewed.Keystore)
 	expectFailure(t, n, "/readyz", "the broker has ssl.client.auth=required for listener SSL, but kcoord does not")
 	eventually(t, func() error {
