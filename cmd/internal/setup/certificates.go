@@ -51,7 +51,7 @@ func (p *Plan) planCertificates() error {
 	}
 	p.copy(node, nodeFile)
 	p.copy(authority, quorumCAFile)
-	p.replaced = nil // these two are verified, and a check also fails because the earlier ones have expired
+	p.replaced = nil // a failed check must not restore these two, because the old ones may have expired
 	if p.broker.hasTLS() {
 		ca := cmp.Or(p.options.CA, firstFile(installed(brokerCAFile)))
 		if ca == "" {

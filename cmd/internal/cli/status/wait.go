@@ -193,7 +193,7 @@ func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	if len(w.portsAtBroker) == 0 {
 		return nil
 	}
-	refusal := usererror.Errorf("the broker has the port %s, so clients bypass kcoord, although it coordinates: "+
+	refusal := usererror.Errorf("the broker has the port %s, so clients bypass kcoord, although it still owns groups or transactional ids: "+
 		"move the broker to loopback, or give back all groups and transactional ids", table.Plain(w.portsAtBroker[0]))
 	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Paged: true})
 	if len(groups.GetGroups()) > 0 || groups.GetNextPage() != 0 {
