@@ -170,6 +170,7 @@ var readMethods = map[string]bool{
 	adminpb.Transactions_DescribeTransactions_FullMethodName:        true,
 	adminpb.Transactions_PlanAbort_FullMethodName:                   true,
 	adminpb.Transactions_PlanCommit_FullMethodName:                  true,
+	adminpb.Transactions_PlanRetirement_FullMethodName:              true,
 	adminpb.Transactions_ListInDoubt_FullMethodName:                 true,
 	adminpb.Transactions_FindHanging_FullMethodName:                 true,
 	adminpb.Transactions_ExplainTransaction_FullMethodName:          true,

@@ -78,7 +78,7 @@ func TestEveryMethodIsGuarded(t *testing.T) {
 		}
 	}
 	slices.Sort(changes)
-	if got := strings.Join(changes, " "); got != "AddVoter ApplyAbort ApplyCommit ApplyCure ApplyDismissal ApplyMoves ApplyOffsets CommitHanging DeleteGroup Downgrade ReloadSettings RemoveVoter ResumeMirror SaveBackup SendOffsetsToTransaction TransferLeadership" {
+	if got := strings.Join(changes, " "); got != "AddVoter ApplyAbort ApplyCommit ApplyCure ApplyDismissal ApplyMoves ApplyOffsets ApplyRetirement CommitHanging DeleteGroup Downgrade ReloadSettings RemoveVoter ResumeMirror SaveBackup SendOffsetsToTransaction TransferLeadership" {
 		t.Errorf("a new method needs an entry in readMethods or an audit line: %s", got)
 	}
 	for dryRun, want := range map[bool]codes.Code{true: codes.InvalidArgument, false: codes.PermissionDenied} {

@@ -171,7 +171,7 @@ func TestReflectionListsAllMethods(t *testing.T) {
 		"Groups":  {"ListGroups", "DescribeGroups", "DeleteGroup", "WatchGroup", "ListQuarantined"},
 		"Offsets": {"ListOffsets", "PlanOffsets", "ApplyOffsets", "CheckOffsets"},
 		"Transactions": {
-			"ListTransactions", "DescribeTransactions", "PlanAbort", "ApplyAbort", "PlanCommit", "ApplyCommit", "ListInDoubt", "CommitHanging", "FindHanging", "ExplainTransaction", "ListQuarantinedTransactions", "SendOffsetsToTransaction",
+			"ListTransactions", "DescribeTransactions", "PlanAbort", "ApplyAbort", "PlanCommit", "ApplyCommit", "PlanRetirement", "ApplyRetirement", "ListInDoubt", "CommitHanging", "FindHanging", "ExplainTransaction", "ListQuarantinedTransactions", "SendOffsetsToTransaction",
 		},
 	} {
 		d, err := s.files.FindDescriptorByName(protoreflect.FullName("kcoord.admin.v1." + name))

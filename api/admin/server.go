@@ -126,7 +126,7 @@ func New(o Options) *Server {
 		planner.ImportRefusal = errWatchesOnly
 	}
 	txns := &transactions{
-		coordinator: o.Coordinator, inspector: inspector, broker: broker.info, log: o.Log,
+		coordinator: o.Coordinator, inspector: inspector, broker: broker.info, log: o.Log, watchesOnly: o.Node.GetWatchesOnly(),
 		hanging: &hanging.Finder{Inspector: inspector, Broker: broker.info},
 	}
 	events := &feed.Feed{Brokers: broker.info}

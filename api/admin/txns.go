@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,6 +40,7 @@ type transactions struct {
 	broker      *topicinfo.Client
 	hanging     *hanging.Finder
 	log         zerolog.Logger
+	watchesOnly bool
 }
 
 // compilePattern compiles a regular expression that must match whole ids. For an empty pattern it returns nil, which
@@ -78,14 +80,16 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 		}
 		resp.BypassUnknown = errorText(err)
 	}
-	if t.inspector.Brokers() == nil {
-		return resp, nil
+	var notes map[string]txn.MoveNotes
+	if t.inspector.Brokers() != nil || req.GetUses() && t.inspector.Node() != nil {
+		if notes, err = t.inspector.Node().TxnMoveNotes(); err != nil {
+			return nil, inspect.Status(err)
+		}
+		addMoveNotes(req, l.Pattern, maps.Clone(notes), resp)
 	}
-	notes, err := t.inspector.Node().TxnMoveNotes()
-	if err != nil {
-		return nil, inspect.Status(err)
+	if req.GetUses() {
+		return resp, t.addUses(ctx, notes, resp)
 	}
-	addMoveNotes(req, l.Pattern, notes, resp)
 	return resp, nil
 }
 

@@ -55,6 +55,11 @@ func (m Move) target() string {
 	return "kcoord"
 }
 
+// TxnRetired logs that an operator has retired a transactional id.
+func TxnRetired(log zerolog.Logger, by Caller, id string) {
+	Line(log, "owner").Str("transactionalId", id).EmbedObject(by).Str("undo", "start its producer again").Msg("retired a transactional id")
+}
+
 // MirrorResumed logs that the mirror may overwrite a group's offsets at the broker.
 func MirrorResumed(log zerolog.Logger, by Caller, group string) {
 	Line(log, "owner").Str("group", group).EmbedObject(by).Str("undo", "not possible").Msg("let the mirror overwrite the broker's offsets")

@@ -33,6 +33,7 @@ var examples = map[string][]string{
 	"offsets undo":    {"kcoord offsets undo billing", "kcoord offsets undo --all-groups --dry-run"},
 	"offsets restore": {"kcoord offsets restore billing --at 2h"},
 
+	"txns retire":   {"kcoord txns retire 'billing-.*' --unused-for 1h"},
 	"txns list":     {"kcoord txns list --state Ongoing"},
 	"txns abort":    {"kcoord txns abort billing-1", "kcoord txns abort --in-doubt"},
 	"txns commit":   {"kcoord txns commit billing-1"},

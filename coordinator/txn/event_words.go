@@ -23,6 +23,8 @@ func (ev Event) String() string {
 		return fmt.Sprintf("%s aborted the transaction of %v under %v", by, ev.Before, ev.After)
 	case RuleAdminCommit:
 		return fmt.Sprintf("%s committed the transaction of %v under %v", by, ev.Before, ev.After)
+	case RuleAdminRetire:
+		return fmt.Sprintf("%s retired the id, fencing %v", by, ev.Before)
 	case RuleDoubtCommit:
 		return fmt.Sprintf("%s committed the transaction of producer id %d, which was in doubt", by, ev.Before.ID)
 	case RuleDoubtAbort:

@@ -42,6 +42,10 @@ type handover struct {
 	Init     SentInit        `json:"init,omitzero"`
 	Hidden   []HiddenTopic   `json:"hidden,omitempty"`
 	Doubts   []Doubt         `json:"doubts,omitempty"`
+	// Retired is RetireID.AtBroker, if an operator has retired the id. A producer may have started since: see entry.retired.
+	Retired *Producer `json:"retired,omitempty"`
+	// LastUsed is the latest use before the id was given back or retired.
+	LastUsed time.Time `json:"lastUsed,omitzero"`
 }
 
 // waitsFor reports whether a move to an owner waits for the producer. h may be nil.

@@ -11,6 +11,7 @@ type protocol int8
 
 const (
 	protocolUnknown protocol = iota
+	protocolNone             // all producers are fenced
 	protocolV1
 	protocolV2
 )
@@ -28,6 +29,9 @@ func (e *entry) protocol() protocol { return cmp.Or(e.seenProtocol, e.storedProt
 // provenProtocol returns the version that a record proves. An abort proves nothing, because a timeout or a fence stores
 // the coordinator's version for any producer, and the next Init keeps that.
 func provenProtocol(t *state.Txn) protocol {
+	if t.Status == state.Empty && t.Producer.Epoch.Fences() {
+		return protocolNone
+	}
 	isFromProducer := t.Status == state.Ongoing || t.Status == state.PrepareCommit || t.Status == state.CompleteCommit
 	// Records of transaction.version 0 have neither of these fields.
 	hasVersion := t.Version > 0 || t.Previous != state.NoProducerID

@@ -44,9 +44,9 @@ var (
 		Read: `Check List Watch ServerReflectionInfo DescribeNode DescribeStatus ListClients ListOldClients
 			ListGroups DescribeGroups WatchGroup ListQuarantined ListOffsets PlanOffsets CheckOffsets PlanCure PlanDismissal
 			ListGroupEvents ListEvents ListDeletedGroups PlanRestore PlanRestores SurveyGroups ListGroupLag ListMemberChecks PlanMoves
-			DescribeQuorum ListRecords ListTransactions DescribeTransactions PlanAbort PlanCommit ListInDoubt FindHanging ExplainTransaction
+			DescribeQuorum ListRecords ListTransactions DescribeTransactions PlanAbort PlanCommit PlanRetirement ListInDoubt FindHanging ExplainTransaction
 			ListQuarantinedTransactions ListFences ListOpenTransactions DescribeVersions PlanDowngrade`,
 		Write: `DeleteGroup ApplyOffsets SaveBackup ApplyCure ApplyDismissal ApplyMoves ResumeMirror AddVoter RemoveVoter TransferLeadership
-			ReloadSettings ApplyAbort ApplyCommit CommitHanging SendOffsetsToTransaction Downgrade Upgrade`,
+			ReloadSettings ApplyAbort ApplyCommit ApplyRetirement CommitHanging SendOffsetsToTransaction Downgrade Upgrade`,
 	}
 )

@@ -168,7 +168,9 @@ type ListTransactionsRequest struct {
 	// Return the ids that the broker owns too, in "broker_transactions".
 	Broker bool `protobuf:"varint,5,opt,name=broker,proto3" json:"broker,omitempty"`
 	// Ask the broker whether producers bypass kcoord, for "bypass".
-	Bypasses      bool `protobuf:"varint,6,opt,name=bypasses,proto3" json:"bypasses,omitempty"`
+	Bypasses bool `protobuf:"varint,6,opt,name=bypasses,proto3" json:"bypasses,omitempty"`
+	// Set "last_used_ms" and "retired". That takes further requests to the broker.
+	Uses          bool `protobuf:"varint,7,opt,name=uses,proto3" json:"uses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +243,13 @@ func (x *ListTransactionsRequest) GetBroker() bool {
 func (x *ListTransactionsRequest) GetBypasses() bool {
 	if x != nil {
 		return x.Bypasses
+	}
+	return false
+}
+
+func (x *ListTransactionsRequest) GetUses() bool {
+	if x != nil {
+		return x.Uses
 	}
 	return false
 }
@@ -336,7 +345,11 @@ type ListedTransaction struct {
 	MoveProblem string `protobuf:"bytes,8,opt,name=move_problem,json=moveProblem,proto3" json:"move_problem,omitempty"`
 	// The evidence that a producer uses this id of kcoord directly at the broker: a transaction that is open there, or
 	// began in the last ten minutes. Empty: none was found.
-	Bypass        string `protobuf:"bytes,9,opt,name=bypass,proto3" json:"bypass,omitempty"`
+	Bypass string `protobuf:"bytes,9,opt,name=bypass,proto3" json:"bypass,omitempty"`
+	// The latest use of the id. For an id of the broker, that is the start of its latest transaction. Absent: unknown.
+	LastUsedMs *int64 `protobuf:"varint,10,opt,name=last_used_ms,json=lastUsedMs,proto3,oneof" json:"last_used_ms,omitempty"`
+	// An operator has retired the id, and no producer has started since.
+	Retired       bool `protobuf:"varint,11,opt,name=retired,proto3" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -434,6 +447,207 @@ func (x *ListedTransaction) GetBypass() string {
 	return ""
 }
 
+func (x *ListedTransaction) GetLastUsedMs() int64 {
+	if x != nil && x.LastUsedMs != nil {
+		return *x.LastUsedMs
+	}
+	return 0
+}
+
+func (x *ListedTransaction) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
+}
+
+type RetirementRequest struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	TransactionalIds []string               `protobuf:"bytes,1,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
+	// Skip the ids that were used after this time, or whose latest use is unknown. Absent: skip none.
+	UnusedSinceMs *int64 `protobuf:"varint,2,opt,name=unused_since_ms,json=unusedSinceMs,proto3,oneof" json:"unused_since_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetirementRequest) Reset() {
+	*x = RetirementRequest{}
+	mi := &file_admin_txns_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetirementRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetirementRequest) ProtoMessage() {}
+
+func (x *RetirementRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetirementRequest.ProtoReflect.Descriptor instead.
+func (*RetirementRequest) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RetirementRequest) GetTransactionalIds() []string {
+	if x != nil {
+		return x.TransactionalIds
+	}
+	return nil
+}
+
+func (x *RetirementRequest) GetUnusedSinceMs() int64 {
+	if x != nil && x.UnusedSinceMs != nil {
+		return *x.UnusedSinceMs
+	}
+	return 0
+}
+
+type RetirementResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sorted by id.
+	Retirements   []*Retirement `protobuf:"bytes,1,rep,name=retirements,proto3" json:"retirements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetirementResponse) Reset() {
+	*x = RetirementResponse{}
+	mi := &file_admin_txns_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetirementResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetirementResponse) ProtoMessage() {}
+
+func (x *RetirementResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetirementResponse.ProtoReflect.Descriptor instead.
+func (*RetirementResponse) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RetirementResponse) GetRetirements() []*Retirement {
+	if x != nil {
+		return x.Retirements
+	}
+	return nil
+}
+
+// Retirement is the plan or the result for one transactional id.
+type Retirement struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	// "planned", "retired", "unchanged" (it was retired before), "skipped" (see "unused_since_ms") or "refused".
+	Status string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	// The reason of a refusal, or why the waiting move of a retired id has failed.
+	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	// "kcoord" or "broker". Like the following fields, it may be unknown in a refusal.
+	Owner string `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	// As in ListedTransaction.
+	LastUsedMs    *int64 `protobuf:"varint,6,opt,name=last_used_ms,json=lastUsedMs,proto3,oneof" json:"last_used_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Retirement) Reset() {
+	*x = Retirement{}
+	mi := &file_admin_txns_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Retirement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Retirement) ProtoMessage() {}
+
+func (x *Retirement) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Retirement.ProtoReflect.Descriptor instead.
+func (*Retirement) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Retirement) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
+}
+
+func (x *Retirement) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *Retirement) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Retirement) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Retirement) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Retirement) GetLastUsedMs() int64 {
+	if x != nil && x.LastUsedMs != nil {
+		return *x.LastUsedMs
+	}
+	return 0
+}
+
 type DescribeTransactionsRequest struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalIds []string               `protobuf:"bytes,1,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
@@ -443,7 +657,7 @@ type DescribeTransactionsRequest struct {
 
 func (x *DescribeTransactionsRequest) Reset() {
 	*x = DescribeTransactionsRequest{}
-	mi := &file_admin_txns_proto_msgTypes[6]
+	mi := &file_admin_txns_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -455,7 +669,7 @@ func (x *DescribeTransactionsRequest) String() string {
 func (*DescribeTransactionsRequest) ProtoMessage() {}
 
 func (x *DescribeTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[6]
+	mi := &file_admin_txns_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -468,7 +682,7 @@ func (x *DescribeTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{6}
+	return file_admin_txns_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DescribeTransactionsRequest) GetTransactionalIds() []string {
@@ -487,7 +701,7 @@ type DescribeTransactionsResponse struct {
 
 func (x *DescribeTransactionsResponse) Reset() {
 	*x = DescribeTransactionsResponse{}
-	mi := &file_admin_txns_proto_msgTypes[7]
+	mi := &file_admin_txns_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +713,7 @@ func (x *DescribeTransactionsResponse) String() string {
 func (*DescribeTransactionsResponse) ProtoMessage() {}
 
 func (x *DescribeTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[7]
+	mi := &file_admin_txns_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +726,7 @@ func (x *DescribeTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{7}
+	return file_admin_txns_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DescribeTransactionsResponse) GetTransactions() []*DescribedTransaction {
@@ -569,7 +783,7 @@ type DescribedTransaction struct {
 
 func (x *DescribedTransaction) Reset() {
 	*x = DescribedTransaction{}
-	mi := &file_admin_txns_proto_msgTypes[8]
+	mi := &file_admin_txns_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +795,7 @@ func (x *DescribedTransaction) String() string {
 func (*DescribedTransaction) ProtoMessage() {}
 
 func (x *DescribedTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[8]
+	mi := &file_admin_txns_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +808,7 @@ func (x *DescribedTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedTransaction.ProtoReflect.Descriptor instead.
 func (*DescribedTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{8}
+	return file_admin_txns_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DescribedTransaction) GetTransactionalId() string {
@@ -782,7 +996,7 @@ type PlanAbortRequest struct {
 
 func (x *PlanAbortRequest) Reset() {
 	*x = PlanAbortRequest{}
-	mi := &file_admin_txns_proto_msgTypes[9]
+	mi := &file_admin_txns_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +1008,7 @@ func (x *PlanAbortRequest) String() string {
 func (*PlanAbortRequest) ProtoMessage() {}
 
 func (x *PlanAbortRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[9]
+	mi := &file_admin_txns_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +1021,7 @@ func (x *PlanAbortRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanAbortRequest.ProtoReflect.Descriptor instead.
 func (*PlanAbortRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{9}
+	return file_admin_txns_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PlanAbortRequest) GetTransactionalId() string {
@@ -857,7 +1071,7 @@ type PlanCommitRequest struct {
 
 func (x *PlanCommitRequest) Reset() {
 	*x = PlanCommitRequest{}
-	mi := &file_admin_txns_proto_msgTypes[10]
+	mi := &file_admin_txns_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +1083,7 @@ func (x *PlanCommitRequest) String() string {
 func (*PlanCommitRequest) ProtoMessage() {}
 
 func (x *PlanCommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[10]
+	mi := &file_admin_txns_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +1096,7 @@ func (x *PlanCommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanCommitRequest.ProtoReflect.Descriptor instead.
 func (*PlanCommitRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{10}
+	return file_admin_txns_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PlanCommitRequest) GetTransactionalId() string {
@@ -940,7 +1154,7 @@ type AbortPlan struct {
 
 func (x *AbortPlan) Reset() {
 	*x = AbortPlan{}
-	mi := &file_admin_txns_proto_msgTypes[11]
+	mi := &file_admin_txns_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1166,7 @@ func (x *AbortPlan) String() string {
 func (*AbortPlan) ProtoMessage() {}
 
 func (x *AbortPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[11]
+	mi := &file_admin_txns_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1179,7 @@ func (x *AbortPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortPlan.ProtoReflect.Descriptor instead.
 func (*AbortPlan) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{11}
+	return file_admin_txns_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AbortPlan) GetTransactionalId() string {
@@ -1081,7 +1295,7 @@ type OpenRecords struct {
 
 func (x *OpenRecords) Reset() {
 	*x = OpenRecords{}
-	mi := &file_admin_txns_proto_msgTypes[12]
+	mi := &file_admin_txns_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1307,7 @@ func (x *OpenRecords) String() string {
 func (*OpenRecords) ProtoMessage() {}
 
 func (x *OpenRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[12]
+	mi := &file_admin_txns_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1320,7 @@ func (x *OpenRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRecords.ProtoReflect.Descriptor instead.
 func (*OpenRecords) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{12}
+	return file_admin_txns_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OpenRecords) GetTopic() string {
@@ -1145,7 +1359,7 @@ type ApplyAbortResponse struct {
 
 func (x *ApplyAbortResponse) Reset() {
 	*x = ApplyAbortResponse{}
-	mi := &file_admin_txns_proto_msgTypes[13]
+	mi := &file_admin_txns_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1371,7 @@ func (x *ApplyAbortResponse) String() string {
 func (*ApplyAbortResponse) ProtoMessage() {}
 
 func (x *ApplyAbortResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[13]
+	mi := &file_admin_txns_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1384,7 @@ func (x *ApplyAbortResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyAbortResponse.ProtoReflect.Descriptor instead.
 func (*ApplyAbortResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{13}
+	return file_admin_txns_proto_rawDescGZIP(), []int{16}
 }
 
 type ApplyCommitResponse struct {
@@ -1181,7 +1395,7 @@ type ApplyCommitResponse struct {
 
 func (x *ApplyCommitResponse) Reset() {
 	*x = ApplyCommitResponse{}
-	mi := &file_admin_txns_proto_msgTypes[14]
+	mi := &file_admin_txns_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1407,7 @@ func (x *ApplyCommitResponse) String() string {
 func (*ApplyCommitResponse) ProtoMessage() {}
 
 func (x *ApplyCommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[14]
+	mi := &file_admin_txns_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1420,7 @@ func (x *ApplyCommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyCommitResponse.ProtoReflect.Descriptor instead.
 func (*ApplyCommitResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{14}
+	return file_admin_txns_proto_rawDescGZIP(), []int{17}
 }
 
 type ListInDoubtRequest struct {
@@ -1217,7 +1431,7 @@ type ListInDoubtRequest struct {
 
 func (x *ListInDoubtRequest) Reset() {
 	*x = ListInDoubtRequest{}
-	mi := &file_admin_txns_proto_msgTypes[15]
+	mi := &file_admin_txns_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1443,7 @@ func (x *ListInDoubtRequest) String() string {
 func (*ListInDoubtRequest) ProtoMessage() {}
 
 func (x *ListInDoubtRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[15]
+	mi := &file_admin_txns_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1456,7 @@ func (x *ListInDoubtRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInDoubtRequest.ProtoReflect.Descriptor instead.
 func (*ListInDoubtRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{15}
+	return file_admin_txns_proto_rawDescGZIP(), []int{18}
 }
 
 type ListInDoubtResponse struct {
@@ -1258,7 +1472,7 @@ type ListInDoubtResponse struct {
 
 func (x *ListInDoubtResponse) Reset() {
 	*x = ListInDoubtResponse{}
-	mi := &file_admin_txns_proto_msgTypes[16]
+	mi := &file_admin_txns_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1270,7 +1484,7 @@ func (x *ListInDoubtResponse) String() string {
 func (*ListInDoubtResponse) ProtoMessage() {}
 
 func (x *ListInDoubtResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[16]
+	mi := &file_admin_txns_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1283,7 +1497,7 @@ func (x *ListInDoubtResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInDoubtResponse.ProtoReflect.Descriptor instead.
 func (*ListInDoubtResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{16}
+	return file_admin_txns_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListInDoubtResponse) GetTransactions() []*AbortPlan {
@@ -1310,7 +1524,7 @@ type CommitHangingRequest struct {
 
 func (x *CommitHangingRequest) Reset() {
 	*x = CommitHangingRequest{}
-	mi := &file_admin_txns_proto_msgTypes[17]
+	mi := &file_admin_txns_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1536,7 @@ func (x *CommitHangingRequest) String() string {
 func (*CommitHangingRequest) ProtoMessage() {}
 
 func (x *CommitHangingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[17]
+	mi := &file_admin_txns_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1549,7 @@ func (x *CommitHangingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitHangingRequest.ProtoReflect.Descriptor instead.
 func (*CommitHangingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{17}
+	return file_admin_txns_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CommitHangingRequest) GetPlan() *AbortPlan {
@@ -1353,7 +1567,7 @@ type CommitHangingResponse struct {
 
 func (x *CommitHangingResponse) Reset() {
 	*x = CommitHangingResponse{}
-	mi := &file_admin_txns_proto_msgTypes[18]
+	mi := &file_admin_txns_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1579,7 @@ func (x *CommitHangingResponse) String() string {
 func (*CommitHangingResponse) ProtoMessage() {}
 
 func (x *CommitHangingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[18]
+	mi := &file_admin_txns_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1592,7 @@ func (x *CommitHangingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitHangingResponse.ProtoReflect.Descriptor instead.
 func (*CommitHangingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{18}
+	return file_admin_txns_proto_rawDescGZIP(), []int{21}
 }
 
 type FindHangingRequest struct {
@@ -1391,7 +1605,7 @@ type FindHangingRequest struct {
 
 func (x *FindHangingRequest) Reset() {
 	*x = FindHangingRequest{}
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1617,7 @@ func (x *FindHangingRequest) String() string {
 func (*FindHangingRequest) ProtoMessage() {}
 
 func (x *FindHangingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[19]
+	mi := &file_admin_txns_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1630,7 @@ func (x *FindHangingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHangingRequest.ProtoReflect.Descriptor instead.
 func (*FindHangingRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{19}
+	return file_admin_txns_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FindHangingRequest) GetPartitions() []*TopicPartitions {
@@ -1437,7 +1651,7 @@ type FindHangingResponse struct {
 
 func (x *FindHangingResponse) Reset() {
 	*x = FindHangingResponse{}
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1663,7 @@ func (x *FindHangingResponse) String() string {
 func (*FindHangingResponse) ProtoMessage() {}
 
 func (x *FindHangingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[20]
+	mi := &file_admin_txns_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1676,7 @@ func (x *FindHangingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindHangingResponse.ProtoReflect.Descriptor instead.
 func (*FindHangingResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{20}
+	return file_admin_txns_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FindHangingResponse) GetHanging() []*HangingTransaction {
@@ -1500,7 +1714,7 @@ type HangingTransaction struct {
 
 func (x *HangingTransaction) Reset() {
 	*x = HangingTransaction{}
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1726,7 @@ func (x *HangingTransaction) String() string {
 func (*HangingTransaction) ProtoMessage() {}
 
 func (x *HangingTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[21]
+	mi := &file_admin_txns_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1739,7 @@ func (x *HangingTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HangingTransaction.ProtoReflect.Descriptor instead.
 func (*HangingTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{21}
+	return file_admin_txns_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HangingTransaction) GetTopic() string {
@@ -1600,7 +1814,7 @@ type ExplainTransactionRequest struct {
 
 func (x *ExplainTransactionRequest) Reset() {
 	*x = ExplainTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[22]
+	mi := &file_admin_txns_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1826,7 @@ func (x *ExplainTransactionRequest) String() string {
 func (*ExplainTransactionRequest) ProtoMessage() {}
 
 func (x *ExplainTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[22]
+	mi := &file_admin_txns_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +1839,7 @@ func (x *ExplainTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{22}
+	return file_admin_txns_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExplainTransactionRequest) GetTransactionalId() string {
@@ -1648,7 +1862,7 @@ type ExplainTransactionResponse struct {
 
 func (x *ExplainTransactionResponse) Reset() {
 	*x = ExplainTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[23]
+	mi := &file_admin_txns_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1874,7 @@ func (x *ExplainTransactionResponse) String() string {
 func (*ExplainTransactionResponse) ProtoMessage() {}
 
 func (x *ExplainTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[23]
+	mi := &file_admin_txns_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1887,7 @@ func (x *ExplainTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{23}
+	return file_admin_txns_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExplainTransactionResponse) GetTransaction() *DescribedTransaction {
@@ -1709,7 +1923,7 @@ type ListFencesRequest struct {
 
 func (x *ListFencesRequest) Reset() {
 	*x = ListFencesRequest{}
-	mi := &file_admin_txns_proto_msgTypes[24]
+	mi := &file_admin_txns_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1935,7 @@ func (x *ListFencesRequest) String() string {
 func (*ListFencesRequest) ProtoMessage() {}
 
 func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[24]
+	mi := &file_admin_txns_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1948,7 @@ func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFencesRequest.ProtoReflect.Descriptor instead.
 func (*ListFencesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{24}
+	return file_admin_txns_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListFencesRequest) GetLimit() int32 {
@@ -1764,7 +1978,7 @@ type ListFencesResponse struct {
 
 func (x *ListFencesResponse) Reset() {
 	*x = ListFencesResponse{}
-	mi := &file_admin_txns_proto_msgTypes[25]
+	mi := &file_admin_txns_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +1990,7 @@ func (x *ListFencesResponse) String() string {
 func (*ListFencesResponse) ProtoMessage() {}
 
 func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[25]
+	mi := &file_admin_txns_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +2003,7 @@ func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFencesResponse.ProtoReflect.Descriptor instead.
 func (*ListFencesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{25}
+	return file_admin_txns_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListFencesResponse) GetEvents() []*TransactionEvent {
@@ -1818,7 +2032,7 @@ type ListOpenTransactionsRequest struct {
 
 func (x *ListOpenTransactionsRequest) Reset() {
 	*x = ListOpenTransactionsRequest{}
-	mi := &file_admin_txns_proto_msgTypes[26]
+	mi := &file_admin_txns_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +2044,7 @@ func (x *ListOpenTransactionsRequest) String() string {
 func (*ListOpenTransactionsRequest) ProtoMessage() {}
 
 func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[26]
+	mi := &file_admin_txns_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +2057,7 @@ func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListOpenTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{26}
+	return file_admin_txns_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListOpenTransactionsRequest) GetLimit() int32 {
@@ -1878,7 +2092,7 @@ type ListOpenTransactionsResponse struct {
 
 func (x *ListOpenTransactionsResponse) Reset() {
 	*x = ListOpenTransactionsResponse{}
-	mi := &file_admin_txns_proto_msgTypes[27]
+	mi := &file_admin_txns_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2104,7 @@ func (x *ListOpenTransactionsResponse) String() string {
 func (*ListOpenTransactionsResponse) ProtoMessage() {}
 
 func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[27]
+	mi := &file_admin_txns_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2117,7 @@ func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListOpenTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{27}
+	return file_admin_txns_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListOpenTransactionsResponse) GetTransactions() []*DescribedTransaction {
@@ -1945,7 +2159,8 @@ type TransactionEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// init, init-aborts, timeout, admin, rotated, refused, stale, epoch-over, retired, gone, offsets-refused,
-	// commit-ends-epoch, taken, given-back, expired, admin-commit, in-doubt-commit or in-doubt-abort.
+	// commit-ends-epoch, taken, given-back, expired, admin-commit, in-doubt-commit, in-doubt-abort, late-record or
+	// admin-retire.
 	Rule       string `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	ClientId   string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	ClientHost string `protobuf:"bytes,4,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
@@ -1976,7 +2191,7 @@ type TransactionEvent struct {
 
 func (x *TransactionEvent) Reset() {
 	*x = TransactionEvent{}
-	mi := &file_admin_txns_proto_msgTypes[28]
+	mi := &file_admin_txns_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2203,7 @@ func (x *TransactionEvent) String() string {
 func (*TransactionEvent) ProtoMessage() {}
 
 func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[28]
+	mi := &file_admin_txns_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2216,7 @@ func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionEvent.ProtoReflect.Descriptor instead.
 func (*TransactionEvent) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{28}
+	return file_admin_txns_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TransactionEvent) GetAtMs() int64 {
@@ -2136,7 +2351,7 @@ type SendOffsetsToTransactionRequest struct {
 
 func (x *SendOffsetsToTransactionRequest) Reset() {
 	*x = SendOffsetsToTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[29]
+	mi := &file_admin_txns_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2363,7 @@ func (x *SendOffsetsToTransactionRequest) String() string {
 func (*SendOffsetsToTransactionRequest) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[29]
+	mi := &file_admin_txns_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2376,7 @@ func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{29}
+	return file_admin_txns_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SendOffsetsToTransactionRequest) GetTransactionalId() string {
@@ -2215,7 +2430,7 @@ type ConsumerGroupMetadata struct {
 
 func (x *ConsumerGroupMetadata) Reset() {
 	*x = ConsumerGroupMetadata{}
-	mi := &file_admin_txns_proto_msgTypes[30]
+	mi := &file_admin_txns_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2227,7 +2442,7 @@ func (x *ConsumerGroupMetadata) String() string {
 func (*ConsumerGroupMetadata) ProtoMessage() {}
 
 func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[30]
+	mi := &file_admin_txns_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2240,7 +2455,7 @@ func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupMetadata.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupMetadata) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{30}
+	return file_admin_txns_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ConsumerGroupMetadata) GetGroup() string {
@@ -2279,7 +2494,7 @@ type SendOffsetsToTransactionResponse struct {
 
 func (x *SendOffsetsToTransactionResponse) Reset() {
 	*x = SendOffsetsToTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[31]
+	mi := &file_admin_txns_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2506,7 @@ func (x *SendOffsetsToTransactionResponse) String() string {
 func (*SendOffsetsToTransactionResponse) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[31]
+	mi := &file_admin_txns_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2519,7 @@ func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{31}
+	return file_admin_txns_proto_rawDescGZIP(), []int{34}
 }
 
 // A detail of FAILED_PRECONDITION: the refused commit, with Kafka's error code and the name of the error.
@@ -2320,7 +2535,7 @@ type OffsetsRefused struct {
 
 func (x *OffsetsRefused) Reset() {
 	*x = OffsetsRefused{}
-	mi := &file_admin_txns_proto_msgTypes[32]
+	mi := &file_admin_txns_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2547,7 @@ func (x *OffsetsRefused) String() string {
 func (*OffsetsRefused) ProtoMessage() {}
 
 func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[32]
+	mi := &file_admin_txns_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2560,7 @@ func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsRefused.ProtoReflect.Descriptor instead.
 func (*OffsetsRefused) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{32}
+	return file_admin_txns_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OffsetsRefused) GetGroup() string {
@@ -2386,20 +2601,21 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\ftransactions\x18\x01 \x03(\v2'.kcoord.admin.v1.QuarantinedTransactionR\ftransactions\"~\n" +
 	"\x16QuarantinedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x129\n" +
-	"\x06record\x18\x02 \x01(\v2!.kcoord.admin.v1.UnreadableRecordR\x06record\"\xe0\x01\n" +
+	"\x06record\x18\x02 \x01(\v2!.kcoord.admin.v1.UnreadableRecordR\x06record\"\xf4\x01\n" +
 	"\x17ListTransactionsRequest\x12\x16\n" +
 	"\x06states\x18\x01 \x03(\tR\x06states\x12!\n" +
 	"\fproducer_ids\x18\x02 \x03(\x03R\vproducerIds\x12)\n" +
 	"\x0elonger_than_ms\x18\x03 \x01(\x03H\x00R\flongerThanMs\x88\x01\x01\x12\x18\n" +
 	"\apattern\x18\x04 \x01(\tR\apattern\x12\x16\n" +
 	"\x06broker\x18\x05 \x01(\bR\x06broker\x12\x1a\n" +
-	"\bbypasses\x18\x06 \x01(\bR\bbypassesB\x11\n" +
+	"\bbypasses\x18\x06 \x01(\bR\bbypasses\x12\x12\n" +
+	"\x04uses\x18\a \x01(\bR\x04usesB\x11\n" +
 	"\x0f_longer_than_ms\"\x85\x02\n" +
 	"\x18ListTransactionsResponse\x12F\n" +
 	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\x12S\n" +
 	"\x13broker_transactions\x18\x02 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\x12brokerTransactions\x12%\n" +
 	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\x12%\n" +
-	"\x0ebypass_unknown\x18\x04 \x01(\tR\rbypassUnknown\"\xa7\x02\n" +
+	"\x0ebypass_unknown\x18\x04 \x01(\tR\rbypassUnknown\"\xf9\x02\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2411,7 +2627,28 @@ const file_admin_txns_proto_rawDesc = "" +
 	"waitingFor\x12!\n" +
 	"\fneeds_kcoord\x18\a \x01(\bR\vneedsKcoord\x12!\n" +
 	"\fmove_problem\x18\b \x01(\tR\vmoveProblem\x12\x16\n" +
-	"\x06bypass\x18\t \x01(\tR\x06bypass\"J\n" +
+	"\x06bypass\x18\t \x01(\tR\x06bypass\x12%\n" +
+	"\flast_used_ms\x18\n" +
+	" \x01(\x03H\x00R\n" +
+	"lastUsedMs\x88\x01\x01\x12\x18\n" +
+	"\aretired\x18\v \x01(\bR\aretiredB\x0f\n" +
+	"\r_last_used_ms\"\x81\x01\n" +
+	"\x11RetirementRequest\x12+\n" +
+	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\x12+\n" +
+	"\x0funused_since_ms\x18\x02 \x01(\x03H\x00R\runusedSinceMs\x88\x01\x01B\x12\n" +
+	"\x10_unused_since_ms\"S\n" +
+	"\x12RetirementResponse\x12=\n" +
+	"\vretirements\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.RetirementR\vretirements\"\xcb\x01\n" +
+	"\n" +
+	"Retirement\x12)\n" +
+	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
+	"\x06status\x18\x02 \x01(\tR\x06status\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\tR\x05state\x12%\n" +
+	"\flast_used_ms\x18\x06 \x01(\x03H\x00R\n" +
+	"lastUsedMs\x88\x01\x01B\x0f\n" +
+	"\r_last_used_ms\"J\n" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
@@ -2595,7 +2832,8 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x10transactional_id\x18\x02 \x01(\tR\x0ftransactionalId\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x03 \x01(\x05R\terrorCode\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error2\xb5\t\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error2\xec\n" +
+	"\n" +
 	"\fTransactions\x12g\n" +
 	"\x10ListTransactions\x12(.kcoord.admin.v1.ListTransactionsRequest\x1a).kcoord.admin.v1.ListTransactionsResponse\x12s\n" +
 	"\x14DescribeTransactions\x12,.kcoord.admin.v1.DescribeTransactionsRequest\x1a-.kcoord.admin.v1.DescribeTransactionsResponse\x12J\n" +
@@ -2604,7 +2842,9 @@ const file_admin_txns_proto_rawDesc = "" +
 	"ApplyAbort\x12\x1a.kcoord.admin.v1.AbortPlan\x1a#.kcoord.admin.v1.ApplyAbortResponse\x12L\n" +
 	"\n" +
 	"PlanCommit\x12\".kcoord.admin.v1.PlanCommitRequest\x1a\x1a.kcoord.admin.v1.AbortPlan\x12O\n" +
-	"\vApplyCommit\x12\x1a.kcoord.admin.v1.AbortPlan\x1a$.kcoord.admin.v1.ApplyCommitResponse\x12X\n" +
+	"\vApplyCommit\x12\x1a.kcoord.admin.v1.AbortPlan\x1a$.kcoord.admin.v1.ApplyCommitResponse\x12Y\n" +
+	"\x0ePlanRetirement\x12\".kcoord.admin.v1.RetirementRequest\x1a#.kcoord.admin.v1.RetirementResponse\x12Z\n" +
+	"\x0fApplyRetirement\x12\".kcoord.admin.v1.RetirementRequest\x1a#.kcoord.admin.v1.RetirementResponse\x12X\n" +
 	"\vListInDoubt\x12#.kcoord.admin.v1.ListInDoubtRequest\x1a$.kcoord.admin.v1.ListInDoubtResponse\x12^\n" +
 	"\rCommitHanging\x12%.kcoord.admin.v1.CommitHangingRequest\x1a&.kcoord.admin.v1.CommitHangingResponse\x12X\n" +
 	"\vFindHanging\x12#.kcoord.admin.v1.FindHangingRequest\x1a$.kcoord.admin.v1.FindHangingResponse\x12m\n" +
@@ -2628,7 +2868,7 @@ func file_admin_txns_proto_rawDescGZIP() []byte {
 	return file_admin_txns_proto_rawDescData
 }
 
-var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_admin_txns_proto_goTypes = []any{
 	(*ListQuarantinedTransactionsRequest)(nil),  // 0: kcoord.admin.v1.ListQuarantinedTransactionsRequest
 	(*ListQuarantinedTransactionsResponse)(nil), // 1: kcoord.admin.v1.ListQuarantinedTransactionsResponse
@@ -2636,90 +2876,98 @@ var file_admin_txns_proto_goTypes = []any{
 	(*ListTransactionsRequest)(nil),             // 3: kcoord.admin.v1.ListTransactionsRequest
 	(*ListTransactionsResponse)(nil),            // 4: kcoord.admin.v1.ListTransactionsResponse
 	(*ListedTransaction)(nil),                   // 5: kcoord.admin.v1.ListedTransaction
-	(*DescribeTransactionsRequest)(nil),         // 6: kcoord.admin.v1.DescribeTransactionsRequest
-	(*DescribeTransactionsResponse)(nil),        // 7: kcoord.admin.v1.DescribeTransactionsResponse
-	(*DescribedTransaction)(nil),                // 8: kcoord.admin.v1.DescribedTransaction
-	(*PlanAbortRequest)(nil),                    // 9: kcoord.admin.v1.PlanAbortRequest
-	(*PlanCommitRequest)(nil),                   // 10: kcoord.admin.v1.PlanCommitRequest
-	(*AbortPlan)(nil),                           // 11: kcoord.admin.v1.AbortPlan
-	(*OpenRecords)(nil),                         // 12: kcoord.admin.v1.OpenRecords
-	(*ApplyAbortResponse)(nil),                  // 13: kcoord.admin.v1.ApplyAbortResponse
-	(*ApplyCommitResponse)(nil),                 // 14: kcoord.admin.v1.ApplyCommitResponse
-	(*ListInDoubtRequest)(nil),                  // 15: kcoord.admin.v1.ListInDoubtRequest
-	(*ListInDoubtResponse)(nil),                 // 16: kcoord.admin.v1.ListInDoubtResponse
-	(*CommitHangingRequest)(nil),                // 17: kcoord.admin.v1.CommitHangingRequest
-	(*CommitHangingResponse)(nil),               // 18: kcoord.admin.v1.CommitHangingResponse
-	(*FindHangingRequest)(nil),                  // 19: kcoord.admin.v1.FindHangingRequest
-	(*FindHangingResponse)(nil),                 // 20: kcoord.admin.v1.FindHangingResponse
-	(*HangingTransaction)(nil),                  // 21: kcoord.admin.v1.HangingTransaction
-	(*ExplainTransactionRequest)(nil),           // 22: kcoord.admin.v1.ExplainTransactionRequest
-	(*ExplainTransactionResponse)(nil),          // 23: kcoord.admin.v1.ExplainTransactionResponse
-	(*ListFencesRequest)(nil),                   // 24: kcoord.admin.v1.ListFencesRequest
-	(*ListFencesResponse)(nil),                  // 25: kcoord.admin.v1.ListFencesResponse
-	(*ListOpenTransactionsRequest)(nil),         // 26: kcoord.admin.v1.ListOpenTransactionsRequest
-	(*ListOpenTransactionsResponse)(nil),        // 27: kcoord.admin.v1.ListOpenTransactionsResponse
-	(*TransactionEvent)(nil),                    // 28: kcoord.admin.v1.TransactionEvent
-	(*SendOffsetsToTransactionRequest)(nil),     // 29: kcoord.admin.v1.SendOffsetsToTransactionRequest
-	(*ConsumerGroupMetadata)(nil),               // 30: kcoord.admin.v1.ConsumerGroupMetadata
-	(*SendOffsetsToTransactionResponse)(nil),    // 31: kcoord.admin.v1.SendOffsetsToTransactionResponse
-	(*OffsetsRefused)(nil),                      // 32: kcoord.admin.v1.OffsetsRefused
-	(*UnreadableRecord)(nil),                    // 33: kcoord.admin.v1.UnreadableRecord
-	(*TopicPartitions)(nil),                     // 34: kcoord.admin.v1.TopicPartitions
-	(*OffsetToSet)(nil),                         // 35: kcoord.admin.v1.OffsetToSet
+	(*RetirementRequest)(nil),                   // 6: kcoord.admin.v1.RetirementRequest
+	(*RetirementResponse)(nil),                  // 7: kcoord.admin.v1.RetirementResponse
+	(*Retirement)(nil),                          // 8: kcoord.admin.v1.Retirement
+	(*DescribeTransactionsRequest)(nil),         // 9: kcoord.admin.v1.DescribeTransactionsRequest
+	(*DescribeTransactionsResponse)(nil),        // 10: kcoord.admin.v1.DescribeTransactionsResponse
+	(*DescribedTransaction)(nil),                // 11: kcoord.admin.v1.DescribedTransaction
+	(*PlanAbortRequest)(nil),                    // 12: kcoord.admin.v1.PlanAbortRequest
+	(*PlanCommitRequest)(nil),                   // 13: kcoord.admin.v1.PlanCommitRequest
+	(*AbortPlan)(nil),                           // 14: kcoord.admin.v1.AbortPlan
+	(*OpenRecords)(nil),                         // 15: kcoord.admin.v1.OpenRecords
+	(*ApplyAbortResponse)(nil),                  // 16: kcoord.admin.v1.ApplyAbortResponse
+	(*ApplyCommitResponse)(nil),                 // 17: kcoord.admin.v1.ApplyCommitResponse
+	(*ListInDoubtRequest)(nil),                  // 18: kcoord.admin.v1.ListInDoubtRequest
+	(*ListInDoubtResponse)(nil),                 // 19: kcoord.admin.v1.ListInDoubtResponse
+	(*CommitHangingRequest)(nil),                // 20: kcoord.admin.v1.CommitHangingRequest
+	(*CommitHangingResponse)(nil),               // 21: kcoord.admin.v1.CommitHangingResponse
+	(*FindHangingRequest)(nil),                  // 22: kcoord.admin.v1.FindHangingRequest
+	(*FindHangingResponse)(nil),                 // 23: kcoord.admin.v1.FindHangingResponse
+	(*HangingTransaction)(nil),                  // 24: kcoord.admin.v1.HangingTransaction
+	(*ExplainTransactionRequest)(nil),           // 25: kcoord.admin.v1.ExplainTransactionRequest
+	(*ExplainTransactionResponse)(nil),          // 26: kcoord.admin.v1.ExplainTransactionResponse
+	(*ListFencesRequest)(nil),                   // 27: kcoord.admin.v1.ListFencesRequest
+	(*ListFencesResponse)(nil),                  // 28: kcoord.admin.v1.ListFencesResponse
+	(*ListOpenTransactionsRequest)(nil),         // 29: kcoord.admin.v1.ListOpenTransactionsRequest
+	(*ListOpenTransactionsResponse)(nil),        // 30: kcoord.admin.v1.ListOpenTransactionsResponse
+	(*TransactionEvent)(nil),                    // 31: kcoord.admin.v1.TransactionEvent
+	(*SendOffsetsToTransactionRequest)(nil),     // 32: kcoord.admin.v1.SendOffsetsToTransactionRequest
+	(*ConsumerGroupMetadata)(nil),               // 33: kcoord.admin.v1.ConsumerGroupMetadata
+	(*SendOffsetsToTransactionResponse)(nil),    // 34: kcoord.admin.v1.SendOffsetsToTransactionResponse
+	(*OffsetsRefused)(nil),                      // 35: kcoord.admin.v1.OffsetsRefused
+	(*UnreadableRecord)(nil),                    // 36: kcoord.admin.v1.UnreadableRecord
+	(*TopicPartitions)(nil),                     // 37: kcoord.admin.v1.TopicPartitions
+	(*OffsetToSet)(nil),                         // 38: kcoord.admin.v1.OffsetToSet
 }
 var file_admin_txns_proto_depIdxs = []int32{
 	2,  // 0: kcoord.admin.v1.ListQuarantinedTransactionsResponse.transactions:type_name -> kcoord.admin.v1.QuarantinedTransaction
-	33, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
+	36, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	5,  // 3: kcoord.admin.v1.ListTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.ListedTransaction
-	8,  // 4: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	34, // 5: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	34, // 6: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	12, // 7: kcoord.admin.v1.AbortPlan.records:type_name -> kcoord.admin.v1.OpenRecords
-	11, // 8: kcoord.admin.v1.ListInDoubtResponse.transactions:type_name -> kcoord.admin.v1.AbortPlan
-	11, // 9: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
-	34, // 10: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	21, // 11: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
-	8,  // 12: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	28, // 13: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	28, // 14: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	8,  // 15: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	8,  // 16: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	30, // 17: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	35, // 18: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 19: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	6,  // 20: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	9,  // 21: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	11, // 22: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	10, // 23: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
-	11, // 24: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
-	15, // 25: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
-	17, // 26: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	19, // 27: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	22, // 28: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 29: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	29, // 30: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	24, // 31: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
-	26, // 32: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
-	4,  // 33: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	7,  // 34: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	11, // 35: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	13, // 36: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	11, // 37: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
-	14, // 38: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
-	16, // 39: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
-	18, // 40: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	20, // 41: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	23, // 42: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 43: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	31, // 44: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	25, // 45: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
-	27, // 46: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
-	33, // [33:47] is the sub-list for method output_type
-	19, // [19:33] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	8,  // 4: kcoord.admin.v1.RetirementResponse.retirements:type_name -> kcoord.admin.v1.Retirement
+	11, // 5: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	37, // 6: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	37, // 7: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	15, // 8: kcoord.admin.v1.AbortPlan.records:type_name -> kcoord.admin.v1.OpenRecords
+	14, // 9: kcoord.admin.v1.ListInDoubtResponse.transactions:type_name -> kcoord.admin.v1.AbortPlan
+	14, // 10: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
+	37, // 11: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	24, // 12: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
+	11, // 13: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
+	31, // 14: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	31, // 15: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	11, // 16: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	11, // 17: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	33, // 18: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	38, // 19: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 20: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	9,  // 21: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	12, // 22: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	14, // 23: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	13, // 24: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
+	14, // 25: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
+	6,  // 26: kcoord.admin.v1.Transactions.PlanRetirement:input_type -> kcoord.admin.v1.RetirementRequest
+	6,  // 27: kcoord.admin.v1.Transactions.ApplyRetirement:input_type -> kcoord.admin.v1.RetirementRequest
+	18, // 28: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
+	20, // 29: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	22, // 30: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	25, // 31: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 32: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	32, // 33: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	27, // 34: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
+	29, // 35: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
+	4,  // 36: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	10, // 37: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	14, // 38: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	16, // 39: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	14, // 40: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
+	17, // 41: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
+	7,  // 42: kcoord.admin.v1.Transactions.PlanRetirement:output_type -> kcoord.admin.v1.RetirementResponse
+	7,  // 43: kcoord.admin.v1.Transactions.ApplyRetirement:output_type -> kcoord.admin.v1.RetirementResponse
+	19, // 44: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
+	21, // 45: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	23, // 46: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	26, // 47: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 48: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	34, // 49: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	28, // 50: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
+	30, // 51: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
+	36, // [36:52] is the sub-list for method output_type
+	20, // [20:36] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }
@@ -2729,19 +2977,22 @@ func file_admin_txns_proto_init() {
 	}
 	file_admin_proto_init()
 	file_admin_txns_proto_msgTypes[3].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[5].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[6].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[8].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[9].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[10].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[11].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[29].OneofWrappers = []any{}
-	file_admin_txns_proto_msgTypes[30].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[12].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[13].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[14].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[32].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_txns_proto_rawDesc), len(file_admin_txns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -25,6 +25,8 @@ const (
 	Transactions_ApplyAbort_FullMethodName                  = "/kcoord.admin.v1.Transactions/ApplyAbort"
 	Transactions_PlanCommit_FullMethodName                  = "/kcoord.admin.v1.Transactions/PlanCommit"
 	Transactions_ApplyCommit_FullMethodName                 = "/kcoord.admin.v1.Transactions/ApplyCommit"
+	Transactions_PlanRetirement_FullMethodName              = "/kcoord.admin.v1.Transactions/PlanRetirement"
+	Transactions_ApplyRetirement_FullMethodName             = "/kcoord.admin.v1.Transactions/ApplyRetirement"
 	Transactions_ListInDoubt_FullMethodName                 = "/kcoord.admin.v1.Transactions/ListInDoubt"
 	Transactions_CommitHanging_FullMethodName               = "/kcoord.admin.v1.Transactions/CommitHanging"
 	Transactions_FindHanging_FullMethodName                 = "/kcoord.admin.v1.Transactions/FindHanging"
@@ -60,6 +62,11 @@ type TransactionsClient interface {
 	// ApplyCommit commits the transaction of a plan from PlanCommit, and fences its producer. Do that only if the producer
 	// has promised the commit, as Flink does in a checkpoint. FAILED_PRECONDITION: the transaction has changed or ended.
 	ApplyCommit(ctx context.Context, in *AbortPlan, opts ...grpc.CallOption) (*ApplyCommitResponse, error)
+	// PlanRetirement says for each transactional id when it was last used, and whether ApplyRetirement would retire it.
+	PlanRetirement(ctx context.Context, in *RetirementRequest, opts ...grpc.CallOption) (*RetirementResponse, error)
+	// ApplyRetirement declares that ids of either owner will not be used again, and fences their producers. The ids then hold up
+	// no move, and no downgrade of transaction.version. A refusal does not affect the other ids. It is safe to repeat the call.
+	ApplyRetirement(ctx context.Context, in *RetirementRequest, opts ...grpc.CallOption) (*RetirementResponse, error)
 	// ListInDoubt lists the open transactions whose decision may have been lost in a restore. They never end by themselves,
 	// and read_committed consumers cannot read past them.
 	ListInDoubt(ctx context.Context, in *ListInDoubtRequest, opts ...grpc.CallOption) (*ListInDoubtResponse, error)
@@ -153,6 +160,26 @@ func (c *transactionsClient) ApplyCommit(ctx context.Context, in *AbortPlan, opt
 	return out, nil
 }
 
+func (c *transactionsClient) PlanRetirement(ctx context.Context, in *RetirementRequest, opts ...grpc.CallOption) (*RetirementResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetirementResponse)
+	err := c.cc.Invoke(ctx, Transactions_PlanRetirement_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionsClient) ApplyRetirement(ctx context.Context, in *RetirementRequest, opts ...grpc.CallOption) (*RetirementResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetirementResponse)
+	err := c.cc.Invoke(ctx, Transactions_ApplyRetirement_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *transactionsClient) ListInDoubt(ctx context.Context, in *ListInDoubtRequest, opts ...grpc.CallOption) (*ListInDoubtResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListInDoubtResponse)
@@ -240,6 +267,11 @@ type TransactionsServer interface {
 	// ApplyCommit commits the transaction of a plan from PlanCommit, and fences its producer. Do that only if the producer
 	// has promised the commit, as Flink does in a checkpoint. FAILED_PRECONDITION: the transaction has changed or ended.
 	ApplyCommit(context.Context, *AbortPlan) (*ApplyCommitResponse, error)
+	// PlanRetirement says for each transactional id when it was last used, and whether ApplyRetirement would retire it.
+	PlanRetirement(context.Context, *RetirementRequest) (*RetirementResponse, error)
+	// ApplyRetirement declares that ids of either owner will not be used again, and fences their producers. The ids then hold up
+	// no move, and no downgrade of transaction.version. A refusal does not affect the other ids. It is safe to repeat the call.
+	ApplyRetirement(context.Context, *RetirementRequest) (*RetirementResponse, error)
 	// ListInDoubt lists the open transactions whose decision may have been lost in a restore. They never end by themselves,
 	// and read_committed consumers cannot read past them.
 	ListInDoubt(context.Context, *ListInDoubtRequest) (*ListInDoubtResponse, error)
@@ -290,6 +322,12 @@ func (UnimplementedTransactionsServer) PlanCommit(context.Context, *PlanCommitRe
 }
 func (UnimplementedTransactionsServer) ApplyCommit(context.Context, *AbortPlan) (*ApplyCommitResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyCommit not implemented")
+}
+func (UnimplementedTransactionsServer) PlanRetirement(context.Context, *RetirementRequest) (*RetirementResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlanRetirement not implemented")
+}
+func (UnimplementedTransactionsServer) ApplyRetirement(context.Context, *RetirementRequest) (*RetirementResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyRetirement not implemented")
 }
 func (UnimplementedTransactionsServer) ListInDoubt(context.Context, *ListInDoubtRequest) (*ListInDoubtResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListInDoubt not implemented")
@@ -438,6 +476,42 @@ func _Transactions_ApplyCommit_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Transactions_PlanRetirement_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RetirementRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).PlanRetirement(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_PlanRetirement_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).PlanRetirement(ctx, req.(*RetirementRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Transactions_ApplyRetirement_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RetirementRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionsServer).ApplyRetirement(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Transactions_ApplyRetirement_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionsServer).ApplyRetirement(ctx, req.(*RetirementRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Transactions_ListInDoubt_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListInDoubtRequest)
 	if err := dec(in); err != nil {
@@ -576,6 +650,14 @@ var Transactions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyCommit",
 			Handler:    _Transactions_ApplyCommit_Handler,
+		},
+		{
+			MethodName: "PlanRetirement",
+			Handler:    _Transactions_PlanRetirement_Handler,
+		},
+		{
+			MethodName: "ApplyRetirement",
+			Handler:    _Transactions_ApplyRetirement_Handler,
 		},
 		{
 			MethodName: "ListInDoubt",

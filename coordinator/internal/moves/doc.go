@@ -55,6 +55,8 @@
 // The new producer id never begins with epoch 0. After a restore, Flink initialises one id after the other to abort its
 // old transactions. It stops at the first id with epoch 0, because Kafka gives that epoch to an unused id.
 //
+// A retired id has no producer, so it moves at once, and stays retired (txn_retire.go).
+//
 // # The phases of a transactional id
 //
 // A move holds the id's requests, and checks again. If the id has changed in between, the move is undone.

@@ -39,6 +39,7 @@ const (
 	costForGroups = ". If the producer commits offsets to groups of kcoord, give those groups back first. Otherwise its commits fail until kcoord has moved the groups"
 	costForFlink  = ". A Flink job needs a new savepoint after this move, because it cannot start from an older one without kcoord"
 	costOfMarkers = ". kcoord still owes markers to %s, which the brokers no longer list. Unless these partitions were deleted, keep kcoord running until they return"
+	costOfRetired = "none, because the id is retired"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
 
@@ -138,6 +139,7 @@ type txnMove struct {
 	state  string // the latest state at the old owner
 	// keepsProducer is true if the move happens now, and the current producer continues at the new owner.
 	keepsProducer bool
+	isRetired     bool // no producer is left to wait for
 }
 
 // txnFacts describe an id at its owner.
@@ -146,6 +148,7 @@ type txnFacts struct {
 	producer txn.Producer
 	timeout  time.Duration
 	started  time.Time // of the latest transaction; zero: none
+	updated  time.Time // only at kcoord
 }
 
 func (v *txnMove) result(status Status, detail string) Report {
@@ -185,6 +188,11 @@ func (v *txnMove) run(ctx context.Context) Report {
 func (v *txnMove) start(ctx context.Context) Report {
 	f, err := v.describe(ctx)
 	if err == nil {
+		var notes txn.MoveNotes
+		notes, err = v.note(txn.NoteMove{TransactionalID: v.id})
+		v.isRetired = notes.IsRetired(f.producer)
+	}
+	if err == nil {
 		err = v.check(ctx, f)
 	}
 	if err == nil && v.To == ownership.Kcoord {
@@ -195,7 +203,7 @@ func (v *txnMove) start(ctx context.Context) Report {
 		return v.refusal(err)
 	case v.DryRun:
 		return v.result(Planned, v.cost())
-	case v.Now:
+	case v.Now, v.isRetired:
 		return v.runNow(ctx, f)
 	}
 	v.failed.forget(v.id)
@@ -211,11 +219,12 @@ func (v *txnMove) cost() string {
 	if v.Now {
 		cost = costOfNow
 	}
-	if v.To == ownership.Kcoord {
-		return cost
+	if v.isRetired {
+		cost = costOfRetired
+	} else if v.To == ownership.Broker {
+		cost += costForGroups + costForFlink
 	}
-	cost += costForGroups + costForFlink
-	if owed := v.OwedMarkers(v.id); len(owed) > 0 {
+	if owed := v.OwedMarkers(v.id); len(owed) > 0 && v.To == ownership.Broker {
 		cost += fmt.Sprintf(costOfMarkers, strings.Join(owed, ", "))
 	}
 	return cost
@@ -272,15 +281,21 @@ func (v *txnMove) runNow(ctx context.Context, f txnFacts) Report {
 }
 
 func (v *txnMove) describe(ctx context.Context) (f txnFacts, err error) {
+	from := ownership.Kcoord
 	if v.To == ownership.Kcoord {
-		f, err = v.describeAtBroker(ctx, v.id)
-	} else {
-		f, err = v.describeOwn(v.id)
+		from = ownership.Broker
 	}
-	if err == nil {
+	if f, err = v.describeAt(ctx, from, v.id); err == nil {
 		v.state = f.status.String()
 	}
 	return f, err
+}
+
+func (m *Txns) describeAt(ctx context.Context, owner ownership.Owner, id string) (txnFacts, error) {
+	if owner == ownership.Broker {
+		return m.describeAtBroker(ctx, id)
+	}
+	return m.describeOwn(id)
 }
 
 // check returns the reason why a move is not safe.

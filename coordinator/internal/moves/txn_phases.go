@@ -190,5 +190,5 @@ func (m *Txns) describeOwn(id string) (txnFacts, error) {
 		return txnFacts{}, errNoTxn
 	}
 	status, _ := state.StatusOf(x.Status)
-	return txnFacts{status: status, producer: x.Producer, timeout: x.Timeout, started: x.Started}, nil
+	return txnFacts{status: status, producer: x.Producer, timeout: x.Timeout, started: x.Started, updated: x.Updated}, nil
 }

@@ -44,13 +44,9 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 		return ownership.Kcoord, nil
 	}
 	next := txn.Producer{ID: txn.ProducerID(there.ProducerID), Epoch: txn.Epoch(there.ProducerEpoch)}
-	result, err := as[txn.Result](c.Txn(txn.Release{TransactionalID: name.ID, Next: next}))
+	result, err := as[txn.Result](c.Txn(txn.Release{TransactionalID: name.ID, Next: next, IsInUse: true}))
 	if err != nil || result.Code != 0 {
 		return ownership.Nobody, cmp.Or(err, errOpen)
-	}
-	// No producer waits for the broker's producer id, so the id does not need kcoord any longer.
-	if _, err := c.Txn(txn.NoteMove{TransactionalID: name.ID, IsTold: true}); err != nil {
-		return ownership.Nobody, err
 	}
 	c.audit(zerolog.InfoLevel, name).Msg("a restored transactional id has been used at the broker, and stays there")
 	return ownership.Broker, nil
@@ -85,12 +81,13 @@ func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere b
 	return t, kerr.ErrorForCode(t.ErrorCode)
 }
 
-// isLeftOver reports whether the broker's id is as kcoord's take has left it. A give-back raises its epoch.
+// isLeftOver reports whether the broker's id is as kcoord's take or a retirement has left it. A give-back raises its epoch.
 func isLeftOver(there *brokersTxn, handover []byte) bool {
 	var h struct {
-		Formers    []txn.Former `json:"formers"`
-		IsAtBroker bool         `json:"atBroker"`
-		IsTold     bool         `json:"isTold"` // the take has waited for a response, and needed no fence
+		Formers    []txn.Former  `json:"formers"`
+		IsAtBroker bool          `json:"atBroker"`
+		IsTold     bool          `json:"isTold"` // the take has waited for a response, and needed no fence
+		Retired    *txn.Producer `json:"retired"`
 	}
 	if json.Unmarshal(handover, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
 		return false
@@ -99,5 +96,5 @@ func isLeftOver(there *brokersTxn, handover []byte) bool {
 	is := func(epoch txn.Epoch, status state.Status) bool {
 		return there.ProducerID == int64(taken.Producer.ID) && there.ProducerEpoch == int16(epoch) && there.State == status.String()
 	}
-	return is(taken.Producer.Epoch, taken.Status) || !h.IsTold && is(taken.Producer.Epoch+1, state.Empty)
+	return h.Retired != nil && is(h.Retired.Epoch, state.Empty) || is(taken.Producer.Epoch, taken.Status) || !h.IsTold && is(taken.Producer.Epoch+1, state.Empty)
 }

@@ -59,7 +59,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 		}
 	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
 		setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Begin, membercheck.End, membercheck.Expire,
-		group.Drain, group.Marker, txn.End, txn.ForceEnd, txn.MarkersDone, txn.PartitionsDeleted, txn.NoteDoubt, txn.Looked,
+		group.Drain, group.Marker, txn.End, txn.ForceEnd, txn.RetireID, txn.MarkersDone, txn.PartitionsDeleted, txn.NoteDoubt, txn.Looked,
 		ownership.Write:
 		return diskspace.Blocked
 	case ownership.Log:

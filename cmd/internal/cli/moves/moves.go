@@ -142,7 +142,8 @@ func (m *move) summary(results []*adminpb.MoveReport) string {
 		sentences = append(sentences, fmt.Sprintf("Cancelled %s.", table.Count(int64(cancelled), "waiting move")))
 	}
 	if waiting := len(withStatus(results, coordinator.MoveWaiting)); waiting > 0 {
-		sentences = append(sentences, fmt.Sprintf("Still waiting: %s. See kcoord txns list. If a producer has stopped, run the command for that id with --now.", m.count(waiting)))
+		sentences = append(sentences, fmt.Sprintf("Still waiting: %s. See kcoord txns list. If a producer has stopped, run the command for that id with --now. "+
+			"If it has stopped for good, run kcoord txns retire PATTERN.", m.count(waiting)))
 	}
 	return strings.Join(sentences, " ")
 }

@@ -20,10 +20,11 @@ import (
 type Command struct {
 	cli.AdminFlags
 
-	List        listCommand        `cmd:"" help:"List transactional ids and their owners."`
+	List        listCommand        `cmd:"" help:"List transactional ids, their owners, and when they were last used."`
 	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
 	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord. Each id moves when its producer restarts, or earlier if that is safe."`
 	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker. Each id moves when its producer restarts, or earlier if that is safe."`
+	Retire      retireCommand      `cmd:"" help:"Declare that transactional ids will not be used again, and fence their producers. Such ids hold up no rollback and no move."`
 	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction, or all that a restore has left in doubt."`
 	Commit      commitCommand      `cmd:"" help:"Commit an open or hanging transaction whose producer has promised the commit, as Flink does in a checkpoint."`
 	InDoubt     inDoubtCommand     `cmd:"" help:"List the open transactions whose decision a restore has lost."`
@@ -42,7 +43,9 @@ type listCommand struct {
 
 // Run lists transactional ids.
 func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
-	req := &adminpb.ListTransactionsRequest{States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern, Broker: l.WantsBroker(), Bypasses: l.WantsKcoord()}
+	req := &adminpb.ListTransactionsRequest{
+		States: l.State, ProducerIds: l.ProducerID, Pattern: l.Pattern, Broker: l.WantsBroker(), Bypasses: l.WantsKcoord(), Uses: true,
+	}
 	if l.LongerThan != nil {
 		ms := l.LongerThan.Milliseconds()
 		req.LongerThanMs = &ms
@@ -59,9 +62,9 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		slices.SortFunc(all, func(a, b *adminpb.ListedTransaction) int {
 			return cmp.Compare(a.GetTransactionalId(), b.GetTransactionalId())
 		})
-		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID", "OWNER")
+		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID", "LAST-USED", "OWNER")
 		for _, x := range all {
-			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatOwner(x))
+			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatLastUse(x.LastUsedMs), formatOwner(x))
 		}
 		empty, reason, wanted := "no transactions", resp.GetBrokerUnknown(), l.OwnerFlag
 		if cli.IsHidden(reason) { // an account may have rights on only some ids, so that gets a warning with any filter
@@ -111,6 +114,9 @@ func formatOwner(x *adminpb.ListedTransaction) string {
 	owner := cli.FormatOwner(x.GetOwner(), x.GetMovingTo())
 	if x.GetMovingTo() != "" {
 		return owner
+	}
+	if x.GetRetired() {
+		owner += ", retired"
 	}
 	if x.GetBypass() != "" {
 		owner += ", bypassed"

@@ -1,0 +1,90 @@
+package txn
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/txn/state"
+)
+
+// RetireID fences all producers of an id that an operator has declared unused. An id of kcoord gets the highest epoch, as
+// after a restore, and expires when it would have anyway. A producer that starts later ends the retirement.
+//
+// The response is a Result: CONCURRENT_TRANSACTIONS if a transaction is open, or the id is moving or has another owner.
+type RetireID struct {
+	Client
+	TransactionalID string
+	User            string // see ForceEnd
+	IsAtBroker      bool
+	// AtBroker is the producer with which the node has fenced the broker's record of the id, or NoProducer without such a record.
+	AtBroker Producer
+	// LastUsed is the latest use of an id of the broker, which that fence has erased there.
+	LastUsed time.Time
+}
+
+// ListUses returns when each readable id was last used, without loading it. The response is a Uses.
+type ListUses struct{}
+
+// Uses is the response to ListUses.
+type Uses map[string]time.Time
+
+// Entity is part of Request.
+func (r RetireID) Entity() (string, bool) { return id(r.TransactionalID) }
+
+// Entity is part of Request.
+func (ListUses) Entity() (string, bool) { return "", false }
+
+// IsRetired reports whether an id is retired, given its current producer at its owner.
+func (n MoveNotes) IsRetired(current Producer) bool { return n.Retired != nil && *n.Retired == current }
+
+// LastUseAtBroker returns the latest known use of an id of the broker, or zero. The broker tells only its current producer,
+// and when its latest transaction began. It forgets that time in each InitProducerId, including those of kcoord.
+func (n MoveNotes) LastUseAtBroker(current Producer, began time.Time) time.Time {
+	if began.IsZero() && (n.IsRetired(current) || n.NeedsKcoord && current == n.Next) {
+		return n.LastUsed
+	}
+	return began
+}
+
+func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
+	t := m.hard.Txn(e.id)
+	if e.own.Move() != nil || r.IsAtBroker != (t == nil) || t != nil && t.Status.Open() {
+		return Result{concurrentTransactions}
+	}
+	h := cmp.Or(e.handover(), &handover{Next: state.NoProducer})
+	h.Retired, h.LastUsed, h.At = &r.AtBroker, r.LastUsed, m.now
+	h.IsUsed = h.IsAtBroker // no former producer may get h.Next any more
+	writeHandover(e, h, out)
+	if t == nil {
+		return Result{none}
+	}
+	n := t.Retired(nil, t.Updated)
+	m.write(e, n, out)
+	m.note(e, Event{Rule: RuleAdminRetire, By: r.Client, User: shortened(r.User), Before: t.Producer, After: n.Producer})
+	m.resetSoftState(e)
+	e.initialised = true
+	return Result{none}
+}
+
+// retired returns the producer that an id has at its owner for as long as it is retired, or nil. h may be nil.
+func (e *entry) retired(h *handover) *Producer {
+	switch {
+	case h == nil || h.Retired == nil:
+		return nil
+	case !e.Stored:
+		return h.Retired
+	case e.protocol() == protocolNone:
+		return new(e.producer)
+	}
+	return nil
+}
+
+func (m *Machine) listUses() Uses {
+	uses := Uses{}
+	for e := range m.dir.Unsorted() {
+		if e.Stored && !e.quarantined {
+			uses[e.id] = time.UnixMilli(e.updated)
+		}
+	}
+	return uses
+}
