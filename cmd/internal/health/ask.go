@@ -56,6 +56,7 @@ type answers struct {
 	skipsLists      bool
 	node            *adminpb.DescribeNodeResponse
 	others          []*otherNode
+	hanging         []*adminpb.HangingTransaction
 	quorum          answer[adminpb.DescribeQuorumResponse]
 	versions        answer[adminpb.DescribeVersionsResponse]
 	survey          answer[adminpb.SurveyGroupsResponse]
@@ -127,6 +128,9 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 		calls.Go(func() {
 			a.open.set(api.ListOpenTransactions(ctx, &adminpb.ListOpenTransactionsRequest{Broker: hasBroker}))
 		})
+	}
+	if r.Hanging != nil && hasBroker {
+		calls.Go(func() { a.hanging = r.Hanging.get(ctx, api) })
 	}
 	if a.node.GetWatchesOnly() {
 		return

@@ -22,6 +22,8 @@ type Reader struct {
 	API cli.API
 	// AskNode returns the condition of the node with a quorum port. If it is nil, the status lacks the faults that only other nodes see.
 	AskNode func(ctx context.Context, address string) (*adminpb.NodeCondition, error)
+	// Hanging may be nil. The status then lacks hanging transactions.
+	Hanging *HangingSearch
 	// AwaitsFindings waits while kcoord computes the findings of groups.
 	AwaitsFindings bool
 	// SkipsLists leaves out the parts that need a list of all groups or transactional ids.

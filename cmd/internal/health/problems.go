@@ -45,7 +45,7 @@ func problemsOf(a *answers, now time.Time) []*adminpb.Problem {
 	return slices.Concat(
 		pathProblems(a), ownProblems(a.node.GetCondition()), listenerProblems(a), othersProblems(a), quorumProblems(a.quorum.resp),
 		recordProblems(a), doubtProblems(a.inDoubt.resp), refusalProblems(a), txnIDProblems(a.txns.resp),
-		waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
+		hangingProblems(a), waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
 		sharedAccidents(a.survey.resp), groupProblems(a.survey.resp))
 }
 
