@@ -153,6 +153,8 @@ type Node struct {
 	looker      *laterecords.Looker
 	txnOwners   txnOwners
 
+	unservedGroups, unservedIDs unserved
+
 	owners      *owners.Owners
 	comparison  *compare.Comparison
 	wasRestored bool              // at this start or an earlier one

@@ -82,8 +82,22 @@ func (n *Node) configureGroups(i int, m shards.GroupMachine) {
 
 // checkServed refuses the heartbeat of a consumer group while group.version is 0.
 func (n *Node) checkServed(req group.Request) error {
-	if _, is := req.(group.ConsumerHeartbeat); !is {
-		return nil
+	switch r := req.(type) {
+	case group.Join: // the application has changed to the classic protocol
+		n.unservedGroups.remove(r.Group)
+	case group.ConsumerHeartbeat:
+		err := n.Versions.CheckConsumerGroups()
+		if err != nil && r.MemberEpoch >= 0 { // a member that leaves loses nothing
+			n.unservedGroups.add(r.Group)
+		}
+		return err
 	}
-	return n.Versions.CheckConsumerGroups()
+	return nil
+}
+
+// Unserved returns the groups and transactional ids whose clients were refused lately, because the finalized version lacks
+// their protocol.
+func (n *Node) Unserved() (groups, ids []string) {
+	return n.unservedGroups.names(n.Versions.CheckConsumerGroups() == nil),
+		n.unservedIDs.names(n.Versions.Finalized().Writes().Transaction != metadataversion.None)
 }

@@ -75,6 +75,8 @@ type Options struct {
 	ClusterVersion func() string
 	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. It may be nil.
 	FeatureNeeds func() []features.Need
+	// RefusedDowngrade returns the details of the latest refusal of a change of features, or nil. It may be nil.
+	RefusedDowngrade func() *features.Refusal
 	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents and samples the logs, until Drain.
 	Metrics prometheus.Registerer
 	// Condition returns the part of the node's description that changes. It may be nil.
@@ -149,7 +151,10 @@ func New(o Options) *Server {
 		adminpb.RegisterHistoryServer(g, &historyService{inspector: inspector, planner: planner, broker: broker.info, feed: events})
 		adminpb.RegisterLagsServer(g, &lagService{lags: groupLags})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
-		adminpb.RegisterVersionsServer(g, &versions{versions: o.Versions, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
+		adminpb.RegisterVersionsServer(g, &versions{
+			versions: o.Versions, node: o.node, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, refusedDowngrade: o.RefusedDowngrade,
+			draining: s.draining, watchesOnly: o.Node.GetWatchesOnly(),
+		})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterSettingsServer(g, &settings{reload: o.Reload, log: o.Log})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})

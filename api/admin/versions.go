@@ -10,10 +10,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/internal/versionarg"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -28,11 +30,13 @@ type Versions interface {
 
 type versions struct {
 	adminpb.UnimplementedVersionsServer
-	versions       Versions
-	clusterVersion func() string          // may be nil
-	featureNeeds   func() []features.Need // may be nil
-	draining       <-chan struct{}
-	watchesOnly    bool
+	versions         Versions
+	clusterVersion   func() string            // may be nil
+	featureNeeds     func() []features.Need   // may be nil
+	refusedDowngrade func() *features.Refusal // may be nil
+	node             func() *coordinator.Node // may return nil
+	draining         <-chan struct{}
+	watchesOnly      bool
 }
 
 var errNoRecords = status.Error(codes.FailedPrecondition,
@@ -59,7 +63,49 @@ func (v *versions) DescribeVersions(context.Context, *adminpb.DescribeVersionsRe
 	if v.featureNeeds != nil {
 		resp.ClusterFeatures = clusterFeatures(v.featureNeeds())
 	}
+	if v.refusedDowngrade != nil {
+		resp.RefusedDowngrade = refusedDowngrade(v.refusedDowngrade())
+	}
+	if n := v.node(); n != nil {
+		resp.Unserved = unservedClients(n, f.Version, resp.Rewrite)
+	}
 	return resp, nil
+}
+
+func refusedDowngrade(r *features.Refusal) *adminpb.RefusedDowngrade {
+	const maxNames = 1000 // each status also makes this call
+	if r == nil {
+		return nil
+	}
+	out := &adminpb.RefusedDowngrade{AtMs: r.At.UnixMilli(), Request: validUTF8(r.Request)}
+	for _, o := range r.Obstacles {
+		out.Obstacles = append(out.Obstacles, &adminpb.DowngradeObstacle{
+			AtBrokers: o.IsAtBrokers, Reason: validUTF8(o.Reason), Remedy: o.Remedy,
+			Names: shortNames(o.Names[:min(len(o.Names), maxNames)]), HasMore: o.HasMore || len(o.Names) > maxNames,
+		})
+	}
+	return out
+}
+
+// unservedClients advises the version before the latest downgrade, if that is new enough.
+func unservedClients(n *coordinator.Node, current metadataversion.Version, latest *adminpb.Rewrite) *adminpb.UnservedClients {
+	groups, ids := n.Unserved()
+	if len(groups)+len(ids) == 0 {
+		return nil
+	}
+	to := max(current, metadataversion.GroupVersion.Since(1))
+	if before, err := metadataversion.ParseTarget(latest.GetFrom()); err == nil && latest.GetTo() == current.String() {
+		to = max(to, before.Version)
+	}
+	return &adminpb.UnservedClients{Groups: shortNames(groups), TransactionalIds: shortNames(ids), UpgradeTo: to.String()}
+}
+
+// shortNames limits the size of a response, because a client can choose a name of 32 KB.
+func shortNames(names []string) (all []string) {
+	for _, name := range names {
+		all = append(all, table.Fit(validUTF8(name), 249))
+	}
+	return all
 }
 
 func clusterFeatures(needs []features.Need) *adminpb.ClusterFeatures {

@@ -135,6 +135,7 @@ func New(o Options) *Server {
 	s.followerWitnesses = sync.OnceValues(s.openWitnesses)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.shared.Regexes, s.shared.HasConsumerGroups = regexes.New(s.ctx, o.Upstream.Topics(), o.Log), s.hasConsumerGroups
+	s.shared.OnlyClassicGroups = o.OnlyClassicGroups
 	s.sweeps = time.NewTicker(time.Hour)
 	s.Limit(o.Limits)
 	s.running.Add(1)

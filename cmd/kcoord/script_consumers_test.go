@@ -16,12 +16,13 @@ import (
 //	consumer GROUP TOPIC                    like member, but with the consumer protocol
 //	heartbeat GROUP MEMBER TOPIC|/REGEX/ N  send heartbeats until the member is told to own N partitions. It never
 //	                                        confirms a revocation. With N = -1, the member leaves
+//	! heartbeat …                           the heartbeat must get UNSUPPORTED_VERSION
 
 func joinConsumerGroup(ts *testscript.TestScript, _ bool, args []string) {
 	startConsumer(ts, args, kgo.ServerSideBalancer())
 }
 
-func sendHeartbeats(ts *testscript.TestScript, _ bool, args []string) {
+func sendHeartbeats(ts *testscript.TestScript, isUnsupported bool, args []string) {
 	c := scriptClient(ts, kgo.ClientID("worker"))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -46,6 +47,11 @@ func sendHeartbeats(ts *testscript.TestScript, _ bool, args []string) {
 	for {
 		resp, err := req.RequestWith(ctx, c)
 		ts.Check(err)
+		if isUnsupported != (resp.ErrorCode == kerr.UnsupportedVersion.Code) {
+			ts.Fatalf("the heartbeat has got error code %d", resp.ErrorCode)
+		} else if isUnsupported {
+			return
+		}
 		ts.Check(kerr.ErrorForCode(resp.ErrorCode))
 		running.Store(epochKey, resp.MemberEpoch)
 		if want < 0 || resp.Assignment != nil && countPartitions(resp.Assignment) == want {

@@ -22,7 +22,8 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	case followsCluster:
 		undo = cause.Undo()
 	case r != nil && r.Checkpoint != "" && !r.isLossless:
-		undo = "stop kcoord, then run: " + shell.Command("kcoord downgrade restore %s", r.Checkpoint)
+		undo = shell.Command("kcoord upgrade --to %s --yes", from.Version) + " # to get the lost data back, stop kcoord and the brokers that are tied to it, then run: " +
+			shell.Command("kcoord downgrade restore %s", r.Checkpoint)
 	case from.Version == to.Version:
 		undo = undoFeatures(from, to)
 	case from.Version > to.Version:

@@ -44,7 +44,7 @@ func TestChangesAreLogged(t *testing.T) {
 		undo     string
 	}{
 		{latest, older, &Rewrite{}, "kcoord upgrade --to 4.4-IV2 --yes"},
-		{latest, older, &Rewrite{Checkpoint: "/data/checkpoint"}, "stop kcoord, then run: kcoord downgrade restore /data/checkpoint"},
+		{latest, older, &Rewrite{Checkpoint: "/data/checkpoint"}, "kcoord upgrade --to " + latest.Version.String() + " --yes # to get the lost data back, stop kcoord and the brokers that are tied to it, then run: kcoord downgrade restore /data/checkpoint"},
 		{latest, older, &Rewrite{Checkpoint: "/data/checkpoint", isLossless: true}, "kcoord upgrade --to 4.4-IV2 --yes"},
 		{older, latest, nil, "kcoord downgrade --to 4.3-IV0 --yes"},
 		{latest, feature, &Rewrite{}, "kafka-features --bootstrap-server KCOORD upgrade --feature transaction.version=2"},

@@ -144,7 +144,8 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	outputOf(t)(s.Admin("txns", "take", "taken", "--yes"))
 	transact(taken, "b4")
 	rig.Expect(t, outputOf(t)(s.Admin("txns", "list", "--owner", "kcoord")), `(?m)^taken `)
-	tool.fails("downgrade --feature transaction.version=0", `(?s)In kcoord: .*in-kcoord.*At the brokers: .*payments, taken \(remedy: go to transaction.version=1 .*kcoord txns give-back .*--unsafe`)
+	tool.fails("downgrade --feature transaction.version=0", `(?s)In kcoord: .*in-kcoord.*At the brokers: .*payments, taken.*kcoord downgrade status.*--unsafe`)
+	rig.Expect(t, outputOf(t)(s.Admin("downgrade", "status")), `(?s)Go\s+to\s+transaction.version=1\s.*kcoord\s+txns\s+give-back\s`)
 	s.expectLevels("transaction.version", 2, "2")
 
 	// The producer learns the new level with its next connection, but keeps using transaction version 2.
@@ -160,7 +161,7 @@ func (s *sidecar) guardsTransactionVersion(tool features) {
 	if strings.Contains(refusal, "in-kcoord") || !strings.Contains(refusal, "payments") {
 		t.Errorf("only the broker's records still need level 1, but got %s", refusal)
 	}
-	rig.Expect(t, s.runPrintedCheck(refusal), `used transaction version 2.*payments`)
+	rig.Expect(t, outputOf(t)(s.Admin(printedCommand(t, refusal, "downgrade status")...)), `(?m)^payments +brokers`)
 
 	stall := s.toBroker.Stall(kmsg.ListOffsets.Int16())
 	impatient := updateRequest(downgrade, "transaction.version", 0, false)

@@ -72,8 +72,13 @@ type DescribeVersionsResponse struct {
 	ClusterFeatures *ClusterFeatures `protobuf:"bytes,6,opt,name=cluster_features,json=clusterFeatures,proto3" json:"cluster_features,omitempty"`
 	// The metadata.version of the cluster behind kcoord. Empty if no broker has shown it. Absent for kcoord dev.
 	ClusterMetadataVersion *string `protobuf:"bytes,7,opt,name=cluster_metadata_version,json=clusterMetadataVersion,proto3,oneof" json:"cluster_metadata_version,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// The latest change of the cluster's features, if kcoord has refused it because of groups or transactional ids. A restart or
+	// an election clears it.
+	RefusedDowngrade *RefusedDowngrade `protobuf:"bytes,8,opt,name=refused_downgrade,json=refusedDowngrade,proto3" json:"refused_downgrade,omitempty"`
+	// Absent unless kcoord has refused a client within the last ten minutes, and the finalized version still lacks its protocol.
+	Unserved      *UnservedClients `protobuf:"bytes,9,opt,name=unserved,proto3" json:"unserved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeVersionsResponse) Reset() {
@@ -155,6 +160,224 @@ func (x *DescribeVersionsResponse) GetClusterMetadataVersion() string {
 	return ""
 }
 
+func (x *DescribeVersionsResponse) GetRefusedDowngrade() *RefusedDowngrade {
+	if x != nil {
+		return x.RefusedDowngrade
+	}
+	return nil
+}
+
+func (x *DescribeVersionsResponse) GetUnserved() *UnservedClients {
+	if x != nil {
+		return x.Unserved
+	}
+	return nil
+}
+
+type RefusedDowngrade struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AtMs  int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// Such as "transaction.version=0".
+	Request       string               `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
+	Obstacles     []*DowngradeObstacle `protobuf:"bytes,3,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedDowngrade) Reset() {
+	*x = RefusedDowngrade{}
+	mi := &file_admin_versions_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedDowngrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedDowngrade) ProtoMessage() {}
+
+func (x *RefusedDowngrade) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_versions_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedDowngrade.ProtoReflect.Descriptor instead.
+func (*RefusedDowngrade) Descriptor() ([]byte, []int) {
+	return file_admin_versions_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RefusedDowngrade) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *RefusedDowngrade) GetRequest() string {
+	if x != nil {
+		return x.Request
+	}
+	return ""
+}
+
+func (x *RefusedDowngrade) GetObstacles() []*DowngradeObstacle {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+// DowngradeObstacle is one reason against a downgrade.
+type DowngradeObstacle struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The records of the brokers are affected, and not those of kcoord.
+	AtBrokers bool   `protobuf:"varint,1,opt,name=at_brokers,json=atBrokers,proto3" json:"at_brokers,omitempty"`
+	Reason    string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The groups or transactional ids. "has_more" says that the list is incomplete.
+	Names   []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
+	HasMore bool     `protobuf:"varint,4,opt,name=has_more,json=hasMore,proto3" json:"has_more,omitempty"`
+	// In whole sentences. It may be empty.
+	Remedy        string `protobuf:"bytes,5,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DowngradeObstacle) Reset() {
+	*x = DowngradeObstacle{}
+	mi := &file_admin_versions_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DowngradeObstacle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DowngradeObstacle) ProtoMessage() {}
+
+func (x *DowngradeObstacle) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_versions_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DowngradeObstacle.ProtoReflect.Descriptor instead.
+func (*DowngradeObstacle) Descriptor() ([]byte, []int) {
+	return file_admin_versions_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DowngradeObstacle) GetAtBrokers() bool {
+	if x != nil {
+		return x.AtBrokers
+	}
+	return false
+}
+
+func (x *DowngradeObstacle) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DowngradeObstacle) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *DowngradeObstacle) GetHasMore() bool {
+	if x != nil {
+		return x.HasMore
+	}
+	return false
+}
+
+func (x *DowngradeObstacle) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
+// UnservedClients names up to 100 groups and 100 transactional ids whose clients need a newer version.
+type UnservedClients struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their consumers use group.protocol=consumer.
+	Groups           []string `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	TransactionalIds []string `protobuf:"bytes,2,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
+	// The version for Upgrade that serves them.
+	UpgradeTo     string `protobuf:"bytes,3,opt,name=upgrade_to,json=upgradeTo,proto3" json:"upgrade_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnservedClients) Reset() {
+	*x = UnservedClients{}
+	mi := &file_admin_versions_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnservedClients) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnservedClients) ProtoMessage() {}
+
+func (x *UnservedClients) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_versions_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnservedClients.ProtoReflect.Descriptor instead.
+func (*UnservedClients) Descriptor() ([]byte, []int) {
+	return file_admin_versions_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *UnservedClients) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *UnservedClients) GetTransactionalIds() []string {
+	if x != nil {
+		return x.TransactionalIds
+	}
+	return nil
+}
+
+func (x *UnservedClients) GetUpgradeTo() string {
+	if x != nil {
+		return x.UpgradeTo
+	}
+	return ""
+}
+
 // ClusterFeatures compares the cluster's features with the needs of kcoord's groups and transactional ids.
 type ClusterFeatures struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -165,7 +388,7 @@ type ClusterFeatures struct {
 
 func (x *ClusterFeatures) Reset() {
 	*x = ClusterFeatures{}
-	mi := &file_admin_versions_proto_msgTypes[2]
+	mi := &file_admin_versions_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -177,7 +400,7 @@ func (x *ClusterFeatures) String() string {
 func (*ClusterFeatures) ProtoMessage() {}
 
 func (x *ClusterFeatures) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[2]
+	mi := &file_admin_versions_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -190,7 +413,7 @@ func (x *ClusterFeatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterFeatures.ProtoReflect.Descriptor instead.
 func (*ClusterFeatures) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{2}
+	return file_admin_versions_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ClusterFeatures) GetTooLow() []*LowFeature {
@@ -219,7 +442,7 @@ type LowFeature struct {
 
 func (x *LowFeature) Reset() {
 	*x = LowFeature{}
-	mi := &file_admin_versions_proto_msgTypes[3]
+	mi := &file_admin_versions_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -231,7 +454,7 @@ func (x *LowFeature) String() string {
 func (*LowFeature) ProtoMessage() {}
 
 func (x *LowFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[3]
+	mi := &file_admin_versions_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -244,7 +467,7 @@ func (x *LowFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LowFeature.ProtoReflect.Descriptor instead.
 func (*LowFeature) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{3}
+	return file_admin_versions_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LowFeature) GetFeature() string {
@@ -315,7 +538,7 @@ type Rewrite struct {
 
 func (x *Rewrite) Reset() {
 	*x = Rewrite{}
-	mi := &file_admin_versions_proto_msgTypes[4]
+	mi := &file_admin_versions_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -327,7 +550,7 @@ func (x *Rewrite) String() string {
 func (*Rewrite) ProtoMessage() {}
 
 func (x *Rewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[4]
+	mi := &file_admin_versions_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -340,7 +563,7 @@ func (x *Rewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewrite.ProtoReflect.Descriptor instead.
 func (*Rewrite) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{4}
+	return file_admin_versions_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Rewrite) GetUnderWay() bool {
@@ -465,7 +688,7 @@ type PlanDowngradeRequest struct {
 
 func (x *PlanDowngradeRequest) Reset() {
 	*x = PlanDowngradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[5]
+	mi := &file_admin_versions_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +700,7 @@ func (x *PlanDowngradeRequest) String() string {
 func (*PlanDowngradeRequest) ProtoMessage() {}
 
 func (x *PlanDowngradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[5]
+	mi := &file_admin_versions_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +713,7 @@ func (x *PlanDowngradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowngradeRequest.ProtoReflect.Descriptor instead.
 func (*PlanDowngradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{5}
+	return file_admin_versions_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlanDowngradeRequest) GetTo() string {
@@ -511,7 +734,7 @@ type PlanProgress struct {
 
 func (x *PlanProgress) Reset() {
 	*x = PlanProgress{}
-	mi := &file_admin_versions_proto_msgTypes[6]
+	mi := &file_admin_versions_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +746,7 @@ func (x *PlanProgress) String() string {
 func (*PlanProgress) ProtoMessage() {}
 
 func (x *PlanProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[6]
+	mi := &file_admin_versions_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +759,7 @@ func (x *PlanProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanProgress.ProtoReflect.Descriptor instead.
 func (*PlanProgress) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{6}
+	return file_admin_versions_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlanProgress) GetShardsDone() int32 {
@@ -573,7 +796,7 @@ type PlanDowngradeResponse struct {
 
 func (x *PlanDowngradeResponse) Reset() {
 	*x = PlanDowngradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[7]
+	mi := &file_admin_versions_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +808,7 @@ func (x *PlanDowngradeResponse) String() string {
 func (*PlanDowngradeResponse) ProtoMessage() {}
 
 func (x *PlanDowngradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[7]
+	mi := &file_admin_versions_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +821,7 @@ func (x *PlanDowngradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowngradeResponse.ProtoReflect.Descriptor instead.
 func (*PlanDowngradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{7}
+	return file_admin_versions_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlanDowngradeResponse) GetStep() isPlanDowngradeResponse_Step {
@@ -681,7 +904,7 @@ type DowngradePlan struct {
 
 func (x *DowngradePlan) Reset() {
 	*x = DowngradePlan{}
-	mi := &file_admin_versions_proto_msgTypes[8]
+	mi := &file_admin_versions_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +916,7 @@ func (x *DowngradePlan) String() string {
 func (*DowngradePlan) ProtoMessage() {}
 
 func (x *DowngradePlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[8]
+	mi := &file_admin_versions_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +929,7 @@ func (x *DowngradePlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradePlan.ProtoReflect.Descriptor instead.
 func (*DowngradePlan) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{8}
+	return file_admin_versions_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DowngradePlan) GetFrom() string {
@@ -854,7 +1077,7 @@ type UnchangedCluster struct {
 
 func (x *UnchangedCluster) Reset() {
 	*x = UnchangedCluster{}
-	mi := &file_admin_versions_proto_msgTypes[9]
+	mi := &file_admin_versions_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +1089,7 @@ func (x *UnchangedCluster) String() string {
 func (*UnchangedCluster) ProtoMessage() {}
 
 func (x *UnchangedCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[9]
+	mi := &file_admin_versions_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +1102,7 @@ func (x *UnchangedCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnchangedCluster.ProtoReflect.Descriptor instead.
 func (*UnchangedCluster) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{9}
+	return file_admin_versions_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnchangedCluster) GetMetadataVersion() string {
@@ -907,7 +1130,7 @@ type FeatureChange struct {
 
 func (x *FeatureChange) Reset() {
 	*x = FeatureChange{}
-	mi := &file_admin_versions_proto_msgTypes[10]
+	mi := &file_admin_versions_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1142,7 @@ func (x *FeatureChange) String() string {
 func (*FeatureChange) ProtoMessage() {}
 
 func (x *FeatureChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[10]
+	mi := &file_admin_versions_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1155,7 @@ func (x *FeatureChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeatureChange.ProtoReflect.Descriptor instead.
 func (*FeatureChange) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{10}
+	return file_admin_versions_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FeatureChange) GetFeature() string {
@@ -966,7 +1189,7 @@ type IncompatibleVersion struct {
 
 func (x *IncompatibleVersion) Reset() {
 	*x = IncompatibleVersion{}
-	mi := &file_admin_versions_proto_msgTypes[11]
+	mi := &file_admin_versions_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1201,7 @@ func (x *IncompatibleVersion) String() string {
 func (*IncompatibleVersion) ProtoMessage() {}
 
 func (x *IncompatibleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[11]
+	mi := &file_admin_versions_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1214,7 @@ func (x *IncompatibleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncompatibleVersion.ProtoReflect.Descriptor instead.
 func (*IncompatibleVersion) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{11}
+	return file_admin_versions_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IncompatibleVersion) GetVersion() string {
@@ -1032,7 +1255,7 @@ type DowngradeLoss struct {
 
 func (x *DowngradeLoss) Reset() {
 	*x = DowngradeLoss{}
-	mi := &file_admin_versions_proto_msgTypes[12]
+	mi := &file_admin_versions_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1267,7 @@ func (x *DowngradeLoss) String() string {
 func (*DowngradeLoss) ProtoMessage() {}
 
 func (x *DowngradeLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[12]
+	mi := &file_admin_versions_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1280,7 @@ func (x *DowngradeLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeLoss.ProtoReflect.Descriptor instead.
 func (*DowngradeLoss) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{12}
+	return file_admin_versions_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DowngradeLoss) GetLog() string {
@@ -1133,7 +1356,7 @@ type EntityRecords struct {
 
 func (x *EntityRecords) Reset() {
 	*x = EntityRecords{}
-	mi := &file_admin_versions_proto_msgTypes[13]
+	mi := &file_admin_versions_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1368,7 @@ func (x *EntityRecords) String() string {
 func (*EntityRecords) ProtoMessage() {}
 
 func (x *EntityRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[13]
+	mi := &file_admin_versions_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1381,7 @@ func (x *EntityRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntityRecords.ProtoReflect.Descriptor instead.
 func (*EntityRecords) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{13}
+	return file_admin_versions_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EntityRecords) GetEntity() string {
@@ -1190,7 +1413,7 @@ type LossExample struct {
 
 func (x *LossExample) Reset() {
 	*x = LossExample{}
-	mi := &file_admin_versions_proto_msgTypes[14]
+	mi := &file_admin_versions_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1425,7 @@ func (x *LossExample) String() string {
 func (*LossExample) ProtoMessage() {}
 
 func (x *LossExample) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[14]
+	mi := &file_admin_versions_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1438,7 @@ func (x *LossExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LossExample.ProtoReflect.Descriptor instead.
 func (*LossExample) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{14}
+	return file_admin_versions_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LossExample) GetEntity() string {
@@ -1268,7 +1491,7 @@ type FatalClient struct {
 
 func (x *FatalClient) Reset() {
 	*x = FatalClient{}
-	mi := &file_admin_versions_proto_msgTypes[15]
+	mi := &file_admin_versions_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1503,7 @@ func (x *FatalClient) String() string {
 func (*FatalClient) ProtoMessage() {}
 
 func (x *FatalClient) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[15]
+	mi := &file_admin_versions_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1516,7 @@ func (x *FatalClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FatalClient.ProtoReflect.Descriptor instead.
 func (*FatalClient) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{15}
+	return file_admin_versions_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FatalClient) GetEntity() string {
@@ -1339,7 +1562,7 @@ type DowngradeRefused struct {
 
 func (x *DowngradeRefused) Reset() {
 	*x = DowngradeRefused{}
-	mi := &file_admin_versions_proto_msgTypes[16]
+	mi := &file_admin_versions_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1574,7 @@ func (x *DowngradeRefused) String() string {
 func (*DowngradeRefused) ProtoMessage() {}
 
 func (x *DowngradeRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[16]
+	mi := &file_admin_versions_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1587,7 @@ func (x *DowngradeRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeRefused.ProtoReflect.Descriptor instead.
 func (*DowngradeRefused) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{16}
+	return file_admin_versions_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DowngradeRefused) GetFrom() string {
@@ -1406,7 +1629,7 @@ type DowngradeRequest struct {
 
 func (x *DowngradeRequest) Reset() {
 	*x = DowngradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[17]
+	mi := &file_admin_versions_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1641,7 @@ func (x *DowngradeRequest) String() string {
 func (*DowngradeRequest) ProtoMessage() {}
 
 func (x *DowngradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[17]
+	mi := &file_admin_versions_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1654,7 @@ func (x *DowngradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeRequest.ProtoReflect.Descriptor instead.
 func (*DowngradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{17}
+	return file_admin_versions_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DowngradeRequest) GetTo() string {
@@ -1462,7 +1685,7 @@ type DowngradeResponse struct {
 
 func (x *DowngradeResponse) Reset() {
 	*x = DowngradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[18]
+	mi := &file_admin_versions_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1697,7 @@ func (x *DowngradeResponse) String() string {
 func (*DowngradeResponse) ProtoMessage() {}
 
 func (x *DowngradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[18]
+	mi := &file_admin_versions_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1710,7 @@ func (x *DowngradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeResponse.ProtoReflect.Descriptor instead.
 func (*DowngradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{18}
+	return file_admin_versions_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DowngradeResponse) GetStep() isDowngradeResponse_Step {
@@ -1562,7 +1785,7 @@ type DowngradeStarted struct {
 
 func (x *DowngradeStarted) Reset() {
 	*x = DowngradeStarted{}
-	mi := &file_admin_versions_proto_msgTypes[19]
+	mi := &file_admin_versions_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1797,7 @@ func (x *DowngradeStarted) String() string {
 func (*DowngradeStarted) ProtoMessage() {}
 
 func (x *DowngradeStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[19]
+	mi := &file_admin_versions_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1810,7 @@ func (x *DowngradeStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DowngradeStarted.ProtoReflect.Descriptor instead.
 func (*DowngradeStarted) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{19}
+	return file_admin_versions_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DowngradeStarted) GetCheckpoint() string {
@@ -1629,7 +1852,7 @@ type UpgradeRequest struct {
 
 func (x *UpgradeRequest) Reset() {
 	*x = UpgradeRequest{}
-	mi := &file_admin_versions_proto_msgTypes[20]
+	mi := &file_admin_versions_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1864,7 @@ func (x *UpgradeRequest) String() string {
 func (*UpgradeRequest) ProtoMessage() {}
 
 func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[20]
+	mi := &file_admin_versions_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1877,7 @@ func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{20}
+	return file_admin_versions_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UpgradeRequest) GetTo() string {
@@ -1685,7 +1908,7 @@ type UpgradeResponse struct {
 
 func (x *UpgradeResponse) Reset() {
 	*x = UpgradeResponse{}
-	mi := &file_admin_versions_proto_msgTypes[21]
+	mi := &file_admin_versions_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1920,7 @@ func (x *UpgradeResponse) String() string {
 func (*UpgradeResponse) ProtoMessage() {}
 
 func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_versions_proto_msgTypes[21]
+	mi := &file_admin_versions_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1933,7 @@ func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_admin_versions_proto_rawDescGZIP(), []int{21}
+	return file_admin_versions_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UpgradeResponse) GetFrom() string {
@@ -1746,7 +1969,7 @@ var File_admin_versions_proto protoreflect.FileDescriptor
 const file_admin_versions_proto_rawDesc = "" +
 	"\n" +
 	"\x14admin_versions.proto\x12\x0fkcoord.admin.v1\"\x19\n" +
-	"\x17DescribeVersionsRequest\"\xe0\x03\n" +
+	"\x17DescribeVersionsRequest\"\xee\x04\n" +
 	"\x18DescribeVersionsResponse\x12)\n" +
 	"\x10metadata_version\x18\x01 \x01(\tR\x0fmetadataVersion\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12S\n" +
@@ -1754,11 +1977,29 @@ const file_admin_versions_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x03R\x05epoch\x122\n" +
 	"\arewrite\x18\x05 \x01(\v2\x18.kcoord.admin.v1.RewriteR\arewrite\x12K\n" +
 	"\x10cluster_features\x18\x06 \x01(\v2 .kcoord.admin.v1.ClusterFeaturesR\x0fclusterFeatures\x12=\n" +
-	"\x18cluster_metadata_version\x18\a \x01(\tH\x00R\x16clusterMetadataVersion\x88\x01\x01\x1a;\n" +
+	"\x18cluster_metadata_version\x18\a \x01(\tH\x00R\x16clusterMetadataVersion\x88\x01\x01\x12N\n" +
+	"\x11refused_downgrade\x18\b \x01(\v2!.kcoord.admin.v1.RefusedDowngradeR\x10refusedDowngrade\x12<\n" +
+	"\bunserved\x18\t \x01(\v2 .kcoord.admin.v1.UnservedClientsR\bunserved\x1a;\n" +
 	"\rFeaturesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01B\x1b\n" +
-	"\x19_cluster_metadata_version\"G\n" +
+	"\x19_cluster_metadata_version\"\x83\x01\n" +
+	"\x10RefusedDowngrade\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x18\n" +
+	"\arequest\x18\x02 \x01(\tR\arequest\x12@\n" +
+	"\tobstacles\x18\x03 \x03(\v2\".kcoord.admin.v1.DowngradeObstacleR\tobstacles\"\x93\x01\n" +
+	"\x11DowngradeObstacle\x12\x1d\n" +
+	"\n" +
+	"at_brokers\x18\x01 \x01(\bR\tatBrokers\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\x12\x19\n" +
+	"\bhas_more\x18\x04 \x01(\bR\ahasMore\x12\x16\n" +
+	"\x06remedy\x18\x05 \x01(\tR\x06remedy\"u\n" +
+	"\x0fUnservedClients\x12\x16\n" +
+	"\x06groups\x18\x01 \x03(\tR\x06groups\x12+\n" +
+	"\x11transactional_ids\x18\x02 \x03(\tR\x10transactionalIds\x12\x1d\n" +
+	"\n" +
+	"upgrade_to\x18\x03 \x01(\tR\tupgradeTo\"G\n" +
 	"\x0fClusterFeatures\x124\n" +
 	"\atoo_low\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.LowFeatureR\x06tooLow\"\x86\x01\n" +
 	"\n" +
@@ -1905,69 +2146,75 @@ func file_admin_versions_proto_rawDescGZIP() []byte {
 	return file_admin_versions_proto_rawDescData
 }
 
-var file_admin_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_admin_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_admin_versions_proto_goTypes = []any{
 	(*DescribeVersionsRequest)(nil),  // 0: kcoord.admin.v1.DescribeVersionsRequest
 	(*DescribeVersionsResponse)(nil), // 1: kcoord.admin.v1.DescribeVersionsResponse
-	(*ClusterFeatures)(nil),          // 2: kcoord.admin.v1.ClusterFeatures
-	(*LowFeature)(nil),               // 3: kcoord.admin.v1.LowFeature
-	(*Rewrite)(nil),                  // 4: kcoord.admin.v1.Rewrite
-	(*PlanDowngradeRequest)(nil),     // 5: kcoord.admin.v1.PlanDowngradeRequest
-	(*PlanProgress)(nil),             // 6: kcoord.admin.v1.PlanProgress
-	(*PlanDowngradeResponse)(nil),    // 7: kcoord.admin.v1.PlanDowngradeResponse
-	(*DowngradePlan)(nil),            // 8: kcoord.admin.v1.DowngradePlan
-	(*UnchangedCluster)(nil),         // 9: kcoord.admin.v1.UnchangedCluster
-	(*FeatureChange)(nil),            // 10: kcoord.admin.v1.FeatureChange
-	(*IncompatibleVersion)(nil),      // 11: kcoord.admin.v1.IncompatibleVersion
-	(*DowngradeLoss)(nil),            // 12: kcoord.admin.v1.DowngradeLoss
-	(*EntityRecords)(nil),            // 13: kcoord.admin.v1.EntityRecords
-	(*LossExample)(nil),              // 14: kcoord.admin.v1.LossExample
-	(*FatalClient)(nil),              // 15: kcoord.admin.v1.FatalClient
-	(*DowngradeRefused)(nil),         // 16: kcoord.admin.v1.DowngradeRefused
-	(*DowngradeRequest)(nil),         // 17: kcoord.admin.v1.DowngradeRequest
-	(*DowngradeResponse)(nil),        // 18: kcoord.admin.v1.DowngradeResponse
-	(*DowngradeStarted)(nil),         // 19: kcoord.admin.v1.DowngradeStarted
-	(*UpgradeRequest)(nil),           // 20: kcoord.admin.v1.UpgradeRequest
-	(*UpgradeResponse)(nil),          // 21: kcoord.admin.v1.UpgradeResponse
-	nil,                              // 22: kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
-	nil,                              // 23: kcoord.admin.v1.Rewrite.LostEntry
+	(*RefusedDowngrade)(nil),         // 2: kcoord.admin.v1.RefusedDowngrade
+	(*DowngradeObstacle)(nil),        // 3: kcoord.admin.v1.DowngradeObstacle
+	(*UnservedClients)(nil),          // 4: kcoord.admin.v1.UnservedClients
+	(*ClusterFeatures)(nil),          // 5: kcoord.admin.v1.ClusterFeatures
+	(*LowFeature)(nil),               // 6: kcoord.admin.v1.LowFeature
+	(*Rewrite)(nil),                  // 7: kcoord.admin.v1.Rewrite
+	(*PlanDowngradeRequest)(nil),     // 8: kcoord.admin.v1.PlanDowngradeRequest
+	(*PlanProgress)(nil),             // 9: kcoord.admin.v1.PlanProgress
+	(*PlanDowngradeResponse)(nil),    // 10: kcoord.admin.v1.PlanDowngradeResponse
+	(*DowngradePlan)(nil),            // 11: kcoord.admin.v1.DowngradePlan
+	(*UnchangedCluster)(nil),         // 12: kcoord.admin.v1.UnchangedCluster
+	(*FeatureChange)(nil),            // 13: kcoord.admin.v1.FeatureChange
+	(*IncompatibleVersion)(nil),      // 14: kcoord.admin.v1.IncompatibleVersion
+	(*DowngradeLoss)(nil),            // 15: kcoord.admin.v1.DowngradeLoss
+	(*EntityRecords)(nil),            // 16: kcoord.admin.v1.EntityRecords
+	(*LossExample)(nil),              // 17: kcoord.admin.v1.LossExample
+	(*FatalClient)(nil),              // 18: kcoord.admin.v1.FatalClient
+	(*DowngradeRefused)(nil),         // 19: kcoord.admin.v1.DowngradeRefused
+	(*DowngradeRequest)(nil),         // 20: kcoord.admin.v1.DowngradeRequest
+	(*DowngradeResponse)(nil),        // 21: kcoord.admin.v1.DowngradeResponse
+	(*DowngradeStarted)(nil),         // 22: kcoord.admin.v1.DowngradeStarted
+	(*UpgradeRequest)(nil),           // 23: kcoord.admin.v1.UpgradeRequest
+	(*UpgradeResponse)(nil),          // 24: kcoord.admin.v1.UpgradeResponse
+	nil,                              // 25: kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
+	nil,                              // 26: kcoord.admin.v1.Rewrite.LostEntry
 }
 var file_admin_versions_proto_depIdxs = []int32{
-	22, // 0: kcoord.admin.v1.DescribeVersionsResponse.features:type_name -> kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
-	4,  // 1: kcoord.admin.v1.DescribeVersionsResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
-	2,  // 2: kcoord.admin.v1.DescribeVersionsResponse.cluster_features:type_name -> kcoord.admin.v1.ClusterFeatures
-	3,  // 3: kcoord.admin.v1.ClusterFeatures.too_low:type_name -> kcoord.admin.v1.LowFeature
-	23, // 4: kcoord.admin.v1.Rewrite.lost:type_name -> kcoord.admin.v1.Rewrite.LostEntry
-	6,  // 5: kcoord.admin.v1.PlanDowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
-	8,  // 6: kcoord.admin.v1.PlanDowngradeResponse.plan:type_name -> kcoord.admin.v1.DowngradePlan
-	10, // 7: kcoord.admin.v1.DowngradePlan.features:type_name -> kcoord.admin.v1.FeatureChange
-	11, // 8: kcoord.admin.v1.DowngradePlan.between:type_name -> kcoord.admin.v1.IncompatibleVersion
-	12, // 9: kcoord.admin.v1.DowngradePlan.losses:type_name -> kcoord.admin.v1.DowngradeLoss
-	12, // 10: kcoord.admin.v1.DowngradePlan.ignored:type_name -> kcoord.admin.v1.DowngradeLoss
-	15, // 11: kcoord.admin.v1.DowngradePlan.fatal:type_name -> kcoord.admin.v1.FatalClient
-	9,  // 12: kcoord.admin.v1.DowngradePlan.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
-	13, // 13: kcoord.admin.v1.DowngradeLoss.top:type_name -> kcoord.admin.v1.EntityRecords
-	14, // 14: kcoord.admin.v1.DowngradeLoss.examples:type_name -> kcoord.admin.v1.LossExample
-	12, // 15: kcoord.admin.v1.DowngradeRefused.losses:type_name -> kcoord.admin.v1.DowngradeLoss
-	11, // 16: kcoord.admin.v1.DowngradeRefused.between:type_name -> kcoord.admin.v1.IncompatibleVersion
-	6,  // 17: kcoord.admin.v1.DowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
-	19, // 18: kcoord.admin.v1.DowngradeResponse.started:type_name -> kcoord.admin.v1.DowngradeStarted
-	4,  // 19: kcoord.admin.v1.DowngradeResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
-	10, // 20: kcoord.admin.v1.UpgradeResponse.features:type_name -> kcoord.admin.v1.FeatureChange
-	9,  // 21: kcoord.admin.v1.UpgradeResponse.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
-	0,  // 22: kcoord.admin.v1.Versions.DescribeVersions:input_type -> kcoord.admin.v1.DescribeVersionsRequest
-	5,  // 23: kcoord.admin.v1.Versions.PlanDowngrade:input_type -> kcoord.admin.v1.PlanDowngradeRequest
-	17, // 24: kcoord.admin.v1.Versions.Downgrade:input_type -> kcoord.admin.v1.DowngradeRequest
-	20, // 25: kcoord.admin.v1.Versions.Upgrade:input_type -> kcoord.admin.v1.UpgradeRequest
-	1,  // 26: kcoord.admin.v1.Versions.DescribeVersions:output_type -> kcoord.admin.v1.DescribeVersionsResponse
-	7,  // 27: kcoord.admin.v1.Versions.PlanDowngrade:output_type -> kcoord.admin.v1.PlanDowngradeResponse
-	18, // 28: kcoord.admin.v1.Versions.Downgrade:output_type -> kcoord.admin.v1.DowngradeResponse
-	21, // 29: kcoord.admin.v1.Versions.Upgrade:output_type -> kcoord.admin.v1.UpgradeResponse
-	26, // [26:30] is the sub-list for method output_type
-	22, // [22:26] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	25, // 0: kcoord.admin.v1.DescribeVersionsResponse.features:type_name -> kcoord.admin.v1.DescribeVersionsResponse.FeaturesEntry
+	7,  // 1: kcoord.admin.v1.DescribeVersionsResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
+	5,  // 2: kcoord.admin.v1.DescribeVersionsResponse.cluster_features:type_name -> kcoord.admin.v1.ClusterFeatures
+	2,  // 3: kcoord.admin.v1.DescribeVersionsResponse.refused_downgrade:type_name -> kcoord.admin.v1.RefusedDowngrade
+	4,  // 4: kcoord.admin.v1.DescribeVersionsResponse.unserved:type_name -> kcoord.admin.v1.UnservedClients
+	3,  // 5: kcoord.admin.v1.RefusedDowngrade.obstacles:type_name -> kcoord.admin.v1.DowngradeObstacle
+	6,  // 6: kcoord.admin.v1.ClusterFeatures.too_low:type_name -> kcoord.admin.v1.LowFeature
+	26, // 7: kcoord.admin.v1.Rewrite.lost:type_name -> kcoord.admin.v1.Rewrite.LostEntry
+	9,  // 8: kcoord.admin.v1.PlanDowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
+	11, // 9: kcoord.admin.v1.PlanDowngradeResponse.plan:type_name -> kcoord.admin.v1.DowngradePlan
+	13, // 10: kcoord.admin.v1.DowngradePlan.features:type_name -> kcoord.admin.v1.FeatureChange
+	14, // 11: kcoord.admin.v1.DowngradePlan.between:type_name -> kcoord.admin.v1.IncompatibleVersion
+	15, // 12: kcoord.admin.v1.DowngradePlan.losses:type_name -> kcoord.admin.v1.DowngradeLoss
+	15, // 13: kcoord.admin.v1.DowngradePlan.ignored:type_name -> kcoord.admin.v1.DowngradeLoss
+	18, // 14: kcoord.admin.v1.DowngradePlan.fatal:type_name -> kcoord.admin.v1.FatalClient
+	12, // 15: kcoord.admin.v1.DowngradePlan.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
+	16, // 16: kcoord.admin.v1.DowngradeLoss.top:type_name -> kcoord.admin.v1.EntityRecords
+	17, // 17: kcoord.admin.v1.DowngradeLoss.examples:type_name -> kcoord.admin.v1.LossExample
+	15, // 18: kcoord.admin.v1.DowngradeRefused.losses:type_name -> kcoord.admin.v1.DowngradeLoss
+	14, // 19: kcoord.admin.v1.DowngradeRefused.between:type_name -> kcoord.admin.v1.IncompatibleVersion
+	9,  // 20: kcoord.admin.v1.DowngradeResponse.progress:type_name -> kcoord.admin.v1.PlanProgress
+	22, // 21: kcoord.admin.v1.DowngradeResponse.started:type_name -> kcoord.admin.v1.DowngradeStarted
+	7,  // 22: kcoord.admin.v1.DowngradeResponse.rewrite:type_name -> kcoord.admin.v1.Rewrite
+	13, // 23: kcoord.admin.v1.UpgradeResponse.features:type_name -> kcoord.admin.v1.FeatureChange
+	12, // 24: kcoord.admin.v1.UpgradeResponse.cluster:type_name -> kcoord.admin.v1.UnchangedCluster
+	0,  // 25: kcoord.admin.v1.Versions.DescribeVersions:input_type -> kcoord.admin.v1.DescribeVersionsRequest
+	8,  // 26: kcoord.admin.v1.Versions.PlanDowngrade:input_type -> kcoord.admin.v1.PlanDowngradeRequest
+	20, // 27: kcoord.admin.v1.Versions.Downgrade:input_type -> kcoord.admin.v1.DowngradeRequest
+	23, // 28: kcoord.admin.v1.Versions.Upgrade:input_type -> kcoord.admin.v1.UpgradeRequest
+	1,  // 29: kcoord.admin.v1.Versions.DescribeVersions:output_type -> kcoord.admin.v1.DescribeVersionsResponse
+	10, // 30: kcoord.admin.v1.Versions.PlanDowngrade:output_type -> kcoord.admin.v1.PlanDowngradeResponse
+	21, // 31: kcoord.admin.v1.Versions.Downgrade:output_type -> kcoord.admin.v1.DowngradeResponse
+	24, // 32: kcoord.admin.v1.Versions.Upgrade:output_type -> kcoord.admin.v1.UpgradeResponse
+	29, // [29:33] is the sub-list for method output_type
+	25, // [25:29] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_admin_versions_proto_init() }
@@ -1976,11 +2223,11 @@ func file_admin_versions_proto_init() {
 		return
 	}
 	file_admin_versions_proto_msgTypes[1].OneofWrappers = []any{}
-	file_admin_versions_proto_msgTypes[7].OneofWrappers = []any{
+	file_admin_versions_proto_msgTypes[10].OneofWrappers = []any{
 		(*PlanDowngradeResponse_Progress)(nil),
 		(*PlanDowngradeResponse_Plan)(nil),
 	}
-	file_admin_versions_proto_msgTypes[18].OneofWrappers = []any{
+	file_admin_versions_proto_msgTypes[21].OneofWrappers = []any{
 		(*DowngradeResponse_Progress)(nil),
 		(*DowngradeResponse_Started)(nil),
 		(*DowngradeResponse_Rewrite)(nil),
@@ -1991,7 +2238,7 @@ func file_admin_versions_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_versions_proto_rawDesc), len(file_admin_versions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

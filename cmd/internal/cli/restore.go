@@ -25,8 +25,11 @@ func ContentsText(c backup.Contents) string {
 		FactLine("Transactional ids", "%d", c.TransactionalIDs) + FactLine("metadata.version", "%s", cmp.Or(c.MetadataVersion, "not finalized"))
 }
 
+// TiedBrokersWarning follows each advice to stop kcoord for a restore.
+const TiedBrokersWarning = "Stopping kcoord also stops each broker that is tied to its sidecar, as with systemd's drop-ins."
+
 // NewQuorumWarning is shown before a node begins a new quorum with old data.
-const NewQuorumWarning = "This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients."
+const NewQuorumWarning = "This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients.\n" + TiedBrokersWarning
 
 // RejoinAdvice says how other nodes join a new quorum.
 func RejoinAdvice(clusterID string) string {
@@ -58,11 +61,11 @@ const AfterStart = "Then restart transactional producers that are still running,
 // NextSteps says how to put a restored folder into service. m is nil for a single kcoord.
 func NextSteps(m *datafolder.Membership, wasStatic bool, afterStart string) string {
 	if m == nil {
-		return "Stop the old kcoord if it still runs, and start kcoord with this folder.\n" + afterStart
+		return "Stop the old kcoord if it still runs, and start kcoord with this folder.\n" + TiedBrokersWarning + "\n" + afterStart
 	}
 	text := fmt.Sprintf("Node %d is the only voter of the new quorum %s.\n", m.NodeID, m.ClusterID)
 	if wasStatic {
 		text += "The new quorum is dynamic: replace quorum.voters with quorum.bootstrap.servers on all nodes.\n"
 	}
-	return text + "Start it when all old nodes are stopped.\n" + afterStart + RejoinAdvice(m.ClusterID)
+	return text + "Start it when all old nodes are stopped.\n" + TiedBrokersWarning + "\n" + afterStart + RejoinAdvice(m.ClusterID)
 }

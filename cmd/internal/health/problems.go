@@ -63,6 +63,23 @@ func recordProblems(a *answers) (all []*adminpb.Problem) {
 	if r := a.versions.resp.GetRewrite(); r.GetUnderWay() && r.GetProblem() != "" {
 		all = append(all, newProblem("downgrade", "kcoord downgrade status", "The downgrade to %s makes no progress: %s", r.GetTo(), r.GetProblem()))
 	}
+	return append(all, unservedProblems(a.versions.resp)...)
+}
+
+// unservedProblems reports the clients that a downgrade has made fail.
+func unservedProblems(v *adminpb.DescribeVersionsResponse) (all []*adminpb.Problem) {
+	u := v.GetUnserved()
+	command := shell.Command("kcoord upgrade --to %s", u.GetUpgradeTo())
+	if groups := u.GetGroups(); len(groups) > 0 {
+		all = append(all, severe(newProblem("unserved-clients", command,
+			"kcoord has refused the consumers of group %s, because its group.version is 0. Undo the downgrade, or restart them with group.protocol=classic",
+			table.List(groups, len(groups), 1, ShortName))))
+	}
+	if ids := u.GetTransactionalIds(); len(ids) > 0 {
+		all = append(all, severe(newProblem("unserved-clients", command,
+			"kcoord has refused the producer of transactional id %s, because its metadata.version %s has no transactions. Undo the downgrade",
+			table.List(ids, len(ids), 1, ShortName), v.GetMetadataVersion())))
+	}
 	return all
 }
 

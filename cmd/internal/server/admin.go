@@ -78,7 +78,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 	o.Metrics, o.Condition, o.Replicas = s.metrics, s.conditionReader(), s.replicasReader()
 	o.Reload = s.requestReload
 	if !s.isEmbedded {
-		o.ClusterVersion, o.FeatureNeeds = s.clusterVersion, s.features.Needs
+		o.ClusterVersion, o.FeatureNeeds, o.RefusedDowngrade = s.clusterVersion, s.features.Needs, s.features.LatestRefusal
 	}
 	limited := limitAdmin(l.admin, s.fileLimits.admin, &o.Access)
 	var a *admin.Server

@@ -73,6 +73,7 @@ type Server struct {
 	GroupSettings     *groupconfig.Cache
 	Regexes           *regexes.Resolver
 	HasConsumerGroups func() bool // whether the settings and group.version allow the protocol of KIP-848
+	OnlyClassicGroups bool        // the settings forbid that protocol
 	Log               zerolog.Logger
 }
 

@@ -33,7 +33,8 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 		return nil
 	}
 	switch {
-	case !k.Server.HasConsumerGroups():
+	// Without group.version, the coordinator refuses the members of a group, and reports the group to the operator.
+	case k.Server.OnlyClassicGroups, !k.Server.HasConsumerGroups() && !k.May(access.GroupRead, req.Group):
 		k.Complete(nil, kerr.UnsupportedVersion)
 	case !k.May(access.GroupRead, req.Group):
 		k.Complete(nil, access.GroupRead.Denial())

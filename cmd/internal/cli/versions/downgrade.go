@@ -23,8 +23,8 @@ import (
 // DowngradeCommand is kcoord downgrade.
 type DowngradeCommand struct {
 	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first. Needs --force if the downgrade is not backward compatible or loses data. It changes no broker."`
-	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions and the progress of the latest downgrade."`
-	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade with its checkpoint, and keep later commits. kcoord must be stopped."`
+	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions, the progress of the latest downgrade, and why kcoord has refused a downgrade of the cluster."`
+	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade with its checkpoint, and keep later commits. kcoord must be stopped, which also stops the brokers that are tied to their sidecars. kcoord upgrade needs no stop, but brings no lost data back."`
 }
 
 type downgradeToCommand struct {
@@ -43,7 +43,8 @@ func (*downgradeToCommand) Help() string {
 	return `See also:
 
 	kcoord downgrade status              show the progress
-	kcoord downgrade restore CHECKPOINT  undo a downgrade`
+	kcoord upgrade --to VERSION          undo a downgrade
+	kcoord downgrade restore CHECKPOINT  also bring lost data back`
 }
 
 // Run prints the plan and applies it.
@@ -204,9 +205,12 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.Down
 // wayBack says how to undo a finished downgrade. The plan counts too, because the rewrite misses the losses of records
 // that clients replace first.
 func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
+	upgrade := "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
-		return "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
+		return upgrade
 	}
-	return "If kcoord runs as a quorum, the undo below needs more steps (https://github.com/kcoord/kcoord/blob/main/docs/coordinator/downgrades.md#in-a-quorum).\n" +
-		"To undo the downgrade, stop kcoord and run\n  " + shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
+	return upgrade + "\nClients can then use the newer protocols again, but the lost data does not return.\n" +
+		"If you need that data, stop kcoord and run the following command instead.\n" + cli.TiedBrokersWarning + "\n" +
+		"A quorum needs more steps: https://github.com/kcoord/kcoord/blob/main/docs/coordinator/downgrades.md#in-a-quorum\n  " +
+		shell.Command("kcoord downgrade restore %s", r.GetCheckpoint())
 }

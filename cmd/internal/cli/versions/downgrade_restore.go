@@ -72,7 +72,7 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 	if err != nil {
 		return err
 	}
-	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\n%s", table.Plain(data), afterStart)
+	fmt.Printf("Restored the checkpoint.\nStart kcoord again with the data folder %s.\nStart each broker that has stopped with its sidecar.\n%s", table.Plain(data), afterStart)
 	if quorum != nil {
 		fmt.Print(cli.RejoinAdvice(quorum.ClusterID))
 	}

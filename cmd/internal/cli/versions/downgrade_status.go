@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -28,6 +29,9 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 			fmt.Printf("%s %d\n", f, resp.GetFeatures()[f])
 		}
 		printClusterFeatures(resp.GetClusterFeatures())
+		if err := d.printRefusal(resp.GetRefusedDowngrade()); err != nil {
+			return err
+		}
 		r := resp.GetRewrite()
 		what := fmt.Sprintf("from %s to %s", r.GetFrom(), r.GetTo())
 		if r.GetFrom() == r.GetTo() {
@@ -62,6 +66,32 @@ func printClusterFeatures(c *adminpb.ClusterFeatures) {
 			fmt.Println("  " + table.Plain(low.GetCommand()))
 		}
 	}
+}
+
+// printRefusal prints a row for each name, and the reasons as numbered notes.
+func (d *downgradeStatusCommand) printRefusal(r *adminpb.RefusedDowngrade) error {
+	if r == nil {
+		return nil
+	}
+	fmt.Printf("\nAt %s, kcoord refused the downgrade to %s:\n", cli.UTCTime(r.GetAtMs()), table.Plain(r.GetRequest()))
+	t, notes := table.New("NAME", "RECORDS-AT", "REASON"), ""
+	for i, o := range r.GetObstacles() {
+		number, where, note := fmt.Sprintf("(%d)", i+1), "kcoord", o.GetReason()+"."
+		if o.GetAtBrokers() {
+			where = "brokers"
+		}
+		for _, name := range o.GetNames() {
+			t.Row(name, where, number)
+		}
+		if o.GetHasMore() {
+			note += " The table has only the first names."
+		}
+		notes += cli.WrapText(table.Plain(number+" "+strings.ToUpper(note[:1])+note[1:]+" "+o.GetRemedy()), 80) + "\n"
+	}
+	if err := d.PrintTable(t, ""); err != nil {
+		return err
+	}
+	return d.PrintNote(notes + "Then repeat the downgrade, which also updates this table.\n")
 }
 
 // rewriteProgress returns how many records are rewritten or deleted, and how many were planned. If nothing was planned,

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -38,7 +39,7 @@ type Brokers interface {
 	// Versions asks a broker for its features.
 	Versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error)
 	// Obstacles lists the brokers' records that a change would lose, and the clients that it would stop.
-	Obstacles(ctx context.Context, from, to mv.Target) ([]string, error)
+	Obstacles(ctx context.Context, from, to mv.Target) ([]features.Obstacle, error)
 }
 
 const (
@@ -54,12 +55,13 @@ type Guard struct {
 	own     Versions
 	brokers Brokers
 	log     zerolog.Logger
-	busy    chan struct{} // a lock whose waiters can give up
+	busy    chan struct{}                    // a lock whose waiters can give up
+	refused atomic.Pointer[features.Refusal] // the result of the latest check, if it has found obstacles
 }
 
 // New returns a guard. Call Run, which completes a request if its client has gone.
 func New(own Versions, brokers Brokers, log zerolog.Logger) *Guard {
-	return &Guard{own, brokers, log, make(chan struct{}, 1)}
+	return &Guard{own: own, brokers: brokers, log: log, busy: make(chan struct{}, 1)}
 }
 
 // Do carries out one step of a request. See features.Guard.

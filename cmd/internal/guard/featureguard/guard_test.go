@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -120,12 +121,15 @@ func (w *world) Versions(context.Context) (*kmsg.ApiVersionsResponse, error) {
 	return resp, nil
 }
 
-func (w *world) Obstacles(ctx context.Context, from, to mv.Target) ([]string, error) {
+func (w *world) Obstacles(ctx context.Context, from, to mv.Target) (all []features.Obstacle, _ error) {
 	if w.isSlow {
 		<-ctx.Done()
 	}
 	w.asked = append(w.asked, show(from)+" to "+show(to))
-	return w.obstacles, ctx.Err()
+	for _, reason := range w.obstacles {
+		all = append(all, features.Obstacle{IsAtBrokers: true, Reason: reason})
+	}
+	return all, ctx.Err()
 }
 
 func show(t mv.Target) string {
@@ -209,12 +213,13 @@ func TestRefusals(t *testing.T) {
 		r     features.Request
 		want  string
 	}{
-		"own loss":        {func(w *world) { w.isLossy = true }, request(mdv + "-21"), `It crosses 4.0-IV0, .* In kcoord: .*topicId.*\(billing\)\. To downgrade anyway, add --unsafe`},
+		"own loss":        {func(w *world) { w.isLossy = true }, request(mdv + "-21"), `It crosses 4.0-IV0, .* In kcoord: .*topicId.*\(billing\)\. For a table .* kcoord downgrade status\. To downgrade anyway, add --unsafe`},
 		"incompatible":    {func(*world) {}, request(mdv + "-27"), `It crosses 4.2-IV0, 4.2-IV1, which are not backward compatible \(KIP-915\)\. Nothing would be lost.* --unsafe`},
 		"not checked":     {func(w *world) { w.isSlow = true }, request(mdv + "-27"), `compatible \(KIP-915\)\. kcoord cannot check`},
 		"idle producers":  {func(w *world) { w.unknownIDs = []string{"idle"} }, request(tv + "-0"), `In kcoord: .* may use transaction version 2 \(idle\)`},
-		"own producers":   {func(w *world) { w.hasVersion2 = true }, request(tv + "-0"), `In kcoord: the producers of 2 transactional ids .*\(payments, refunds\): go to transaction.version=1 .*\. To`},
-		"brokers' loss":   {func(w *world) { w.obstacles = []string{"a", "b"} }, request(tv + "-0"), `At the brokers: a; b\. To list all names, run kcoord downgrade --source BROKER --to 3.9-IV0`},
+		"many producers":  {func(w *world) { w.unknownIDs = slices.Repeat([]string{strings.Repeat("x", 70)}, 500) }, request(tv + "-0"), `^.{200,360}$`},
+		"own producers":   {func(w *world) { w.hasVersion2 = true }, request(tv + "-0"), `In kcoord: the producers of 2 transactional ids .*\(payments, refunds\)\. For unused ids, run kcoord txns retire PATTERN\. For a table`},
+		"brokers' loss":   {func(w *world) { w.obstacles = []string{"a", "b"} }, request(tv + "-0"), `At the brokers: a; b\. To downgrade anyway`},
 		"brokers' groups": {func(w *world) { w.obstacles, w.levels["share.version"] = []string{"a"}, 1 }, request("share.version-0"), `At the brokers: a\.`},
 		"slow brokers":    {func(w *world) { w.isSlow = true }, request(tv + "-0"), `longer than the client waits.*kcoord downgrade --source BROKER --to 3.9-IV0`},
 		"no brokers":      {func(w *world) { w.levels = nil }, request(mdv + "-30"), `no broker.*kcoord downgrade --source BROKER --to 4.3-IV0`},

@@ -141,7 +141,7 @@ func (m *Monitor) compare(ctx context.Context, cluster *kmsg.ApiVersionsResponse
 	}
 	return []features.Need{
 		needOf(cluster, mv.GroupVersion, groups, "group", "group.protocol=consumer", "restart the consumers with group.protocol=classic, and start one such consumer for a moment in each empty group"),
-		needOf(cluster, mv.TransactionVersion, ids, "transactional id", "transaction version 2", "restart the producers, and commit one transaction with each id"),
+		needOf(cluster, mv.TransactionVersion, ids, "transactional id", "transaction version 2", "restart the producers, and commit one transaction with each id, or run kcoord txns retire PATTERN for unused ids"),
 	}, nil
 }
 

@@ -62,6 +62,14 @@ func (s *Service) Do(ctx context.Context, c features.Call) (refusal string, err 
 	return refusal, err
 }
 
+// LatestRefusal returns nil unless this node has checked the latest request of its term, and has found obstacles.
+func (s *Service) LatestRefusal() *features.Refusal {
+	if guard := s.guard.Load(); guard != nil {
+		return guard.refused.Load()
+	}
+	return nil
+}
+
 // Needs returns the Monitor's result, or nil if this node cannot tell, for example because it is a follower.
 func (s *Service) Needs() []features.Need {
 	if monitor := s.monitor.Load(); monitor != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/features"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -70,6 +71,6 @@ func (b clusterBrokers) Versions(ctx context.Context) (*kmsg.ApiVersionsResponse
 	return versions, kerr.ErrorForCode(versions.ErrorCode)
 }
 
-func (b clusterBrokers) Obstacles(ctx context.Context, from, to metadataversion.Target) ([]string, error) {
+func (b clusterBrokers) Obstacles(ctx context.Context, from, to metadataversion.Target) ([]features.Obstacle, error) {
 	return rollback.Obstacles(ctx, b.Client, from, to)
 }

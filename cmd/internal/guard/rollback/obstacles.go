@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/features"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
-
-// maxObstacleNames limits the names in one obstacle, which becomes part of an error message.
-const maxObstacleNames = 20
 
 // groupFeatures has the features whose level 0 turns off a kind of group. Their other levels do not affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
@@ -21,21 +19,23 @@ const (
 	giveBackIDs    = "Before you restart the producer of an id that kcoord has taken, run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
 )
 
+// RetireIDs is the advice for the transactional ids with which no producer will commit again.
+const RetireIDs = "If an id will not be used again, such as an old one of Kafka Streams, run kcoord txns retire PATTERN"
+
 // remedies has the short forms of clientSteps.
 var remedies = map[Effect]string{
-	consumerGroupsStop: "restart their consumers with group.protocol=classic, and start one classic consumer in each empty group. " + giveBackGroups,
-	streamsGroupsStop:  "stop their applications, and start them with group.protocol=classic when the groups are empty",
-	shareGroupsStop:    "stop their consumers, and delete the groups",
-	idsTooNew:          "go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + giveBackIDs,
+	consumerGroupsStop: "Restart their consumers with group.protocol=classic, and start one classic consumer in each empty group. " + giveBackGroups + ".",
+	streamsGroupsStop:  "Stop their applications, and start them with group.protocol=classic when the groups are empty.",
+	shareGroupsStop:    "Stop their consumers, and delete the groups.",
+	idsTooNew:          "Go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + giveBackIDs + ". " + RetireIDs + ".",
 }
 
 // Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose
-// or stop. Each result is a clause with names, and a remedy if there is one. Without results and without an error, the
-// change is safe.
+// or stop. Without results and without an error, the change is safe.
 //
 // The brokers keep running their release. If metadata.version goes back to an older release, the records must also suit
 // that release. Obstacles sends no request if the change cannot affect the records.
-func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target) ([]string, error) {
+func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target) ([]features.Obstacle, error) {
 	turnsOff := func(f mv.Feature) bool { return from.Levels[f] > 0 && to.Levels[f] == 0 }
 	// A version that kcoord does not know is newer than all others.
 	isOlder := to.Version.Known() && (!from.Version.Known() || to.Version < from.Version && to.Version.Release() != from.Version.Release())
@@ -74,16 +74,16 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 			return nil, fmt.Errorf("cannot read all followers of %s-%d", log, unchecked[0])
 		}
 	}
-	var obstacles []string
+	var obstacles []features.Obstacle
 	for _, a := range s.listAffected() {
 		if !isOlder && !slices.Contains(caused, a.Effect) {
 			continue
 		}
-		obstacle := a.Describe(maxObstacleNames)
-		if remedy, has := remedies[a.Effect]; has {
-			obstacle += " (remedy: " + remedy + ")"
+		o := features.Obstacle{IsAtBrokers: true, Reason: string(a.Reason), HasMore: a.AtLeast, Remedy: remedies[a.Effect]}
+		for _, name := range a.Names {
+			o.Names = append(o.Names, string(name))
 		}
-		obstacles = append(obstacles, obstacle)
+		obstacles = append(obstacles, o)
 	}
 	return obstacles, nil
 }

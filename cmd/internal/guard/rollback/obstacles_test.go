@@ -111,11 +111,11 @@ func at(t mv.Target, f mv.Feature, level int16) mv.Target {
 }
 
 func TestObstacles(t *testing.T) {
-	remedy := func(e Effect) string { return " (remedy: " + remedies[e] + ")" }
+	remedy := func(e Effect) string { return remedies[e] }
 	var (
 		consumers = "1 group could no longer use group.protocol=consumer: new" + remedy(consumerGroupsStop)
 		streams   = "1 group could no longer use group.protocol=streams: app" + remedy(streamsGroupsStop)
-		shares    = "1 share group would stop: queue (remedy: stop their consumers, and delete the groups)"
+		shares    = "1 share group would stop: queue" + remedy(shareGroupsStop)
 		ids       = "orders, payments" + remedy(idsTooNew)
 	)
 	now := mv.TargetOf(mv.Latest)
@@ -149,25 +149,29 @@ func TestObstacles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := usedBrokers(t)
-			got, err := Obstacles(t.Context(), cluster.New(b), c.from, c.to)
+			obstacles, err := Obstacles(t.Context(), cluster.New(b), c.from, c.to)
+			var got []string
+			for _, o := range obstacles {
+				got = append(got, o.Reason+": "+strings.Join(o.Names, ", ")+o.Remedy)
+			}
 			if err != nil || !slices.Equal(got, c.want) || len(slices.Compact(b.asked)) != c.topics {
 				t.Errorf("got %q, %v after reading %q", got, err, b.asked)
 			}
 			if got, err := Obstacles(t.Context(), cluster.New(&brokers{t: t}), c.from, c.to); got != nil || err != nil {
-				t.Errorf("without the topics: %q, %v", got, err)
+				t.Errorf("without the topics: %v, %v", got, err)
 			}
 		})
 	}
 }
 
-func TestObstacleHasFewNames(t *testing.T) {
+func TestObstacleHasAllNames(t *testing.T) {
 	var records []recordbatch.Record
 	for i := range 25 {
 		records = append(records, idRecord(fmt.Sprintf("id\n%02d", i), int16(1+i%2)))
 	}
 	b, now := &brokers{t: t, topics: map[string][]recordbatch.Record{mv.TransactionsLog.String(): records}}, mv.TargetOf(mv.Latest)
-	got := strings.Join(must(Obstacles(t.Context(), cluster.New(b), now, at(now, mv.TransactionVersion, 0))), "\n")
-	if !strings.HasPrefix(got, "25 transactional ids have used transaction version 1 or 2") || !strings.Contains(got, ", and 5 more (remedy") || strings.Contains(got, "\n") {
+	got := must(Obstacles(t.Context(), cluster.New(b), now, at(now, mv.TransactionVersion, 0)))[0]
+	if !strings.HasPrefix(got.Reason, "25 transactional ids have used transaction version 1 or 2") || len(got.Names) != 25 || !strings.Contains(got.Remedy, "kcoord txns retire") {
 		t.Error(got)
 	}
 }

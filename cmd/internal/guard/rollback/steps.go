@@ -56,7 +56,7 @@ func (s *Survey) clientSteps() (steps []string) {
 	switch {
 	case hasIDs:
 		steps = append(steps, "Restart all transactional producers, and commit one transaction with each transactional id above. "+
-			"The flag -o wide lists them all. An id that is no longer used expires after transactional.id.expiration.ms. "+giveBackIDs+".")
+			"The flag -o wide lists them all. "+giveBackIDs+". "+RetireIDs+", or wait for transactional.id.expiration.ms.")
 	case level > 1:
 		steps = append(steps, "Restart all transactional producers.")
 	}

@@ -1,0 +1,19 @@
+package features
+
+import "time"
+
+// Obstacle is a reason against a downgrade.
+type Obstacle struct {
+	IsAtBrokers bool
+	Reason      string   // a clause without the names
+	Names       []string // of groups or transactional ids; may be empty
+	HasMore     bool     // Names is incomplete
+	Remedy      string   // in whole sentences; may be empty
+}
+
+// Refusal has the details of a refused downgrade, because Kafka's protocol can carry only one line.
+type Refusal struct {
+	At        time.Time
+	Request   string // such as transaction.version=0
+	Obstacles []Obstacle
+}
