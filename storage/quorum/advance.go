@@ -118,7 +118,8 @@ func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
 		r.promise()
 		if m.GetType() == pb.MsgHeartbeat {
 			f.stamp, f.committed, f.cut = n.stamp, n.committed, n.cut
-			r.election.hasWrongClock, r.election.yields = n.flags&flagWrongClock != 0, 0
+			r.election.hasWrongClock = n.flags&flagWrongClock != 0
+			r.setStreak(n.streak)
 			if f.catchUpTo == 0 {
 				f.catchUpTo = n.committed
 			}

@@ -126,10 +126,10 @@ func TestWrongClockLeadsWhileNoOtherNodeCan(t *testing.T) {
 			}
 		}
 		offsets[wrong.node].Store(int64(time.Hour))
-		time.Sleep(yieldPause / 4)
+		time.Sleep(calmTime / 2)
 		c.expectSteadyLeader(wrong)
 		c.heal()
-		time.Sleep(yieldPause)
+		time.Sleep(firstPause)
 		if c.leader() == wrong {
 			t.Error("the node still leads, although others can")
 		}

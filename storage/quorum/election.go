@@ -25,12 +25,9 @@ type election struct {
 	takeOver *pb.Message
 	// hasWrongClock is the latest leader's verdict on this node.
 	hasWrongClock bool
-	// yields counts the handovers since another node has last led.
-	yields    int
-	yieldedAt instant
-	// slowYields counts the handovers because of a slow disk. slowUntil is the end of the latest slowPause.
-	slowYields int
-	slowUntil  instant
+	streak        streak
+	// hasYielded means that one of the streak's handovers was this node's.
+	hasYielded bool
 }
 
 func (r *Replica) delayFirstElection() {

@@ -11,17 +11,10 @@ const (
 	// A disk is slow if its writes take longer than slowWrite, and slowFactor times as long as those of another node.
 	slowWrite  = 250 * time.Millisecond
 	slowFactor = 4
-	// slowPause is how long a node does not count as fast after it has handed over as slow. The leader's work may have
-	// been the cause. The time doubles with each such handover.
-	slowPause = 30 * time.Minute
 	// maxPatience is longer than the time in which all nodes notice that a broker has stopped or is back.
 	maxPatience = 10 * time.Second
 	// outageGrace is how long the leader gets to reconnect after an outage that has also hit the other node.
 	outageGrace = 5 * time.Second
-	// After quickYields failed handovers, an unfit leader serves for yieldPause. It may be the only node that reaches a
-	// majority.
-	quickYields = 3
-	yieldPause  = time.Minute
 )
 
 // Reach tells which brokers a node can use, and whether clients can find it.
@@ -52,12 +45,12 @@ type fitness struct {
 	isFull, isStalled, hasWrongClock bool
 	// writeTime is the longest of its latest writes, or 0 if that is unknown.
 	writeTime time.Duration
-	// wasSlow is true during its slowPause.
-	wasSlow bool
 }
 
 // defect is a reason to prefer another node.
 type defect struct {
+	// bit names the defect in messages, so it never changes.
+	bit    uint64
 	reason string
 	// patience is how long the other node must be fitter before a leader hands over.
 	patience time.Duration
@@ -66,15 +59,15 @@ type defect struct {
 }
 
 var (
-	fullDisk          = &defect{reason: "its disk is full"}
-	stalledDisk       = &defect{reason: "its disk is stalled"}
-	wrongClock        = &defect{reason: "its clock differs from the majority's"}
-	stoppingBroker    = &defect{reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
-	noBroker          = &defect{reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
-	lostAddress       = &defect{reason: "clients cannot find it", patience: 2 * time.Second, mayFinishWrites: true}
-	missedBrokers     = &defect{reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
-	unverifiedAddress = &defect{reason: "it cannot connect to its own advertised address", patience: maxPatience, mayFinishWrites: true}
-	slowDisk          = &defect{reason: "its disk is slow", patience: maxPatience}
+	fullDisk          = &defect{bit: 1 << 0, reason: "its disk is full"}
+	stalledDisk       = &defect{bit: 1 << 1, reason: "its disk is stalled"}
+	wrongClock        = &defect{bit: 1 << 2, reason: "its clock differs from the majority's"}
+	stoppingBroker    = &defect{bit: 1 << 3, reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
+	noBroker          = &defect{bit: 1 << 4, reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
+	lostAddress       = &defect{bit: 1 << 5, reason: "clients cannot find it", patience: 2 * time.Second, mayFinishWrites: true}
+	missedBrokers     = &defect{bit: 1 << 6, reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
+	unverifiedAddress = &defect{bit: 1 << 7, reason: "it cannot connect to its own advertised address", patience: maxPatience, mayFinishWrites: true}
+	slowDisk          = &defect{bit: 1 << 8, reason: "its disk is slow", patience: maxPatience}
 )
 
 // defectBeside returns why a node is less fit to lead than another one, or nil. The gravest difference decides, so no
@@ -105,7 +98,7 @@ func (f fitness) defectBeside(other fitness) *defect {
 	case knowsAddresses && f.IsUnverified != other.IsUnverified:
 		return unverifiedAddress.onlyIf(f.IsUnverified)
 	}
-	return slowDisk.onlyIf(f.writeTime > slowWrite && isSlower && other.writeTime != 0 && !other.wasSlow)
+	return slowDisk.onlyIf(f.writeTime > slowWrite && isSlower && other.writeTime != 0)
 }
 
 func (d *defect) onlyIf(applies bool) *defect {
@@ -129,7 +122,7 @@ func (r *Replica) fitnessOf(l *leadership, id uint64) fitness {
 	sharesWrongClock := r.election.hasWrongClock && offset.Abs() <= maxClockError
 	return fitness{
 		Reach: r.reach[r.members.Members[id].Node], isFull: r.lacksSpace(l, f.space), isStalled: f.writeTime > r.o.StallTimeout,
-		hasWrongClock: sharesWrongClock || r.hasWrongClock(l, id), writeTime: f.writeTime, wasSlow: f.flags&flagWasSlow != 0,
+		hasWrongClock: sharesWrongClock || r.hasWrongClock(l, id), writeTime: f.writeTime,
 	}
 }
 
@@ -186,6 +179,9 @@ func (r *Replica) compareWith(l *leadership, id uint64) {
 		a.defect, a.since = d, now
 	}
 	a.comparedAt = now
+	if a.defect != nil && r.canTakeOver(l, id) {
+		l.unfitAt = now
+	}
 }
 
 func (r *Replica) hasLasted(a advantage) bool {
@@ -200,24 +196,25 @@ func (r *Replica) hasLasted(a advantage) bool {
 func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
 	f := l.followers[id]
 	r.compareWith(l, id)
-	if !r.hasLasted(f.advantage) || l.isHandingOver || l.isYielding || !r.canTakeOver(l, id) || !r.isFittest(l, id) {
+	if !r.hasLasted(f.advantage) || l.isHandingOver || l.yieldsFor != nil || !r.canTakeOver(l, id) || !r.isFittest(l, id) {
 		return
 	}
-	d, e := f.advantage.defect, &r.election
-	if d != stalledDisk && e.yields >= quickYields && r.isRecent(e.yieldedAt, yieldPause) {
+	d := f.advantage.defect
+	if r.isPaused(l, d) {
+		r.warn("this node keeps the leadership for now, because the latest handovers have not helped", errors.New(d.reason))
+		return
+	}
+	if r.hasUntriedRival(l, id, d) {
 		return
 	}
 	isOrderly := d.mayFinishWrites && r.writeTime() <= r.o.RequestTimeout/slowFactor
 	switch {
 	case isOrderly && l.isReady && r.keepsUp(f):
-		l.isYielding = true
+		l.yieldsFor = d
 		node := r.members.Members[id].Node
 		r.running.Go(func() { r.yieldInOrder(l, f, node, d) })
 	case !isOrderly && f.match == r.log.last:
-		if d == slowDisk {
-			e.slowUntil = r.now() + slowPause<<min(e.slowYields, 10)
-			e.slowYields++
-		}
+		l.yieldsFor = d
 		r.handOver(id, d.reason)
 	default:
 		return
@@ -231,7 +228,7 @@ func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defec
 	if err := r.transfer(r.ctx, l, node, d.reason); err != nil {
 		r.warn("could not hand over the leadership", err)
 	}
-	l.isYielding, to.advantage.defect = false, nil // the next attempt needs new patience
+	l.yieldsFor, to.advantage.defect = nil, nil // the next attempt needs new patience
 }
 
 // remeasureDisks writes an empty entry while a handover depends on the times of earlier writes. An idle quorum would
@@ -248,7 +245,7 @@ func (r *Replica) remeasureDisks(l *leadership) {
 		recovered.isStalled = false
 		d := own.defectBeside(recovered)
 		mayBeFitter := d != nil || own.isStalled
-		dependsOnDisks := d == slowDisk || (mayBeFitter && wasStalled)
+		dependsOnDisks := (d == slowDisk && !r.isPaused(l, d)) || (mayBeFitter && wasStalled)
 		if dependsOnDisks && f.match == r.log.last && r.canTakeOver(l, id) {
 			_ = r.raft.Propose(nil)
 			return

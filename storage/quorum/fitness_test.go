@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -145,14 +146,74 @@ func TestLeaderHandsOverIfOnlyItsStallContinues(t *testing.T) {
 func TestNodesThatAreSlowAsLeadersDoNotTakeTurns(t *testing.T) {
 	withFitness(t, func(c *cluster, first, _, _ *node) {
 		before := first.Status().LeaderChanges
-		for began := time.Now(); time.Since(began) < 5*maxPatience; {
+		for began := time.Now(); time.Since(began) < 7*maxPatience; {
 			l := c.leader()
 			l.syncDelay.Store(int64(time.Second))
 			c.write("a")
 			l.syncDelay.Store(0)
 		}
-		if n := first.Status().LeaderChanges - before; n != 2 {
-			t.Errorf("%d handovers, but each node should lead once", n)
+		if n := first.Status().LeaderChanges - before; n != 3 {
+			t.Errorf("%d handovers, but each node should give up once", n)
+		}
+	})
+}
+
+// afflictLeaders gives each leader a defect that ends with its term. It returns the nodes that have handed over.
+func (c *cluster) afflictLeaders(defect Reach, d time.Duration) (yielded []int32) {
+	l := c.leader()
+	for began := time.Now(); time.Since(began) < d; time.Sleep(time.Second) {
+		if next := c.leader(); next != l {
+			yielded, l = append(yielded, l.node), next
+		}
+		reach := map[int32]Reach{0: missing(), 1: missing(), 2: missing()}
+		reach[l.node] = defect
+		l.SetReach(reach)
+	}
+	for _, n := range c.nodes {
+		n.SetReach(nil)
+	}
+	return yielded
+}
+
+func TestLeadershipDoesNotCircle(t *testing.T) {
+	lost, stopping := Reach{HasBroker: true, IsLost: true}, Reach{HasBroker: true, IsStopping: true}
+	type phase struct {
+		leader    Reach
+		lasts     time.Duration
+		handovers int
+	}
+	const round = 20 * time.Second
+	for name, phases := range map[string][]phase{
+		"the pause grows":             {{lost, firstPause + round, 1}, {lost, firstPause + round, 0}},
+		"another defect has no pause": {{Reach{}, round, 1}},
+		"calm ends the pause":         {{missing(), calmTime + round, 0}, {lost, round, 3}},
+		"a broker that stops":         {{missing(), calmTime + round, 0}, {stopping, round, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFitness(t, func(c *cluster, _, _, _ *node) {
+				if got := c.afflictLeaders(lost, round); !slices.Equal(slices.Sorted(slices.Values(got)), []int32{0, 1, 2}) {
+					t.Fatalf("the nodes %v have handed over, but each should do so once", got)
+				}
+				for i, p := range phases {
+					if got := c.afflictLeaders(p.leader, p.lasts); len(got) != p.handovers {
+						t.Fatalf("phase %d: the nodes %v have handed over, want %d", i, got, p.handovers)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestHangingWriteEndsThePause(t *testing.T) {
+	withFitness(t, func(c *cluster, l, _, _ *node) {
+		l.mu.Lock()
+		l.setStreak(streak{handovers: 9, defects: stalledDisk.bit})
+		l.mu.Unlock()
+		l.syncDelay.Store(int64(time.Hour))
+		go l.registers.Load().swap(0, "a")
+		time.Sleep(calmTime + maxPatience)
+		if c.leader() == l {
+			t.Error("the stalled node still leads")
 		}
 	})
 }
@@ -161,7 +222,7 @@ func TestPreferencesHaveNoCircle(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	rarely := func() bool { return rng.IntN(4) == 0 }
 	random := func() fitness {
-		f := fitness{isFull: rarely(), hasWrongClock: rarely(), wasSlow: rarely(), writeTime: time.Millisecond << rng.IntN(16)}
+		f := fitness{isFull: rarely(), hasWrongClock: rarely(), writeTime: time.Millisecond << rng.IntN(16)}
 		f.Reach = Reach{HasBroker: !rarely(), IsStopping: rarely(), Missed: make([]int32, rng.IntN(3))}
 		f.IsLost = rarely()
 		f.IsUnverified = !f.IsLost && rarely()

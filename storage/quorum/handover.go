@@ -123,9 +123,10 @@ func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bo
 // so the lease must end first, and must not resume if the election is late.
 func (r *Replica) handOver(to uint64, reason string) {
 	term := r.term
-	r.election.yields++
-	r.election.yieldedAt = r.now()
-	r.raft.Tick() // announces the commit index
+	if d := r.leading.yieldsFor; d != nil {
+		r.extendStreak(d)
+	}
+	r.raft.Tick() // announces the commit index and the streak
 	r.advance()
 	r.resign(reason)
 	r.send(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), To: new(to), Term: new(term)})

@@ -30,7 +30,8 @@ type leadership struct {
 	// majoritySilentAt is when the leader resigns, unless more responses arrive.
 	majoritySilentAt instant
 
-	isYielding    bool // yieldInOrder is running
+	unfitAt       instant // when a voter was last fitter
+	yieldsFor     *defect // the reason for the handover that the leader has begun by itself, or nil
 	isHandingOver bool
 	held          [][]byte // proposals that wait during a handover
 
@@ -178,6 +179,7 @@ func (l *leadership) cut() uint64 {
 
 func (r *Replica) tickLeader(l *leadership) {
 	r.o.Space.SetQuorum(r.majoritySpace(l))
+	r.endStreakIfCalm(l)
 	r.raft.Tick()
 	r.remeasureDisks(l)
 	r.advance()

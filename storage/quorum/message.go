@@ -30,6 +30,8 @@ type note struct {
 	space uint64
 	// writeTime is the sender's Replica.writeTime, in nanoseconds.
 	writeTime uint64
+	// streak is only in heartbeats.
+	streak streak
 }
 
 const (
@@ -39,14 +41,17 @@ const (
 	flagStalled
 	// flagWrongClock is in a heartbeat, and concerns its receiver.
 	flagWrongClock
-	flagWasSlow
+	flagHasYielded
 
 	// flagsUnreliable mark a node on which the quorum cannot rely.
 	flagsUnreliable = flagRetired | flagRecovering | flagStalled
 )
 
-func (n *note) fields() [14]*uint64 {
-	return [...]*uint64{&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space, &n.writeTime}
+func (n *note) fields() [16]*uint64 {
+	return [...]*uint64{
+		&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space, &n.writeTime,
+		&n.streak.handovers, &n.streak.defects,
+	}
 }
 
 func encodeMessage(to []byte, m *pb.Message, n *note) ([]byte, error) {
@@ -81,8 +86,8 @@ func decodeMessage(b []byte) (m *pb.Message, n note, err error) {
 
 func (r *Replica) noteFor(m *pb.Message) note {
 	n := note{space: uint64(r.o.Space.Level()), writeTime: uint64(r.writeTime())}
-	if r.now() < r.election.slowUntil {
-		n.flags |= flagWasSlow
+	if r.election.hasYielded {
+		n.flags |= flagHasYielded
 	}
 	if r.isRetired {
 		n.flags |= flagRetired
@@ -97,7 +102,7 @@ func (r *Replica) noteFor(m *pb.Message) note {
 	case pb.MsgPreVote, pb.MsgPreVoteResp:
 		n.term, n.applied, n.appliedTerm = r.term, r.log.applied, r.log.termOf(r.log.applied)
 	case pb.MsgHeartbeat:
-		n.stamp, n.committed, n.last = uint64(r.now()), r.log.committed, r.log.last
+		n.stamp, n.committed, n.last, n.streak = uint64(r.now()), r.log.committed, r.log.last, r.election.streak
 		if l := r.leading; l != nil && l.followers[m.GetTo()] != nil {
 			n.cut, n.match = l.cut(), l.followers[m.GetTo()].match
 			if r.hasWrongClock(l, m.GetTo()) {
