@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -24,7 +25,7 @@ type Quorum interface {
 	Status() quorum.Status
 	Describe(context.Context) (quorum.Description, error)
 	AddVoter(ctx context.Context, m quorum.Member, ackWhenCommitted bool) error
-	RemoveVoter(ctx context.Context, node int32, directory [16]byte) error
+	Remove(ctx context.Context, node int32, directory [16]byte) error
 	Transfer(ctx context.Context, node int32) error
 }
 
@@ -38,8 +39,9 @@ var errAlone = status.Error(codes.FailedPrecondition, "this kcoord runs alone: h
 
 type quorumService struct {
 	adminpb.UnimplementedQuorumServer
-	replica Quorum // nil if kcoord runs alone
-	log     zerolog.Logger
+	replica  Quorum                    // nil if kcoord runs alone
+	brokerOf func(quorum.Member) int32 // may be nil
+	log      zerolog.Logger
 }
 
 // DescribeQuorum returns the leader's view, or this node's own if it does not lead.
@@ -56,7 +58,7 @@ func (q *quorumService) DescribeQuorum(ctx context.Context, _ *adminpb.DescribeQ
 	}
 	resp := &adminpb.DescribeQuorumResponse{
 		LeaderId: d.Leader, LeaderEpoch: int64(d.Term), HighWatermark: d.HighWatermark, Static: own.Static,
-		Voters: quorumMembers(d.Voters, d.HighWatermark), Observers: quorumMembers(d.Observers, d.HighWatermark),
+		Voters: q.members(d.Voters, d.HighWatermark), Observers: q.members(observersOf(d), d.HighWatermark),
 	}
 	if d.Leader >= 0 {
 		resp.LeadingMs = new(d.Age.Milliseconds())
@@ -71,9 +73,19 @@ func withoutProgress(members []quorum.Member) (all []quorum.Progress) {
 	return all
 }
 
-func quorumMembers(members []quorum.Progress, highWatermark int64) (all []*adminpb.QuorumMember) {
+// observersOf omits the observers that were removed, and have stopped.
+func observersOf(d quorum.Description) []quorum.Progress {
+	return slices.DeleteFunc(slices.Clone(d.Observers), quorum.Progress.HasLeft)
+}
+
+func (q *quorumService) members(members []quorum.Progress, highWatermark int64) (all []*adminpb.QuorumMember) {
 	for _, p := range members {
-		m := &adminpb.QuorumMember{NodeId: p.Node, DirectoryId: directoryID(p.Member), LogEnd: p.End, Lag: -1, SilentMs: -1}
+		m := &adminpb.QuorumMember{NodeId: p.Node, DirectoryId: directoryID(p.Member), LogEnd: p.End, Lag: -1, SilentMs: -1, Gone: p.IsGone}
+		if q.brokerOf != nil {
+			if broker := q.brokerOf(p.Member); broker >= 0 {
+				m.BrokerId = &broker
+			}
+		}
 		if e, ok := p.Endpoint(controller.ListenerName); ok {
 			m.Address = e.Address()
 		}
@@ -105,6 +117,9 @@ func directoryID(m quorum.Member) string {
 // AddVoter makes an observer a voter, with the endpoints that the observer has registered.
 func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest) (resp *adminpb.VoterResponse, err error) {
 	err = q.changeVoters(ctx, func(d quorum.Description) error {
+		if q.replica.Status().Static {
+			return quorum.ErrStatic
+		}
 		if voter, ok := findMember(d.Voters, &adminpb.VoterRequest{NodeId: req.GetNodeId()}); ok {
 			if resp != nil {
 				return errUnconfirmed
@@ -113,7 +128,7 @@ func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest)
 				voter, shell.Command("kcoord quorum remove %s", voter.Node))
 		}
 		m, ok := findMember(d.Observers, req)
-		if !ok {
+		if !ok || m.IsGone {
 			return retriable{status.Errorf(codes.NotFound, "%s is not an observer: check that it is running with quorum.bootstrap.servers set, and read its log", requestedNode(req))}
 		}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) + 1)}
@@ -126,27 +141,39 @@ func (q *quorumService) AddVoter(ctx context.Context, req *adminpb.VoterRequest)
 	return resp, nil
 }
 
-// RemoveVoter makes a voter an observer.
+// RemoveVoter removes a voter, or else an observer.
 func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterRequest) (resp *adminpb.VoterResponse, err error) {
 	err = q.changeVoters(ctx, func(d quorum.Description) error {
-		m, ok := findMember(d.Voters, req)
+		m, isVoter := findMember(d.Voters, req)
+		observer, isObserver := findMember(observersOf(d), req)
+		voters := len(d.Voters)
 		switch {
-		case !ok && resp != nil:
-			return errUnconfirmed
-		case !ok:
-			return status.Errorf(codes.NotFound, "%s is not a voter: kcoord quorum describe lists the voters", requestedNode(req))
-		case len(d.Voters) == 1:
+		case isVoter && q.replica.Status().Static:
+			return quorum.ErrStatic
+		case isVoter && voters == 1:
 			return status.Errorf(codes.FailedPrecondition, "node %d is the last voter: add another one first", m.Node)
+		case isVoter:
+			voters--
+		case resp != nil && (!resp.GetWasObserver() || !isObserver):
+			return errUnconfirmed
+		case isObserver:
+			m = observer
+		default:
+			return status.Errorf(codes.NotFound, "%s is not a voter or an observer: kcoord quorum describe lists the nodes", requestedNode(req))
 		}
 		// A retry must not remove the node's next disk, which may have joined meanwhile.
 		req = &adminpb.VoterRequest{NodeId: m.Node, DirectoryId: directoryID(m)}
-		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(len(d.Voters) - 1)}
-		return q.replica.RemoveVoter(context.WithoutCancel(ctx), m.Node, m.Directory)
+		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(voters), WasObserver: !isVoter}
+		return q.replica.Remove(context.WithoutCancel(ctx), m.Node, m.Directory)
 	})
 	if err != nil {
 		return nil, err
 	}
-	audit.VoterRemoved(q.log, auditCaller(ctx), req.GetNodeId())
+	if resp.GetWasObserver() {
+		audit.ObserverRemoved(q.log, auditCaller(ctx), req.GetNodeId())
+	} else {
+		audit.VoterRemoved(q.log, auditCaller(ctx), req.GetNodeId())
+	}
 	return resp, nil
 }
 
@@ -160,9 +187,6 @@ var errUnconfirmed = status.Error(codes.Unavailable, "the change is in the leade
 func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.Description) error) error {
 	if q.replica == nil {
 		return errAlone
-	}
-	if q.replica.Status().Static {
-		return quorumStatus(quorum.ErrStatic)
 	}
 	for deadline := time.Now().Add(voterChangeTimeout); ; {
 		d, err := q.replica.Describe(ctx)

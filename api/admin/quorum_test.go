@@ -26,10 +26,13 @@ func (*brokenDisk) Describe(context.Context) (quorum.Description, error) {
 	node := func(id int32, disk byte, silence time.Duration) quorum.Progress {
 		return quorum.Progress{Member: quorum.Member{Node: id, Directory: [16]byte{disk}}, LastFetch: time.Now().Add(-silence)}
 	}
+	gone := func(id int32, isRemoved bool) quorum.Progress {
+		return quorum.Progress{Member: quorum.Member{Node: id, Attendance: quorum.Attendance{IsGone: true, IsRemoved: isRemoved}}, End: -1}
+	}
 	const heartbeat = 70 * time.Millisecond
 	return quorum.Description{
 		Leader: 1, Voters: []quorum.Progress{node(1, 1, 0), node(2, 2, heartbeat), node(3, 3, time.Minute)},
-		Observers: []quorum.Progress{node(4, 5, heartbeat), node(4, 4, time.Minute)},
+		Observers: []quorum.Progress{node(4, 5, heartbeat), node(4, 4, time.Minute), gone(5, false), gone(6, true)},
 	}, nil
 }
 
@@ -41,8 +44,8 @@ func (b *brokenDisk) AddVoter(_ context.Context, m quorum.Member, _ bool) error 
 	return nil
 }
 
-func (b *brokenDisk) RemoveVoter(ctx context.Context, node int32, directory [16]byte) error {
-	if node != 3 {
+func (b *brokenDisk) Remove(ctx context.Context, node int32, directory [16]byte) error {
+	if node < 3 {
 		return quorum.ErrNoMajority
 	}
 	return b.AddVoter(ctx, quorum.Member{Node: node, Directory: directory}, true)
@@ -57,13 +60,16 @@ func TestChangeVoters(t *testing.T) {
 		wantDisk  byte
 		wantError string
 	}{
-		"add the disk that responds": {node: 4, busy: 3, wantDisk: 5},
-		"add a node that lags":       {node: 4, busy: 1000, wantError: "Unavailable"},
-		"add a voter":                {node: 3, wantError: "run kcoord quorum remove 3 first"},
-		"add an unknown node":        {node: 9, wantError: "node 9 is not an observer"},
-		"remove the silent voter":    {remove: true, node: 3, busy: 1, wantDisk: 3},
-		"remove the wrong voter":     {remove: true, node: 2, wantError: "FailedPrecondition"},
-		"remove another disk":        {remove: true, node: 3, directory: "other", wantError: "is not a voter"},
+		"add the disk that responds":  {node: 4, busy: 3, wantDisk: 5},
+		"add a node that lags":        {node: 4, busy: 1000, wantError: "Unavailable"},
+		"add a voter":                 {node: 3, wantError: "run kcoord quorum remove 3 first"},
+		"add an unknown node":         {node: 9, wantError: "node 9 is not an observer"},
+		"remove the silent voter":     {remove: true, node: 3, busy: 1, wantDisk: 3},
+		"remove the wrong voter":      {remove: true, node: 2, wantError: "FailedPrecondition"},
+		"remove an observer":          {remove: true, node: 4, busy: 1, wantDisk: 5},
+		"remove a node that has left": {remove: true, node: 6, wantError: "node 6 is not a voter or an observer"},
+		"add a node that is gone":     {node: 5, wantError: "check that it is running"},
+		"remove another disk":         {remove: true, node: 3, directory: "other", wantError: "is not a voter"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			replica := &brokenDisk{busy: tc.busy}
@@ -77,6 +83,14 @@ func TestChangeVoters(t *testing.T) {
 				t.Errorf("%s: changed %v, error %v", name, replica.changed, err)
 			}
 		})
+	}
+}
+
+func TestDescribeNamesGoneNodeAndBroker(t *testing.T) {
+	service := &quorumService{replica: &brokenDisk{}, brokerOf: func(m quorum.Member) int32 { return m.Node - 5 }}
+	resp, err := service.DescribeQuorum(t.Context(), &adminpb.DescribeQuorumRequest{})
+	if all := resp.GetObservers(); err != nil || len(all) != 3 || all[0].GetGone() || all[0].BrokerId != nil || !all[2].GetGone() || all[2].BrokerId == nil {
+		t.Errorf("got %v, %v", all, err)
 	}
 }
 

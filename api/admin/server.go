@@ -27,6 +27,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/storage/quorum"
 )
 
 // Coordinator serves the requests of the API. It is a *coordinator.Node.
@@ -64,7 +65,8 @@ type Options struct {
 	Versions    Versions
 	Broker      *Broker
 	Listener    Listener
-	Quorum      Quorum // nil if kcoord runs alone
+	Quorum      Quorum                    // nil if kcoord runs alone
+	BrokerOf    func(quorum.Member) int32 // returns the broker of a node of the quorum, or -1; may be nil
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
 	Backups     Backups        // nil: SaveBackup is not implemented
@@ -157,7 +159,7 @@ func New(o Options) *Server {
 		})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterSettingsServer(g, &settings{reload: o.Reload, log: o.Log})
-		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, log: o.Log})
+		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, brokerOf: o.BrokerOf, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
 		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.node, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterCuresServer(g, &cures{planner: planner, logs: broker.logs, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})

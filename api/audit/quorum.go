@@ -16,6 +16,11 @@ func VoterRemoved(log zerolog.Logger, by Caller, node int32) {
 	quorumChange(log, by, "add", node).Msgf("removed node %d from the voters", node)
 }
 
+// ObserverRemoved logs that an observer may stop without being reported.
+func ObserverRemoved(log zerolog.Logger, by Caller, node int32) {
+	Line(log, "quorum").EmbedObject(by).Str("undo", "start the node, or keep it running").Msgf("removed node %d from the observers", node)
+}
+
 // Transfer logs that the leadership was handed to another node.
 func Transfer(log zerolog.Logger, by Caller, from, to int32) {
 	quorumChange(log, by, "transfer", from).Msgf("transferred the leadership to node %d", to)

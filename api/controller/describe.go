@@ -17,6 +17,9 @@ const (
 	// kraftVersion is the feature that has level 1 if the voters can change.
 	kraftVersion = "kraft.version"
 
+	// observerSession is how long Kafka describes a silent observer.
+	observerSession = 5 * time.Minute
+
 	// The endpoint types of DescribeCluster.
 	brokerEndpoints     = 1
 	controllerEndpoints = 2
@@ -57,7 +60,8 @@ func (s *session) describeCluster(req *kmsg.DescribeClusterRequest) kmsg.Respons
 	}
 	resp.EndpointType, resp.ClusterID, resp.ControllerID = controllerEndpoints, s.clusterID, leader.Node
 	listed := map[int32]bool{} // a node with a new disk is two members
-	for _, m := range slices.Concat([]quorum.Member{leader, status.Self}, status.Voters, status.Observers) {
+	observers := slices.DeleteFunc(slices.Clone(status.Observers), func(m quorum.Member) bool { return m.IsGone })
+	for _, m := range slices.Concat([]quorum.Member{leader, status.Self}, status.Voters, observers) {
 		if e, ok := m.Endpoint(ListenerName); ok && !listed[m.Node] {
 			listed[m.Node] = true
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: m.Node, Host: e.Host, Port: int32(e.Port)})
@@ -74,6 +78,7 @@ func (s *session) describeQuorum(ctx context.Context, req *kmsg.DescribeQuorumRe
 	if err != nil {
 		return refusePartitions(req, kerr.NotLeaderForPartition)
 	}
+	d.Observers = slices.DeleteFunc(d.Observers, func(p quorum.Progress) bool { return p.IsGone && time.Since(p.LastFetch) > observerSession })
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: metadataTopic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{
 		LeaderID: d.Leader, LeaderEpoch: int32(d.Term), HighWatermark: d.HighWatermark,

@@ -30,5 +30,5 @@
 //   - During an election, DescribeCluster names the node that answers, because Kafka's tool gives up after -1.
 //   - RemoveRaftVoter gets INVALID_REQUEST if no majority of the remaining voters works. Kafka loses its leader.
 //   - UpdateRaftVoter may name the leader. In Kafka, that ends the leader's process.
-//   - UnregisterController is not served, because silent observers expire after five minutes.
+//   - UnregisterController is not served. kcoord quorum remove does its work.
 package controller

@@ -23,6 +23,7 @@ type Node struct {
 	Broker    int32    // -1 until it has identified its broker
 	Addresses []string // of all its listeners
 	IsLost    bool     // its broker sends clients elsewhere
+	IsGone    bool     // it no longer answers the leader, so the other fields are its last ones
 
 	Shared *SharedPorts // nil if it has ports of its own
 }

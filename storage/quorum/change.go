@@ -32,11 +32,17 @@ func (r *Replica) isChanging() bool { return r.log.lastChange > r.log.applied ||
 //
 // REQUIRES: l is ready, and no change is pending.
 func (r *Replica) proposeChange(l *leadership, kind pb.ConfChangeType, id uint64, m Member) *change {
-	c := &change{roster: r.nextRoster(l), voters: slices.Clone(r.members.Voters)}
+	return r.proposeRoster(l, r.nextRoster(l), kind, id, m)
+}
+
+// proposeRoster is like proposeChange, with a result of nextRoster that the caller may have edited.
+func (r *Replica) proposeRoster(l *leadership, next roster, kind pb.ConfChangeType, id uint64, m Member) *change {
+	c := &change{roster: next, voters: slices.Clone(r.members.Voters)}
 	c.roster.Members[id] = m
 	switch kind {
 	case pb.ConfChangeAddNode:
 		c.voters = append(c.voters, id)
+		c.roster.Barred = slices.DeleteFunc(c.roster.Barred, func(v uint64) bool { return v == id })
 	case pb.ConfChangeAddLearnerNode:
 		c.voters = slices.DeleteFunc(c.voters, func(v uint64) bool { return v == id })
 	case pb.ConfChangeRemoveNode:
@@ -62,7 +68,7 @@ func (r *Replica) proposeChange(l *leadership, kind pb.ConfChangeType, id uint64
 // nextRoster returns a copy of the roster with current floors.
 func (r *Replica) nextRoster(l *leadership) roster {
 	next := r.members.roster
-	next.Origin = cmp.Or(next.Origin, newOrigin())
+	next.Origin, next.Barred = cmp.Or(next.Origin, newOrigin()), slices.Clone(next.Barred)
 	next.Members, next.Floors = maps.Clone(next.Members), map[uint64]uint64{r.id: r.log.applied}
 	for id, f := range l.followers {
 		next.Floors[id] = max(r.members.Floors[id], min(f.match, r.log.applied))
@@ -98,9 +104,9 @@ func (r *Replica) maintainMembers(l *leadership) {
 	}
 }
 
-// proposeOwnChange registers a member, drops a silent observer or raises the floors, if any of this is due.
+// proposeOwnChange registers a member, records its attendance, drops it or raises the floors, if any of this is due.
 func (r *Replica) proposeOwnChange(l *leadership) {
-	if !r.members.Members[r.id].equal(r.self) || r.members.Origin == "" {
+	if own := r.members.Members[r.id]; !own.equal(r.self) || own.IsGone || r.members.Origin == "" {
 		r.proposeChange(l, pb.ConfChangeUpdateNode, r.id, r.self)
 		return
 	}
@@ -111,18 +117,28 @@ func (r *Replica) proposeOwnChange(l *leadership) {
 			r.proposeChange(l, pb.ConfChangeAddLearnerNode, id, m)
 			return
 		} else if !known.equal(m) {
+			m.Attendance = known.Attendance
 			r.proposeChange(l, pb.ConfChangeUpdateNode, id, m)
 			return
 		}
 	}
 	raisesFloors := !r.isRecent(l.rosterAt, floorInterval) && r.log.applied > r.log.lastChange+1
 	for id, f := range l.followers {
-		if r.members.isVoter(id) {
-			raisesFloors = raisesFloors || r.members.Floors[id] <= bootstrapIndex && f.match > bootstrapIndex
-		} else if !r.isRecent(max(f.trackedAt, f.heardAt), r.o.ObserverTimeout) {
-			r.o.Logger.Info().Stringer("member", r.members.Members[id]).Msg("dropping a silent observer")
+		m := r.members.Members[id]
+		switch a := r.attendanceOf(id, f); {
+		case a != m.Attendance:
+			if a.IsGone != m.IsGone && !a.IsRemoved {
+				r.o.Logger.Info().Stringer("member", m).Bool("gone", a.IsGone).Msg("a node has gone or returned")
+			}
+			m.Attendance = a
+			r.proposeChange(l, pb.ConfChangeUpdateNode, id, m)
+			return
+		case m.IsRemoved && r.isAbandoned(id, f):
+			r.o.Logger.Info().Stringer("member", m).Msg("dropping a removed observer")
 			r.proposeChange(l, pb.ConfChangeRemoveNode, id, Member{})
 			return
+		case r.members.isVoter(id):
+			raisesFloors = raisesFloors || r.members.Floors[id] <= bootstrapIndex && f.match > bootstrapIndex
 		}
 	}
 	if raisesFloors {

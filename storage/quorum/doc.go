@@ -47,7 +47,7 @@
 //
 // A raft id is a hash of the node id and the directory id, so a new disk cannot vote a second time. In a static quorum it
 // derives from the node id alone. Observers are raft's learners. Each change carries the whole roster, and only one is
-// pending at a time.
+// pending at a time. The roster also says which members are gone: see attendance.go.
 //
 // Voters change through a joint configuration, which needs majorities of both the old and the new voters. Kafka needs
 // only the new ones. A leader that is being removed appends no more records. Otherwise its log could be the longest,

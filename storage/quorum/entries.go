@@ -107,7 +107,7 @@ func (r *Replica) truncate() (through raftlog.Position, err error) {
 	}
 	cut, needed := r.following.cut, uint64(math.MaxUint64)
 	if r.leading != nil {
-		cut, needed = r.leading.cut(), r.neededAfterSnapshots()
+		cut, needed = r.cut(r.leading), r.neededAfterSnapshots()
 	}
 	entries, err := l.Entries(first, l.applied+1, math.MaxUint64)
 	for _, e := range entries {

@@ -44,6 +44,7 @@ type leadership struct {
 // follower is what the leader knows about another member.
 type follower struct {
 	trackedAt, heardAt, caughtUpAt, leaseUntil instant
+	removedAt                                  instant
 	match                                      uint64
 	// target was the commit index at the time targetAt. Under load, a follower never reaches the current one.
 	target   uint64
@@ -168,11 +169,13 @@ func (f *follower) checkCaughtUp(committed uint64) {
 	f.target, f.targetAt = committed, f.heardAt
 }
 
-// cut returns the index up to which all members have the log.
-func (l *leadership) cut() uint64 {
+// cut returns the index up to which all members have the log, except for observers that are long gone.
+func (r *Replica) cut(l *leadership) uint64 {
 	cut := uint64(math.MaxUint64)
-	for _, f := range l.followers {
-		cut = min(cut, f.match)
+	for id, f := range l.followers {
+		if f.match < cut && !r.isAbandoned(id, f) {
+			cut = f.match
+		}
 	}
 	return cut
 }

@@ -64,7 +64,7 @@ func (r *Replica) checkAddition(ctx context.Context, l *leadership, id uint64) e
 func (r *Replica) awaitsVote() bool {
 	m := &r.members
 	id, hasVoter := m.voterWithNode(r.self.Node)
-	if r.o.AutoJoin && !m.Static {
+	if r.autoJoins() {
 		return id != r.id || m.isJoint() && !slices.Contains(m.Outgoing, r.id)
 	}
 	return hasVoter && id != r.id

@@ -29,6 +29,8 @@ type roster struct {
 	Members  map[uint64]Member `json:"members"`
 	// Floors maps each member to a committed index that it once had on disk.
 	Floors map[uint64]uint64 `json:"floors"`
+	// Barred has the disks that the operator has removed, also after they have left Members. Auto-join gives them no vote.
+	Barred []uint64 `json:"barred,omitempty"`
 }
 
 // membership is the roster and raft's configuration after an entry. It is stored with the applied index.

@@ -32,6 +32,7 @@ type Options struct {
 	// Bootstrap has addresses at which this node asks for the leader, in addition to those of the members it knows.
 	Bootstrap []string
 	// AutoJoin makes this node a voter once it has caught up. It replaces a voter with the same node id.
+	// It has no effect after Replica.Remove, until AddVoter.
 	AutoJoin bool
 
 	// Log is this node's log. The caller closes it after the Replica.
@@ -71,7 +72,7 @@ type Options struct {
 	// StallTimeout is how long a write may take before the node reports a stall, and hands over if it leads.
 	// The default is 10 × FetchTimeout.
 	StallTimeout time.Duration
-	// ObserverTimeout is how long the leader keeps a silent observer. The default is 5 min.
+	// ObserverTimeout is how long the quorum keeps its log for a silent observer, and a removed one in its roster. The default is 5 min.
 	ObserverTimeout time.Duration
 	// RetainBytes is how much of the applied log is kept for nodes that lag. The default is 64 MiB, or less on a small disk.
 	RetainBytes int64

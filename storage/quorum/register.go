@@ -61,7 +61,7 @@ func (r *Replica) registrationAddresses() []string {
 }
 
 func (r *Replica) wantsVote() bool {
-	return r.o.AutoJoin && !r.members.Static && !r.members.hasVote(r.id) && r.isCaughtUp()
+	return r.autoJoins() && !r.members.hasVote(r.id) && r.isCaughtUp()
 }
 
 func (r *Replica) register(address string) {
@@ -91,9 +91,10 @@ func (r *Replica) serveRegistration(h *hello) {
 	old := r.members.Members[oldID]
 	f := l.followers[oldID]
 	isOldSilent := f != nil && !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
+	isBarred := slices.Contains(r.members.Barred, h.ID) // a node of 0.7.0 asks nevertheless
 	r.maintainMembers(l)
 	r.unlock()
-	if !h.WantsVote || oldID == h.ID {
+	if !h.WantsVote || oldID == h.ID || isBarred {
 		return
 	}
 	var err error
@@ -101,7 +102,7 @@ func (r *Replica) serveRegistration(h *hello) {
 		err = r.RemoveVoter(r.ctx, old.Node, old.Directory)
 	}
 	if err == nil {
-		err = r.AddVoter(r.ctx, h.Member, true)
+		err = r.addVoter(r.ctx, h.Member, true, true)
 	}
 	if errors.Is(err, ErrInvalid) || errors.Is(err, ErrNoMajority) || errors.Is(err, ErrDuplicateVoter) && hasOld {
 		r.mu.Lock()

@@ -33,7 +33,7 @@ type Status struct {
 	HasLeader bool
 	// Silence is the time since the latest message from another leader.
 	Silence time.Duration
-	// Voters and Observers are sorted by node id. A node with a new disk can be in both.
+	// Voters and Observers are sorted by node id. A node with a new disk can be in both. Observers that have left are omitted.
 	Voters, Observers []Member
 	// LastIndex, Committed and Applied are positions in this node's log. Lag is the number of entries that the leader
 	// has committed and this node has not applied.
@@ -139,8 +139,8 @@ func (r *Replica) Status() Status {
 	for _, id := range r.members.sorted() {
 		if r.members.isVoter(id) {
 			s.Voters = append(s.Voters, r.members.Members[id])
-		} else {
-			s.Observers = append(s.Observers, r.members.Members[id])
+		} else if m := r.members.Members[id]; !m.HasLeft() {
+			s.Observers = append(s.Observers, m)
 		}
 	}
 	if d := r.snapshots.receiving.Load(); d != nil {
@@ -149,8 +149,8 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// Describe returns the leader's view of the quorum, or ErrNotLeader. Like Kafka, it omits observers that have not
-// answered this leader.
+// Describe returns the leader's view of the quorum, or ErrNotLeader. It omits observers that have not answered this
+// leader, unless they are gone.
 func (r *Replica) Describe(context.Context) (Description, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +175,7 @@ func (r *Replica) Describe(context.Context) (Description, error) {
 				p.Directory = [16]byte{}
 			}
 			d.Voters = append(d.Voters, p)
-		} else if p.End >= 0 {
+		} else if p.End >= 0 || p.IsGone {
 			d.Observers = append(d.Observers, p)
 		}
 	}

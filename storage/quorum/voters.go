@@ -13,6 +13,10 @@ import (
 
 // AddVoter makes an observer a voter. If ackWhenCommitted is false, it returns once the change is proposed.
 func (r *Replica) AddVoter(ctx context.Context, m Member, ackWhenCommitted bool) error {
+	return r.addVoter(ctx, m, ackWhenCommitted, false)
+}
+
+func (r *Replica) addVoter(ctx context.Context, m Member, ackWhenCommitted, isAutoJoin bool) error {
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
 	finalized := r.o.Finalized()
@@ -28,8 +32,11 @@ func (r *Replica) AddVoter(ctx context.Context, m Member, ackWhenCommitted bool)
 	if id, ok := r.members.voterWithNode(m.Node); ok {
 		return fmt.Errorf("%w: %v is already part of the set of voters", ErrDuplicateVoter, r.members.Members[id])
 	}
-	found, err := r.probe(ctx, l, m)
 	id := raftID(m, false)
+	if isAutoJoin && slices.Contains(r.members.Barred, id) { // the removal was pending when the node asked
+		return nil
+	}
+	found, err := r.probe(ctx, l, m)
 	switch f := l.followers[id]; {
 	case r.leading != l:
 		return ErrNotLeader
@@ -65,33 +72,54 @@ func (r *Replica) probe(ctx context.Context, l *leadership, m Member) (*hello, e
 }
 
 // RemoveVoter makes a voter an observer, unless that would end the majority. A leader that removes itself
-// hands over when the change is committed.
+// hands over when the change is committed. As in Kafka, auto-join undoes this.
 func (r *Replica) RemoveVoter(ctx context.Context, node int32, directory [16]byte) error {
+	return r.demote(ctx, node, directory, false)
+}
+
+// Remove is like RemoveVoter, but also accepts an observer, and auto-join does not undo it. The member may then stop without
+// counting as gone.
+func (r *Replica) Remove(ctx context.Context, node int32, directory [16]byte) error {
+	return r.demote(ctx, node, directory, true)
+}
+
+func (r *Replica) demote(ctx context.Context, node int32, directory [16]byte, isFinal bool) error {
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
 	r.mu.Lock()
 	defer r.unlock()
 	m := Member{Node: node, Directory: directory}
-	id := raftID(m, false)
-	if id == r.id {
+	id := raftID(m, r.members.Static)
+	if id == r.id && !r.members.Static {
 		resume := r.drain(ctx, anyNode)
 		defer resume()
 	}
 	l, err := r.admitChange(ctx, checkVoter("Remove", m))
 	switch {
 	case err != nil:
-		return err
+	case isFinal && slices.Contains(r.members.Observers, id):
 	case r.members.Static:
-		return ErrStatic
+		err = ErrStatic
 	case !r.members.isVoter(id):
-		return fmt.Errorf("%w: %v is not a voter", ErrVoterNotFound, m)
+		err = fmt.Errorf("%w: %v is not a voter", ErrVoterNotFound, m)
 	case len(r.members.Voters) == 1:
-		return fmt.Errorf("%w: %v is the last voter and cannot be removed", ErrVoterNotFound, m)
+		err = fmt.Errorf("%w: %v is the last voter and cannot be removed", ErrVoterNotFound, m)
+	default:
+		err = r.checkRemoval(ctx, l, id)
 	}
-	if err := r.checkRemoval(ctx, l, id); err != nil {
+	if err != nil {
 		return err
 	}
-	c := r.proposeChange(l, pb.ConfChangeAddLearnerNode, id, r.members.Members[id])
+	next := r.nextRoster(l)
+	if isFinal && !slices.Contains(next.Barred, id) {
+		next.Barred = append(next.Barred, id)
+	}
+	if f := l.followers[id]; f != nil {
+		f.removedAt = r.now()
+	}
+	m = next.Members[id]
+	m.IsRemoved = true
+	c := r.proposeRoster(l, next, pb.ConfChangeAddLearnerNode, id, m)
 	c.isRequested = true
 	if err = r.awaitChange(ctx, l, c); err == nil && id == r.id {
 		_ = r.awaitNextLeader(ctx) // the operator may stop this node as soon as the request returns

@@ -144,7 +144,7 @@ func TestAutoJoinReplacesLostDisk(t *testing.T) {
 		if l.counts() != "3 voters, 1 observers" {
 			t.Error(l.counts())
 		}
-		c.until("the old disk is dropped", func() bool { return len(a.Status().Observers) == 0 })
+		c.until("the old disk is dropped", func() bool { return l.counts() == "3 voters, 0 observers" })
 		c.expect("a")
 	})
 }
@@ -152,8 +152,9 @@ func TestAutoJoinReplacesLostDisk(t *testing.T) {
 func TestDroppedObserverReturns(t *testing.T) {
 	simulate(t, 1, func(o *Options) { o.ObserverTimeout = time.Second }, func(c *cluster) {
 		l, n := c.leader(), c.observer()
+		must(l.Remove(l.alive, n.node, n.options.Self.Directory))
 		c.isolate(n.node)
-		c.until("the observer is dropped", func() bool { return len(l.Status().Observers) == 0 })
+		c.until("the observer is dropped", func() bool { return l.counts() == "1 voters, 0 observers" })
 		c.write("a")
 		c.heal()
 		c.expect("a")

@@ -49,6 +49,9 @@ tests:
       - {series: 'kafka_server_socketserver_connections_refused_total{instance="ConnectionsRefused"}', values: 0+1x60}
       - {series: 'kcoord_quorum_has_leader{instance="QuorumNoLeader"}', values: 0+0x60}
       - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: 0+0x60}
+      - {series: 'kcoord_quorum_voter_up{instance="QuorumNodeGone",node="3"}', values: 0+0x60}
+      - {series: 'kcoord_quorum_node_gone{instance="QuorumNodeGone",node="3",broker="3"}', values: 1+0x60}
+      - {series: 'kcoord_quorum_node_gone{instance="QuorumNodeGoneFollower",node="3",broker="3"}', values: 1+0x60}
       - {series: 'kcoord_quorum_voter_lag_entries{instance="QuorumVoterLags",node="2"}', values: 20000+0x60}
       - {series: 'kcoord_quorum_leader_changes_total{instance="QuorumElections"}', values: 0+1x60}
       - {series: 'kcoord_quorum_clock_offset_seconds{instance="QuorumClocksDiffer",node="2"}', values: -5+0x60}
@@ -93,6 +96,7 @@ tests:
           - {labels: '{alertname="KcoordDiskStalled",instance="DiskStalled"}', value: 1}
           - {labels: '{alertname="KcoordConnectionsRefused",instance="ConnectionsRefused"}', value: 1}
           - {labels: '{alertname="KcoordQuorumNoLeader",instance="QuorumNoLeader"}', value: 1}
+          - {labels: '{alertname="KcoordQuorumNodeGone"}', value: 1}
           - {labels: '{alertname="KcoordQuorumVoterDown",instance="QuorumVoterDown"}', value: 1}
           - {labels: '{alertname="KcoordQuorumVoterLags",instance="QuorumVoterLags"}', value: 1}
           - {labels: '{alertname="KcoordQuorumElections",instance="QuorumElections"}', value: 1}
@@ -146,6 +150,7 @@ tests:
       - {series: 'kafka_server_socketserver_connections_refused_total{instance="ConnectionsRefused"}', values: 0+0x10 50+0x49}
       - {series: 'kcoord_quorum_has_leader{instance="QuorumNoLeader"}', values: _x10 0 1+0x49}
       - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: _x10 0 1+0x49}
+      - {series: 'kcoord_quorum_node_gone{instance="QuorumNodeGone",node="3",broker="3"}', values: _x10 1 stale}
       - {series: 'kcoord_quorum_voter_lag_entries{instance="QuorumVoterLags",node="2"}', values: _x10 20000 0+0x49}
       - {series: 'kcoord_quorum_leader_changes_total{instance="QuorumElections"}', values: 1+0x10 2+0x49}
       - {series: 'kcoord_quorum_clock_offset_seconds{instance="QuorumClocksDiffer",node="2"}', values: _x10 -5 0+0x49}

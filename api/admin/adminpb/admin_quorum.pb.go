@@ -174,7 +174,11 @@ type QuorumMember struct {
 	// The node's values of the retention settings in which it differs from the leader.
 	DifferingSettings map[string]string `protobuf:"bytes,9,rep,name=differing_settings,json=differingSettings,proto3" json:"differing_settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// One sentence for each problem of the node's disk, clock or settings.
-	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The node has not responded to this leader or an earlier one for five seconds. It is listed until it returns or is removed.
+	Gone bool `protobuf:"varint,11,opt,name=gone,proto3" json:"gone,omitempty"`
+	// The latest broker of a sidecar. Not set: unknown, or the node is a gateway.
+	BrokerId      *int32 `protobuf:"varint,12,opt,name=broker_id,json=brokerId,proto3,oneof" json:"broker_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -279,6 +283,20 @@ func (x *QuorumMember) GetWarnings() []string {
 	return nil
 }
 
+func (x *QuorumMember) GetGone() bool {
+	if x != nil {
+		return x.Gone
+	}
+	return false
+}
+
+func (x *QuorumMember) GetBrokerId() int32 {
+	if x != nil && x.BrokerId != nil {
+		return *x.BrokerId
+	}
+	return 0
+}
+
 type VoterRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId int32                  `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -337,7 +355,9 @@ type VoterResponse struct {
 	NodeId      int32                  `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	DirectoryId string                 `protobuf:"bytes,2,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
 	// The number of voters after the change.
-	Voters        int32 `protobuf:"varint,3,opt,name=voters,proto3" json:"voters,omitempty"`
+	Voters int32 `protobuf:"varint,3,opt,name=voters,proto3" json:"voters,omitempty"`
+	// RemoveVoter has removed an observer.
+	WasObserver   bool `protobuf:"varint,4,opt,name=was_observer,json=wasObserver,proto3" json:"was_observer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -391,6 +411,13 @@ func (x *VoterResponse) GetVoters() int32 {
 		return x.Voters
 	}
 	return 0
+}
+
+func (x *VoterResponse) GetWasObserver() bool {
+	if x != nil {
+		return x.WasObserver
+	}
+	return false
 }
 
 type TransferLeadershipRequest struct {
@@ -497,7 +524,7 @@ const file_admin_quorum_proto_rawDesc = "" +
 	"\tobservers\x18\x06 \x03(\v2\x1d.kcoord.admin.v1.QuorumMemberR\tobservers\x12\"\n" +
 	"\n" +
 	"leading_ms\x18\a \x01(\x03H\x00R\tleadingMs\x88\x01\x01B\r\n" +
-	"\v_leading_ms\"\xd7\x03\n" +
+	"\v_leading_ms\"\x9b\x04\n" +
 	"\fQuorumMember\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\x12\x18\n" +
@@ -509,18 +536,23 @@ const file_admin_quorum_proto_rawDesc = "" +
 	"\x0fclock_offset_ms\x18\b \x01(\x03H\x00R\rclockOffsetMs\x88\x01\x01\x12c\n" +
 	"\x12differing_settings\x18\t \x03(\v24.kcoord.admin.v1.QuorumMember.DifferingSettingsEntryR\x11differingSettings\x12\x1a\n" +
 	"\bwarnings\x18\n" +
-	" \x03(\tR\bwarnings\x1aD\n" +
+	" \x03(\tR\bwarnings\x12\x12\n" +
+	"\x04gone\x18\v \x01(\bR\x04gone\x12 \n" +
+	"\tbroker_id\x18\f \x01(\x05H\x01R\bbrokerId\x88\x01\x01\x1aD\n" +
 	"\x16DifferingSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12\n" +
-	"\x10_clock_offset_ms\"J\n" +
+	"\x10_clock_offset_msB\f\n" +
+	"\n" +
+	"_broker_id\"J\n" +
 	"\fVoterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\"c\n" +
+	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\"\x86\x01\n" +
 	"\rVoterResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\tR\vdirectoryId\x12\x16\n" +
-	"\x06voters\x18\x03 \x01(\x05R\x06voters\"E\n" +
+	"\x06voters\x18\x03 \x01(\x05R\x06voters\x12!\n" +
+	"\fwas_observer\x18\x04 \x01(\bR\vwasObserver\"E\n" +
 	"\x19TransferLeadershipRequest\x12\x1c\n" +
 	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
 	"\n" +

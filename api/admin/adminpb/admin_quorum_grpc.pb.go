@@ -36,7 +36,8 @@ type QuorumClient interface {
 	DescribeQuorum(ctx context.Context, in *DescribeQuorumRequest, opts ...grpc.CallOption) (*DescribeQuorumResponse, error)
 	// AddVoter makes an observer a voter. It waits some seconds for the observer to catch up.
 	AddVoter(ctx context.Context, in *VoterRequest, opts ...grpc.CallOption) (*VoterResponse, error)
-	// RemoveVoter makes a voter an observer. It is refused unless a majority of the remaining voters responds.
+	// RemoveVoter removes a voter or an observer. It is refused unless a majority of the remaining voters responds. A node that
+	// still runs follows as an observer, and auto-join gives it no vote. It does not count as gone if it stops within an hour.
 	RemoveVoter(ctx context.Context, in *VoterRequest, opts ...grpc.CallOption) (*VoterResponse, error)
 	// TransferLeadership makes another voter the leader.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
@@ -101,7 +102,8 @@ type QuorumServer interface {
 	DescribeQuorum(context.Context, *DescribeQuorumRequest) (*DescribeQuorumResponse, error)
 	// AddVoter makes an observer a voter. It waits some seconds for the observer to catch up.
 	AddVoter(context.Context, *VoterRequest) (*VoterResponse, error)
-	// RemoveVoter makes a voter an observer. It is refused unless a majority of the remaining voters responds.
+	// RemoveVoter removes a voter or an observer. It is refused unless a majority of the remaining voters responds. A node that
+	// still runs follows as an observer, and auto-join gives it no vote. It does not count as gone if it stops within an hour.
 	RemoveVoter(context.Context, *VoterRequest) (*VoterResponse, error)
 	// TransferLeadership makes another voter the leader.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)

@@ -235,7 +235,7 @@ func (x *DescribeStatusResponse) GetFindingsAgeMs() int64 {
 // Problem is something that needs attention.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "client-path", "brokers", "readiness", "no-leader", "silent-voter", "node-warning", "quarantine", "low-feature",
+	// "client-path", "brokers", "readiness", "no-leader", "silent-voter", "silent-observer", "node-warning", "quarantine", "low-feature",
 	// "downgrade", "member-check", "old-clients", "bypass", "move", "in-doubt", "waiting-markers", "long-transaction",
 	// "unserved-clients", "hanging-transaction", "shared-accident", or the kind of "finding". Later releases may add kinds.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`

@@ -20,10 +20,27 @@ func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember
 	if leader := quorum.GetLeaderId(); leader < 0 || leader == node.GetNodeId() {
 		return false
 	}
+	if node.GetGone() {
+		return true
+	}
 	if node.GetSilentMs() < 0 { // it has not responded to this leader yet
 		return quorum.GetLeadingMs() >= longSilent.Milliseconds()
 	}
 	return node.GetSilentMs() >= longSilent.Milliseconds()
+}
+
+// Silence says, after the word node, that a node does not respond, and names its broker.
+func Silence(node *adminpb.QuorumMember) string {
+	text := fmt.Sprintf("%d does not respond to the leader", node.GetNodeId())
+	if node.BrokerId != nil {
+		text += fmt.Sprintf(" (it is the sidecar of broker %d)", node.GetBrokerId())
+	}
+	return text
+}
+
+// SilentObserver is like Silence, and adds what to do. Nothing else tells the operator that an observer must be removed.
+func SilentObserver(node *adminpb.QuorumMember) string {
+	return fmt.Sprintf("%s: start it, or run kcoord quorum remove %d if it is retired", Silence(node), node.GetNodeId())
 }
 
 // IsCheck reports whether a problem's command is kcoord check. It has the node's settings, and needs no flags for the admin API.
@@ -118,7 +135,12 @@ func quorumProblems(quorum *adminpb.DescribeQuorumResponse) (all []*adminpb.Prob
 	}
 	for _, node := range quorum.GetVoters() {
 		if IsSilent(quorum, node) {
-			all = append(all, severe(newProblem("silent-voter", command, "Node %d does not respond to the leader", node.GetNodeId())))
+			all = append(all, severe(newProblem("silent-voter", command, "Node %s", Silence(node))))
+		}
+	}
+	for _, node := range quorum.GetObservers() {
+		if IsSilent(quorum, node) {
+			all = append(all, newProblem("silent-observer", command, "Node %s", SilentObserver(node)))
 		}
 	}
 	for _, node := range slices.Concat(quorum.GetVoters(), quorum.GetObservers()) {

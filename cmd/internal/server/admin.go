@@ -72,7 +72,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 		WatchesOnly: s.config.WatchesOnly, Page: s.pageURL(l), TakesPort: s.config.TakesPort,
 	}}
 	if q := s.quorum; q != nil {
-		o.Router, o.Quorum = q.roles.route, q.replica
+		o.Router, o.Quorum, o.BrokerOf = q.roles.route, q.replica, latestBrokerOf
 	}
 	o.Access, o.Backups, o.CurrentNode, o.Lag = s.adminAccess, s, s.nodes.latest.Load, &s.lags
 	o.Metrics, o.Condition, o.Replicas = s.metrics, s.conditionReader(), s.replicasReader()

@@ -29,6 +29,7 @@ var (
 	descSnapshotBytes = desc("kcoord_quorum_snapshot_bytes", "Received and total size of the snapshot that is arriving, or 0.", "part")
 	descVoterLag      = desc("kcoord_quorum_voter_lag_entries", "Committed entries that a voter does not have on disk. Only on the leader.", "node")
 	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds, and its disk is neither stalled nor full. Only on the leader.", "node")
+	descNodeGone      = desc("kcoord_quorum_node_gone", "1 for each voter or observer that has stopped answering the leader, until it returns or is removed. The broker is empty if it is unknown.", "node", "broker")
 	descClockOffset   = desc("kcoord_quorum_clock_offset_seconds", "How far a node's clock is ahead of the leader's. Only on the leader.", "node")
 	descDifferences   = desc("kcoord_quorum_differing_settings", "Retention settings in which a node differs from the leader. Only on the leader.", "node")
 )
@@ -37,7 +38,7 @@ var (
 func (m *quorumMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descIsLeader, descHasLeader, descTerm, descMembers, descCommitted, descOwnLag, descElections, descLeaderChanges, descSnapshots,
-		descSnapshotBytes, descVoterLag, descVoterUp, descClockOffset, descDifferences,
+		descSnapshotBytes, descVoterLag, descVoterUp, descNodeGone, descClockOffset, descDifferences,
 	} {
 		ch <- d
 	}
@@ -65,6 +66,11 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 	count(descSnapshots, s.SnapshotsInstalled, "installed")
 	gauge(descSnapshotBytes, float64(s.SnapshotReceived), "received")
 	gauge(descSnapshotBytes, float64(s.SnapshotSize), "total")
+	if s.HasLeader { // otherwise the roster may be stale
+		for node, broker := range goneNodes(s) {
+			gauge(descNodeGone, 1, strconv.Itoa(int(node)), broker)
+		}
+	}
 
 	d, _ := m.describe() // empty on a follower
 	for _, v := range d.Voters {
@@ -85,6 +91,21 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 			gauge(descClockOffset, p.Health.ClockOffset.Seconds(), node)
 		}
 	}
+}
+
+// goneNodes returns the broker of each node that is gone, or "".
+func goneNodes(s quorum.Status) map[int32]string {
+	gone := map[int32]string{}
+	for _, m := range slices.Concat(s.Observers, s.Voters) {
+		if !m.IsGone {
+			continue
+		}
+		gone[m.Node] = ""
+		if broker := latestBrokerOf(m); broker >= 0 {
+			gone[m.Node] = strconv.Itoa(int(broker))
+		}
+	}
+	return gone
 }
 
 func oneIf(is bool) float64 {

@@ -31,6 +31,8 @@ type info struct {
 
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
 	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
+	// EarlierBroker is the broker of a sidecar that has restarted, and has not identified its broker again.
+	EarlierBroker *int32 `json:"earlierBroker,omitempty"`
 	// Level is always 2, and only 0.7.0 reads it. Without it, a leader of that release could claim the broker's groups.
 	Level int `json:"level,omitempty"`
 	// Key lets the node's own requests pass the other sidecars.
@@ -73,6 +75,31 @@ func infoOf(m quorum.Member) (i info) {
 		return info{}
 	}
 	return i
+}
+
+// latestBrokerOf returns the last broker that a sidecar has identified, or -1.
+func latestBrokerOf(m quorum.Member) int32 {
+	switch i := infoOf(m); {
+	case i.Port == 0:
+		return -1
+	case i.EarlierBroker != nil:
+		return *i.EarlierBroker
+	default:
+		return i.Broker
+	}
+}
+
+// earlierBroker returns the broker that the roster has for this node, or nil.
+func earlierBroker(s quorum.Status) *int32 {
+	for _, m := range slices.Concat(s.Voters, s.Observers) {
+		if m.Node != s.Self.Node {
+			continue
+		}
+		if broker := latestBrokerOf(m); broker >= 0 {
+			return &broker
+		}
+	}
+	return nil
 }
 
 func (i info) peer(node int32) kafka.Peer {
@@ -188,6 +215,7 @@ func (q *quorumNode) watch(ctx context.Context) {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	var published info
+	earlier := earlierBroker(q.replica.Status())
 	var roster rosterAge
 	handover := sidecars.Handover{Layout: &q.s.layout}
 	for {
@@ -200,6 +228,9 @@ func (q *quorumNode) watch(ctx context.Context) {
 		}
 		silent := q.updateStandbys()
 		own := q.sharedInfo(silent...)
+		if own.Broker < 0 && !q.s.isGateway() {
+			own.EarlierBroker = earlier
+		}
 		own.ClosedPorts = own.portsClosedSince(published)
 		if !reflect.DeepEqual(own, published) {
 			published = own

@@ -46,9 +46,9 @@ func (q *quorumNode) sidecars() (all []sidecars.Node) {
 	status := q.replica.Status()
 	for _, m := range slices.Concat(status.Observers, status.Voters) {
 		i := infoOf(m)
-		n := sidecars.Node{ID: m.Node, Broker: i.Broker, Shared: i.Shared, IsLost: i.Address == clientpath.Lost}
-		if i.Port == 0 { // the node has shared nothing yet
-			n.Broker = -1
+		n := sidecars.Node{ID: m.Node, Broker: i.Broker, Shared: i.Shared, IsLost: i.Address == clientpath.Lost, IsGone: m.IsGone}
+		if i.Port == 0 || m.IsGone { // without a port, the node has shared nothing yet
+			n.Broker = latestBrokerOf(m)
 		}
 		for _, at := range i.Listeners {
 			n.Addresses = append(n.Addresses, net.JoinHostPort(at.Host, strconv.Itoa(at.Port)))

@@ -277,8 +277,17 @@ groups:
           summary: "{{ $labels.instance }} has no leader. If all nodes report this, a majority is missing, and groups and transactions have stopped."
           description: Start the voters that are down, and check the network between their quorum ports.
 
+      - alert: KcoordQuorumNodeGone
+        expr: max without (instance, pod) (kcoord_quorum_node_gone) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }}{{ with $labels.broker }}, the sidecar of broker {{ . }},{{ end }} does not answer the leader."
+          description: "Start or replace the node. If it is retired, run `kcoord quorum remove {{ $labels.node }}`."
+
       - alert: KcoordQuorumVoterDown
-        expr: kcoord_quorum_voter_up == 0
+        expr: kcoord_quorum_voter_up == 0 unless ignoring (broker) kcoord_quorum_node_gone
         for: 2m
         labels:
           severity: warning

@@ -24,7 +24,7 @@ type Command struct {
 
 	Describe describeCommand `cmd:"" help:"Show the leader, the voters and the observers, and how far they lag."`
 	Add      addCommand      `cmd:"" help:"Make an observer a voter."`
-	Remove   removeCommand   `cmd:"" help:"Make a voter an observer."`
+	Remove   removeCommand   `cmd:"" help:"Remove a voter or an observer. If it keeps running, it follows as an observer."`
 	Transfer transferCommand `cmd:"" help:"Make another voter the leader."`
 	Recover  recoverCommand  `cmd:"" help:"Make a stopped node a quorum of one, after the majority is lost. Shows the plan first."`
 }
@@ -47,7 +47,8 @@ func (describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		notes := []string{fmt.Sprintf("\nNode %d leads in term %d. %s", resp.GetLeaderId(), resp.GetLeaderEpoch(), majorityNote(len(resp.GetVoters())))}
 		for _, m := range slices.Concat(resp.GetVoters(), resp.GetObservers()) {
 			if health.IsSilent(resp, m) {
-				notes = append(notes, fmt.Sprintf("Node %d does not respond to the leader. Start it, or check the network to %s.", m.GetNodeId(), table.Plain(m.GetAddress())))
+				notes = append(notes, fmt.Sprintf("Node %s. Start it, or check the network to %s. If it is retired, run kcoord quorum remove %d.",
+					health.Silence(m), table.Plain(m.GetAddress()), m.GetNodeId()))
 			}
 			for _, warning := range m.GetWarnings() {
 				notes = append(notes, fmt.Sprintf("Warning for node %d: %s.", m.GetNodeId(), warning))
@@ -108,12 +109,15 @@ func (c *addCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 type removeCommand struct{ voterArguments }
 
-// Run makes a voter an observer.
+// Run removes a node.
 func (c *removeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.RemoveVoter(ctx, c.request())
 		if err != nil {
 			return err
+		}
+		if resp.GetWasObserver() {
+			return printChange(a, resp, fmt.Sprintf("Node %d is removed. If it still runs, stop it within an hour.", c.Node))
 		}
 		return printChange(a, resp, fmt.Sprintf("Node %d is no longer a voter. %s", c.Node, majorityNote(int(resp.GetVoters()))))
 	})

@@ -41,7 +41,7 @@ type WaitCommand struct {
 // Help returns the details for --help.
 func (*WaitCommand) Help() string {
 	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk, " +
-		"the addresses for clients that have worked before work again, all voters are up to date, the brokers answer, and all their replicas are in sync. " +
+		"the addresses for clients that have worked before work again, all voters are up to date, no observer is gone, the brokers answer, and all their replicas are in sync. " +
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
@@ -219,9 +219,14 @@ func (w *waiter) checkQuorum(quorum *adminpb.DescribeQuorumResponse) (reason str
 		switch {
 		case v.GetNodeId() == quorum.GetLeaderId():
 		case v.GetSilentMs() < 0 || health.IsSilent(quorum, v):
-			return fmt.Sprintf("node %d does not respond to the leader", v.GetNodeId())
+			return "node " + health.Silence(v)
 		case v.GetLogEnd() < committed:
 			return fmt.Sprintf("node %d has not caught up with the leader", v.GetNodeId())
+		}
+	}
+	for _, o := range quorum.GetObservers() {
+		if health.IsSilent(quorum, o) {
+			return "node " + health.SilentObserver(o)
 		}
 	}
 	return ""

@@ -51,6 +51,7 @@ func TestWaitDoesNotEndDuringAFault(t *testing.T) {
 		{"DescribeNode", "hang", "no kcoord responds on a:1"},
 		{"DescribeQuorum", `leader_id: -1`, "the quorum has no leader"},
 		{"DescribeQuorum", `leading_ms: 1 voters {node_id: 3 silent_ms: -1}`, "node 3 does not respond to the leader"},
+		{"DescribeQuorum", `observers {node_id: 4 silent_ms: -1 gone: true broker_id: 7}`, "node 4 does not respond to the leader (it is the sidecar of broker 7): start it, or run kcoord quorum remove 4 if it is retired"},
 		{"DescribeQuorum", `voters {node_id: 3 silent_ms: 5000}`, "node 3 does not respond to the leader"},
 		{"DescribeQuorum", `high_watermark: 7 voters {node_id: 3 log_end: 6}`, "node 3 has not caught up with the leader"},
 	} {

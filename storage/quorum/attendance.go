@@ -1,0 +1,64 @@
+package quorum
+
+import (
+	"slices"
+	"time"
+)
+
+// The roster keeps a node that has gone, so that it is reported across elections and restarts. Only a removal, or a new disk of
+// the same node, lets the leader drop it.
+
+const (
+	// GoneAfter is the silence after which a member counts as gone.
+	GoneAfter = 5 * time.Second
+	// removalGrace is the time in which a removed node may stop. One that runs on was only meant to lose its vote.
+	removalGrace = time.Hour
+)
+
+// Attendance is what the leader has recorded about a member. A leader of 0.7.0 erases it.
+type Attendance struct {
+	// IsGone means that the member has not answered a leader for GoneAfter.
+	IsGone bool `json:"gone,omitempty"`
+	// IsRemoved means that nobody misses this observer if it goes.
+	IsRemoved bool `json:"removed,omitempty"`
+}
+
+// HasLeft reports whether a member only waits to be dropped from the roster.
+func (a Attendance) HasLeft() bool { return a.IsGone && a.IsRemoved }
+
+// attendanceOf returns what the roster should say about a follower.
+func (r *Replica) attendanceOf(id uint64, f *follower) Attendance {
+	m := r.members.Members[id]
+	a := m.Attendance
+	if r.isRecent(f.heardAt, GoneAfter) {
+		a.IsGone = false
+	} else if !r.isRecent(f.trackedAt, GoneAfter) {
+		a.IsGone = true
+	}
+	switch {
+	case a.IsGone && !r.members.hasVote(id) && r.hasRunningDisk(m.Node):
+		a.IsRemoved = true
+	case !a.IsGone && !r.isRecent(max(f.trackedAt, f.removedAt), removalGrace):
+		a.IsRemoved = false
+	}
+	return a
+}
+
+func (r *Replica) hasRunningDisk(node int32) bool {
+	for id, f := range r.leading.followers {
+		if r.members.Members[id].Node == node && r.isRecent(f.heardAt, r.o.FetchTimeout) {
+			return true
+		}
+	}
+	return node == r.self.Node
+}
+
+// isAbandoned reports whether the quorum no longer keeps its log for a member.
+func (r *Replica) isAbandoned(id uint64, f *follower) bool {
+	return !r.members.isVoter(id) && !r.isRecent(max(f.trackedAt, f.heardAt), r.o.ObserverTimeout)
+}
+
+// autoJoins reports whether this node makes itself a voter.
+func (r *Replica) autoJoins() bool {
+	return r.o.AutoJoin && !r.members.Static && !slices.Contains(r.members.Barred, r.id)
+}
