@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"syscall"
 
@@ -49,7 +50,8 @@ func (p *Port) checkNode(conn net.Conn) error {
 	}
 	nodes, principal, own := *p.nodes.Load(), ssl.Principal(peer), p.options.TLS.Certificate()
 	hasOwnSubject := peer.Equal(own) || len(peer.Subject.Names) > 0 && principal == ssl.Principal(own)
-	if slices.Contains(nodes, principal) || len(nodes) == 0 && (hasOwnSubject || !p.options.Authorize) {
+	hasListedURI := slices.ContainsFunc(peer.URIs, func(u *url.URL) bool { return slices.Contains(nodes, "URI:"+u.String()) })
+	if slices.Contains(nodes, principal) || hasListedURI || len(nodes) == 0 && (hasOwnSubject || !p.options.Authorize) {
 		return nil
 	}
 	return fmt.Errorf("%w: if %q is a node, add it to quorum.node.principals", errNoNode, principal)

@@ -39,8 +39,8 @@ type Options struct {
 
 	// Authorize is true if a broker authorizes the requests of tools.
 	Authorize bool
-	// Nodes lists the principals of the nodes' certificates. If it is empty, every trusted certificate belongs to a node.
-	// With Authorize, only those with this node's subject do.
+	// Nodes lists the principals of the nodes' certificates, or their alternative names after "URI:". If it is empty, every trusted
+	// certificate belongs to a node. With Authorize, only those with this node's subject do.
 	Nodes []string
 }
 

@@ -1,9 +1,12 @@
 package controller
 
 import (
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"errors"
 	"io"
 	"net"
+	"net/url"
 	"testing"
 	"time"
 
@@ -149,6 +152,25 @@ func TestOnlyNodesUseServices(t *testing.T) {
 		}
 		p.SetNodes([]string{ssl.Principal(other.options.TLS.Certificate())})
 		check(t, echo(t, other, p.Addr().String()))
+	}
+}
+
+func TestAlternativeNameMakesANode(t *testing.T) {
+	const listed = "urn:kcoord:node"
+	ca := ssltest.NewCA(t, "ca")
+	p, _ := open(t, Options{TLS: ssltest.Open(t, ca.Settings(t, "kc1")), Nodes: []string{"URI:" + listed}})
+	for _, tc := range []struct {
+		issuer *ssltest.CA
+		uri    string
+		isNode bool
+	}{{ca, listed, true}, {ca, listed + "s", false}, {ssltest.NewCA(t, "ca"), listed, false}} {
+		uri, err := url.Parse(tc.uri)
+		check(t, err)
+		c := tc.issuer.Sign(t, &x509.Certificate{Subject: pkix.Name{CommonName: listed}, URIs: []*url.URL{uri}, IPAddresses: []net.IP{{127, 0, 0, 1}}})
+		other, _ := open(t, withTLS(t, ssl.Settings{KeystoreLocation: c.Keystore, TruststoreLocation: ca.Truststore}))
+		if in, out := echo(t, other, p.Addr().String()), echo(t, p, other.Addr().String()); (in == nil) != tc.isNode || (out == nil) != tc.isNode {
+			t.Errorf("%s: accepting: %v; connecting: %v", tc.uri, in, out)
+		}
 	}
 }
 

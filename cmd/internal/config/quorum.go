@@ -84,8 +84,8 @@ func quorumKeys() []Key {
 		integer("quorum.snapshot.max.bytes.per.second", 64<<20, 1024, math.MaxInt, func(c *Config) *int { return &c.Quorum.SnapshotRate },
 			"How fast a node sends snapshots to nodes that are new or far behind."),
 		{
-			Name: nodePrincipalsKey, Allowed: "a list of User:SUBJECT, separated by semicolons, or empty", form: plainList, parse: parseNodePrincipals,
-			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`. If it is empty and authorization is on, only this node's own subject is accepted. If it is empty and authorization is off, every trusted certificate is accepted.",
+			Name: nodePrincipalsKey, Allowed: "a list of User:SUBJECT or URI:NAME, separated by semicolons, or empty", form: plainList, parse: parseNodePrincipals,
+			Doc: "The subjects of the certificates that the nodes use on the quorum port, such as `User:CN=node1;User:CN=node2`. `URI:urn:kcoord:node` accepts each trusted certificate with that alternative name. If it is empty and authorization is on, only this node's own subject is accepted. If it is empty and authorization is off, every trusted certificate is accepted.",
 		},
 	}
 }
@@ -93,11 +93,11 @@ func quorumKeys() []Key {
 const nodePrincipalsKey = "quorum.node.principals"
 
 // commaBeforePrincipal matches a comma that cannot be a part of a certificate's subject.
-var commaBeforePrincipal = regexp.MustCompile(`,\s*User:`)
+var commaBeforePrincipal = regexp.MustCompile(`,\s*(User:|URI:)`)
 
 func parseNodePrincipals(c *Config, s string) error {
-	c.Quorum.NodePrincipals = split(commaBeforePrincipal.ReplaceAllString(strings.TrimSuffix(s, ";"), ";User:"), ";")
-	if slices.ContainsFunc(c.Quorum.NodePrincipals, func(p string) bool { return !strings.HasPrefix(p, "User:") }) {
+	c.Quorum.NodePrincipals = split(commaBeforePrincipal.ReplaceAllString(strings.TrimSuffix(s, ";"), ";$1"), ";")
+	if slices.ContainsFunc(c.Quorum.NodePrincipals, func(p string) bool { return !strings.HasPrefix(p, "User:") && !strings.HasPrefix(p, "URI:") }) {
 		return errValue
 	}
 	return nil
