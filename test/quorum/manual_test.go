@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -45,21 +44,10 @@ func TestManualStartsQuorum(t *testing.T) {
 	m.awaitVoters(1, 2, 3)
 	expectOffset(t, c, m.topic, 1000)
 
-	for _, n := range m.nodes {
-		settings := m.quorumSettings(n)
-		settings["quorum.bootstrap.servers"] += "," + m.ports[3]
-		settings["quorum.node.principals"] += ";User:CN=kc4"
-		m.configure(n, settings)
-		if n.Runs() {
-			rig.Check(t, n.Signal(syscall.SIGHUP))
-		}
-	}
+	m.configure(fourth, m.quorumSettings(fourth))
 	m.start(m.addition, fourth)
 	m.awaitVoters(1, 2, 3, 4)
 
-	fourth.Stop()
-	fourth.Settings["quorum.auto.join.enable"] = "false"
-	fourth.Start()
 	c.Admin("quorum", "remove", "4")
 	fourth.Stop()
 	m.awaitVoters(1, 2, 3)
