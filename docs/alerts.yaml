@@ -328,5 +328,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.node }} has other retention settings than the leader."
-          description: "`kcoord quorum describe` shows the values. Make them equal, because each leader deletes data by its own settings."
+          summary: "Node {{ $labels.node }} has other settings than the leader."
+          description: "`kcoord quorum describe` shows the values. Make them equal, because each leader applies its own settings."

@@ -14,6 +14,7 @@ import (
 
 type initCommand struct {
 	Nodes []string `required:"" placeholder:"HOST" help:"The machines of all brokers, in the same order everywhere. The first three vote in the quorum, or the first five if there are that many. Run the command last on the first machine."`
+	Join  bool     `help:"Add or replace a machine, and fail unless the quorum answers. --nodes then needs only this machine and some that run."`
 	CA    string   `name:"ca" placeholder:"FILE" help:"PEM file with the authority of the brokers' certificates."`
 
 	Account             string `placeholder:"NAME" help:"With SASL: the user of kcoord's account (default: kcoord)."`
@@ -41,7 +42,7 @@ func (c *initCommand) Run(ctx context.Context) error {
 		return err
 	}
 	plan, err := setup.Prepare(ctx, machine, setup.Options{
-		Nodes: c.Nodes, Properties: c.Properties, Unit: c.Unit, CA: c.CA, QuorumPort: c.QuorumPort, ClusterID: c.ClusterID,
+		Nodes: c.Nodes, Join: c.Join, Properties: c.Properties, Unit: c.Unit, CA: c.CA, QuorumPort: c.QuorumPort, ClusterID: c.ClusterID,
 		Account: c.Account, AccountPasswordFile: c.AccountPasswordFile, AccountCertificate: c.AccountCertificate,
 		AskPassword: func() (string, error) { return askPassword(ctx, int(os.Stdin.Fd())) },
 	})

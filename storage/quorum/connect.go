@@ -22,6 +22,7 @@ const (
 	purposeRegister = "register"
 	purposeProbe    = "probe"
 	purposeService  = "service"
+	purposeInquiry  = "inquiry" // from a machine that is no node yet
 )
 
 var (
@@ -50,7 +51,11 @@ type hello struct {
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
 	Floors   map[uint64]uint64 `json:"floors"`
+	// VoterNodes is only in the reply to an inquiry.
+	VoterNodes []int32 `json:"voterNodes,omitempty"`
 }
+
+func (h *hello) hasLog() bool { return h.Last > 0 || len(h.Founders) > 0 }
 
 // intent is the part of a hello that only the dialing node sends.
 type intent struct {
@@ -208,6 +213,10 @@ func (r *Replica) ServeConn(c net.Conn) {
 	defer context.AfterFunc(r.ctx, func() { c.Close() })()
 	var h hello
 	if c.SetDeadline(time.Now().Add(r.o.RequestTimeout)) != nil || link.ReadJSON(c, &h) != nil {
+		return
+	}
+	if h.Purpose == purposeInquiry {
+		r.serveInquiry(c)
 		return
 	}
 	// A refused node gets a hello too, so that it can log the reason.

@@ -2,10 +2,14 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kcoord/kcoord/storage/quorum/link"
 )
 
 // Discover finds out how to format an empty folder. It asks the other nodes in Options.Bootstrap until it knows:
@@ -27,7 +31,7 @@ func Discover(ctx context.Context, o Options, waiting func(error)) ([]Member, er
 			calls.Go(func() { replies[i], errs[i] = o.probe(ctx, address, own) })
 		}
 		calls.Wait()
-		if slices.ContainsFunc(replies, func(h *hello) bool { return h != nil && (h.Last > 0 || len(h.Founders) > 0) }) {
+		if slices.ContainsFunc(replies, func(h *hello) bool { return h != nil && h.hasLog() }) {
 			return nil, nil
 		}
 		voters, err := o.firstVoters(others, replies, errs)
@@ -39,6 +43,33 @@ func Discover(ctx context.Context, o Options, waiting func(error)) ([]Member, er
 		}
 	}
 	return nil, context.Cause(ctx)
+}
+
+// Answer is a node's description of itself, with the node ids of the voters in its roster.
+type Answer struct {
+	Member Member
+	Voters []int32
+}
+
+// Inquire asks a node about its quorum, and leaves no trace there. It fails if the node has no log. It uses only Options.ClusterID,
+// Options.Dial and Options.RequestTimeout.
+func Inquire(ctx context.Context, o Options, address string) (Answer, error) {
+	o.setDefaults()
+	h, err := o.probe(ctx, address, &hello{intent: intent{Purpose: purposeInquiry}, Protocol: protocol, ClusterID: o.ClusterID})
+	if err != nil {
+		return Answer{}, err
+	} else if !h.hasLog() {
+		return Answer{}, errors.New("that node has not joined a quorum yet")
+	}
+	return Answer{h.Member, h.VoterNodes}, nil
+}
+
+func (r *Replica) serveInquiry(c net.Conn) {
+	h := r.hello()
+	for _, v := range r.Status().Voters {
+		h.VoterNodes = append(h.VoterNodes, v.Node)
+	}
+	_ = link.WriteJSON(c, h) // the other side reports a missing reply
 }
 
 // probe returns the hello of a node with the same cluster id.

@@ -171,7 +171,7 @@ type QuorumMember struct {
 	DiskStalled bool `protobuf:"varint,7,opt,name=disk_stalled,json=diskStalled,proto3" json:"disk_stalled,omitempty"`
 	// How far the node's clock is ahead of the leader's. Not set: unknown.
 	ClockOffsetMs *int64 `protobuf:"varint,8,opt,name=clock_offset_ms,json=clockOffsetMs,proto3,oneof" json:"clock_offset_ms,omitempty"`
-	// The node's values of the retention settings in which it differs from the leader.
+	// The node's values of the settings in which it differs from the leader.
 	DifferingSettings map[string]string `protobuf:"bytes,9,rep,name=differing_settings,json=differingSettings,proto3" json:"differing_settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// One sentence for each problem of the node's disk, clock or settings.
 	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`

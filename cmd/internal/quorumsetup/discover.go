@@ -8,10 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/rs/zerolog"
-
 	"github.com/kcoord/kcoord/api/controller"
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -44,12 +41,7 @@ func Discover(ctx context.Context, c config.Config, m datafolder.Membership, wai
 	case position > 0:
 		return nil, nil
 	}
-	options, err := PortOptions(c, ssl.Open, zerolog.Nop())
-	if err != nil {
-		return nil, usererror.Mark(err)
-	}
-	options.Address = "127.0.0.1:0" // this port only dials
-	port, err := controller.Listen(options)
+	port, err := dialingPort(c)
 	if err != nil {
 		return nil, err
 	}

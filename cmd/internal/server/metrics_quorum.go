@@ -31,7 +31,7 @@ var (
 	descVoterUp       = desc("kcoord_quorum_voter_up", "1 if a voter has answered in the last two seconds, and its disk is neither stalled nor full. Only on the leader.", "node")
 	descNodeGone      = desc("kcoord_quorum_node_gone", "1 for each voter or observer that has stopped answering the leader, until it returns or is removed. The broker is empty if it is unknown.", "node", "broker")
 	descClockOffset   = desc("kcoord_quorum_clock_offset_seconds", "How far a node's clock is ahead of the leader's. Only on the leader.", "node")
-	descDifferences   = desc("kcoord_quorum_differing_settings", "Retention settings in which a node differs from the leader. Only on the leader.", "node")
+	descDifferences   = desc("kcoord_quorum_differing_settings", "Settings for retention, owners and exemptions in which a node differs from the leader. Only on the leader.", "node")
 )
 
 // Describe implements prometheus.Collector.

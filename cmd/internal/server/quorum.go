@@ -91,7 +91,7 @@ func (q *quorumNode) join() error {
 		}
 	}
 	o.Self.Info = q.sharedInfo().encode()
-	o.SettingsOf = func(m quorum.Member) map[string]string { return infoOf(m).Retention }
+	o.SettingsOf = settingsOf
 	o.ServeService = func(service byte, c net.Conn) error { return q.port.Deliver(controller.Service(service), c) }
 	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
 	o.Log, o.Space, o.Lead, o.Fatal, o.Logger = q.store, s.space, q.lead, q.fail, s.log

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
+	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/nodekey"
 	"github.com/kcoord/kcoord/internal/sidecars"
@@ -23,6 +25,8 @@ import (
 
 // info is what a node tells the others in quorum.Member.Info. Other releases read it, so fields can only be added.
 type info struct {
+	quorumsetup.Info
+
 	Host      string `json:"host"` // the address of the first client listener
 	Port      int    `json:"port"`
 	Broker    int32  `json:"broker"`    // the broker behind a sidecar, or -1
@@ -75,6 +79,16 @@ func infoOf(m quorum.Member) (i info) {
 		return info{}
 	}
 	return i
+}
+
+// settingsOf returns the settings in which a member should not differ from the others.
+func settingsOf(m quorum.Member) map[string]string {
+	i, all := infoOf(m), map[string]string{}
+	maps.Copy(all, i.Retention)
+	for key, value := range i.Inherited {
+		all[key] = cmp.Or(value, "the default")
+	}
+	return all
 }
 
 // latestBrokerOf returns the last broker that a sidecar has identified, or -1.
@@ -144,6 +158,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	i.Claims = q.claims(i.Ports)
 	c, brokers := q.s.configAndBrokers()
+	i.Info = quorumsetup.InfoOf(c)
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
 		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),

@@ -68,3 +68,18 @@ func TestUnreachableSidecarHasNoAdvantage(t *testing.T) {
 		t.Errorf("only node 3 is fitter than node 1, but got %+v", got)
 	}
 }
+
+func TestGoneNodesNameTheirLatestBroker(t *testing.T) {
+	member := func(node int32, isGone bool, i info) quorum.Member {
+		return quorum.Member{Node: node, Info: i.encode(), Attendance: quorum.Attendance{IsGone: isGone}}
+	}
+	s := quorum.Status{
+		Self:      quorum.Member{Node: 3},
+		Voters:    []quorum.Member{member(1, false, info{Port: 1, Broker: 11}), member(2, true, info{})},
+		Observers: []quorum.Member{member(3, true, info{Port: 1, Broker: 13})},
+	}
+	s.Observers[0] = member(3, true, info{Port: 1, Broker: -1, EarlierBroker: earlierBroker(s)}) // it has restarted without its broker
+	if got := goneNodes(s); len(got) != 2 || got[2] != "" || got[3] != "13" {
+		t.Errorf("the gone nodes have the brokers %v", got)
+	}
+}

@@ -23,6 +23,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -47,13 +49,14 @@ func commit(t *testing.T, n *testNode, version int16, id string, offset int64) e
 // TestFollower sends all kinds of requests to a follower.
 func TestFollower(t *testing.T) {
 	t.Parallel()
-	g := gatewayOf(startBroker(t, "one"))
+	g := gatewayOf(startBroker(t, "one")) + " broker.groups=theirs-.*"
 	all := startQuorum(t, g, g, g)
 	for name, check := range map[string]func(t *testing.T, leader, follower *testNode) error{
 		"refuses commits": func(t *testing.T, _, follower *testNode) error {
 			return expect[error]("the error", commit(t, follower, 8, "refused", 1), kerr.NotCoordinator)
 		},
 		"names the leader": namesLeader, "relays requests": relaysRequests, "changes features": changesFeatures, "forwards admin calls": forwardsAdminCalls,
+		"answers a new machine": answersInquiry,
 	} {
 		t.Run(name, func(t *testing.T) {
 			eventually(t, func() error {
@@ -62,6 +65,14 @@ func TestFollower(t *testing.T) {
 			})
 		})
 	}
+}
+
+func answersInquiry(t *testing.T, _, follower *testNode) error {
+	running, err := quorumsetup.Inquire(t.Context(), config.Quorum{BootstrapServers: []string{follower.quorumAddress()}}, "AAAAAAAAAAAAAAAAAAAAAQ")
+	if err != nil {
+		return err
+	}
+	return errors.Join(expect("the voters", fmt.Sprint(running.Voters), "[0 1 2]"), expect("broker.groups", running.Inherited["broker.groups"], "theirs-.*"))
 }
 
 func namesLeader(t *testing.T, leader, follower *testNode) error {

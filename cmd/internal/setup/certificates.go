@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	mathrand "math/rand/v2"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,12 +44,15 @@ func (p *Plan) planCertificates() error {
 	if node == "" || authority == "" {
 		return refuse(productionPage, "this folder needs %s and %s: create them with certificates.sh, and copy them here", nodeFile, quorumCAFile)
 	}
-	if err := checkNodeCertificate(node, authority, host); err != nil {
+	p.certificates = ssl.Settings{KeystoreLocation: node, TruststoreLocation: authority}
+	certificate, err := verifyNodeCertificate(p.certificates, host)
+	if err != nil {
 		return refuse(quorumPage, "%s and %s are not valid for the node %s: %w: create them with certificates.sh", node, authority, host, err)
 	}
 	if p.isFormatted && !sharesAuthority(authority, installed(quorumCAFile)) {
 		return usererror.Errorf("%s is not the authority of this quorum: run certificates.sh in the folder with the original quorum-ca.pem and quorum-ca.key", authority)
 	}
+	p.node.hasNodeName = slices.ContainsFunc(certificate.URIs, func(u *url.URL) bool { return u.String() == nodeName })
 	p.copy(node, nodeFile)
 	p.copy(authority, quorumCAFile)
 	p.replaced = nil // a failed check must not restore these two, because the old ones may have expired
@@ -88,24 +92,24 @@ func sharesAuthority(given, installed string) bool {
 	return err == nil && slices.ContainsFunc(next.Trusted(), func(c *x509.Certificate) bool { return slices.ContainsFunc(old.Trusted(), c.Equal) })
 }
 
-func checkNodeCertificate(node, authority, host string) error {
-	stores, err := ssl.Open(ssl.Settings{KeystoreLocation: node, TruststoreLocation: authority})
+func verifyNodeCertificate(files ssl.Settings, host string) (*x509.Certificate, error) {
+	stores, err := ssl.Open(files)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if subject := ssl.Principal(stores.Certificate()); subject != principalOf(host) {
-		return fmt.Errorf("the subject is %s", strings.TrimPrefix(subject, "User:"))
+		return nil, fmt.Errorf("the subject is %s", strings.TrimPrefix(subject, "User:"))
 	}
 	options := x509.VerifyOptions{DNSName: host, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
-	for pool, path := range map[*x509.CertPool]string{options.Roots: authority, options.Intermediates: node} {
+	for pool, path := range map[*x509.CertPool]string{options.Roots: files.TruststoreLocation, options.Intermediates: files.KeystoreLocation} {
 		text, err := readIfExists(path)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		pool.AppendCertsFromPEM(text)
 	}
 	_, err = stores.Certificate().Verify(options)
-	return err
+	return stores.Certificate(), err
 }
 
 // planIssuer creates the issuer once, and lets the loopback listeners trust it. It returns its certificate as PEM text.

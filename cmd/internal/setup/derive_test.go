@@ -49,7 +49,7 @@ func (d derivation) of(t fataler, text string, earlier []line) (_ derivation, er
 	if d.broker, err = readBroker(file, "kafka1.example.com"); err != nil {
 		return d, err
 	}
-	n, err := newNode(d.broker, d.hosts, []string{"kafka1.example.com", "kafka1"}, 0)
+	n, err := newNode(d.broker, d.hosts, []string{"kafka1.example.com", "kafka1"}, 0, false)
 	n.brokerUser, n.account, n.password, n.hasAccountCertificate = "kafka", "kcoord", "ACCOUNT-SECRET", d.broker.account().clientAuth != ""
 	d.settings, d.lines = settings(d.broker, n, pathsBelow("")), d.broker.lines(testIssuer)
 	return d, err

@@ -8,6 +8,7 @@
 //   - No step stops or restarts the broker, or edits its server.properties.
 //   - A plan has only the steps that are missing. So an interrupted run continues, and a second run has no steps.
 //   - A file is replaced only if it has the checksum that init has recorded, or if it is the package's (files.go).
+//   - A machine that finds a running quorum joins it, and takes the settings that must be equal from there (join.go).
 //   - Passwords are written only to kcoord.yaml.
 package setup
 
@@ -23,6 +24,7 @@ const (
 	productionPage  = manual + "start/production.md#before-you-begin"
 	ownPortPage     = manual + "coordinator/sidecar.md#take-the-brokers-port"
 	quorumPage      = manual + "operate/quorum.md#start-a-quorum"
+	brokersPage     = manual + "operate/brokers.md"
 	growPage        = manual + "operate/quorum.md#grow-from-one-kcoord-to-three"
 	securityPage    = manual + "operate/security.md"
 	mutualTLSPage   = securityPage + "#set-up-mutual-tls"

@@ -78,6 +78,7 @@ type record struct {
 	Checksums  map[string][]string `json:"checksums"` // of all that init has written to a path
 	Lines      []line              `json:"lines"`
 	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
+	Joined     *joined             `json:"joined,omitempty"`
 }
 
 func readRecord(at paths) (r record, _ error) {

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/shell"
 )
@@ -29,6 +31,8 @@ type Machine struct {
 	program  string // this kcoord
 	// run runs a command as a user, or as root for nil. It returns the command's output, unless it writes that to out.
 	run func(ctx context.Context, as *syscall.Credential, out io.Writer, command ...string) (string, error)
+	// inquire is quorumsetup.Inquire.
+	inquire func(ctx context.Context, q config.Quorum, clusterID string) (*quorumsetup.Running, error)
 }
 
 // ThisMachine returns the real machine.
@@ -42,7 +46,7 @@ func ThisMachine(ctx context.Context) (Machine, error) {
 	}
 	program, err := os.Executable()
 	names := slices.Compact([]string{canonicalName(ctx, name), name})
-	return Machine{folder: ".", names: names, operator: os.Getenv("SUDO_USER"), program: program, run: run}, err
+	return Machine{folder: ".", names: names, operator: os.Getenv("SUDO_USER"), program: program, run: run, inquire: quorumsetup.Inquire}, err
 }
 
 // canonicalName finds the same name as Java's InetAddress.getCanonicalHostName.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -24,6 +25,7 @@ import (
 // Options are the operator's part of a set-up.
 type Options struct {
 	Nodes      []string
+	Join       bool // the quorum exists
 	Properties string
 	Unit       string
 	CA         string
@@ -46,10 +48,11 @@ type Plan struct {
 	kcoord, brokerUser *syscall.Credential
 	service, brokers   unit // kcoord's, and the broker's
 
-	broker      *broker
-	isFormatted bool
-	hasMoved    bool
-	node        node
+	broker       *broker
+	isFormatted  bool
+	hasMoved     bool
+	node         node
+	certificates ssl.Settings // the node's files, before they are installed
 
 	steps    []step
 	changed  []string // the files that the steps write
@@ -154,7 +157,8 @@ func (p *Plan) readBroker(context.Context) error {
 		return err
 	}
 	p.record.QuorumPort = cmp.Or(p.options.QuorumPort, p.record.QuorumPort)
-	p.node, err = newNode(p.broker, list(strings.Join(p.options.Nodes, ",")), slices.Clone(p.machine.names), p.record.QuorumPort)
+	joins := p.options.Join || (p.isFormatted && p.record.Joined != nil)
+	p.node, err = newNode(p.broker, list(strings.Join(p.options.Nodes, ",")), slices.Clone(p.machine.names), p.record.QuorumPort, joins)
 	p.node.brokerUser = nameOrID(cmp.Or(p.brokers["User"], "root"), p.brokerUser.Uid)
 	return err
 }
@@ -200,8 +204,11 @@ func (p *Plan) join(user, group, purpose string) {
 	}})
 }
 
-func (p *Plan) planFiles(context.Context) (err error) {
+func (p *Plan) planFiles(ctx context.Context) (err error) {
 	if err := p.planCertificates(); err != nil {
+		return err
+	}
+	if err := p.findQuorum(ctx); err != nil {
 		return err
 	}
 	var issuer string
@@ -327,7 +334,7 @@ func (p *Plan) install(f file) {
 // planService starts kcoord, and ties the broker to it.
 func (p *Plan) planService(context.Context) error {
 	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
-	if p.steps != nil || !p.isFormatted || !p.service.isActive() {
+	if !p.awaitsMove() && (p.steps != nil || !p.isFormatted || !p.service.isActive()) { // the check needs the broker
 		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed (`kcoord rights` prints the commands for all rights)", kcoord)
 		if p.isFormatted && p.replaced != nil {
 			p.steps[len(p.steps)-1].restoreOnFailure(p.replaced)
@@ -335,7 +342,7 @@ func (p *Plan) planService(context.Context) error {
 	}
 	if !p.isFormatted {
 		text, voters := "Format "+p.paths.data+".", "--auto"
-		if !p.node.isVoter() {
+		if p.node.joined != nil || !p.node.isVoter() {
 			voters = "--no-initial-controllers"
 		} else if p.node.host == p.node.hosts[0] && len(p.node.hosts) > 1 {
 			text += " This waits until kcoord init has finished on " + strings.Join(p.node.voters()[1:], ", ") + "."
@@ -345,12 +352,15 @@ func (p *Plan) planService(context.Context) error {
 	reload := []string{"systemctl", "daemon-reload"}
 	before := len(p.changed)
 	p.installDropIns(kcoordUnit) // before the start, which reads them
-	if !p.service.isActive() || p.service["UnitFileState"] != "enabled" {
+	switch isEnabled := p.service["UnitFileState"] == "enabled"; {
+	case p.awaitsMove() && !isEnabled:
+		p.command("Enable kcoord.", nil, "correct that", reload, []string{"systemctl", "enable", kcoordUnit})
+	case !p.awaitsMove() && (!isEnabled || !p.service.isActive()):
 		p.command("Enable and start kcoord.", nil, "see `journalctl -u kcoord`", reload, []string{"systemctl", "enable", "--now", kcoordUnit})
 	}
 	// systemd stops a broker that is tied to an inactive kcoord, and kcoord may have exited since its start.
 	isTied := slices.Contains(strings.Fields(p.brokers["BindsTo"]), kcoordUnit)
-	if !isTied {
+	if !isTied && !p.awaitsMove() {
 		p.command("", nil, "see `journalctl -u kcoord`", []string{"systemctl", "is-active", kcoordUnit})
 	}
 	p.installDropIns(packagedUnit)

@@ -22,6 +22,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
@@ -41,12 +42,15 @@ type site struct {
 	options Options
 	ca      *ssltest.CA
 
-	brokerGroup       uint32 // a member can read the broker's files
-	brokerUser        string
-	members           map[string]bool
-	isRunning, isTied bool
-	failing           string   // commands with this text fail
-	calls             []string // the commands that change or check something
+	brokerGroup                uint32 // a member can read the broker's files
+	brokerUser                 string
+	members                    map[string]bool
+	isRunning, isTied          bool
+	isBrokerStopped, isEnabled bool
+	quorum                     *quorumsetup.Running // on the other machines
+	asked                      []string
+	failing                    string   // commands with this text fail
+	calls                      []string // the commands that change or check something
 }
 
 func newSite(t *testing.T) *site {
@@ -104,7 +108,10 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	case command[0] == "test":
 		return "", fs.ErrPermission
 	case command[1] == "show" && last == "broker":
-		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + map[bool]string{true: "BindsTo=kcoord.service"}[s.isTied], nil
+		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + map[bool]string{false: "ActiveState=active\n"}[s.isBrokerStopped] +
+			map[bool]string{true: "BindsTo=kcoord.service"}[s.isTied], nil
+	case command[1] == "show" && s.isEnabled && !s.isRunning && last == kcoordUnit:
+		return "UnitFileState=enabled", nil
 	case command[1] == "show":
 		return map[bool]string{true: "ActiveState=active\nUnitFileState=enabled"}[s.isRunning && last == kcoordUnit], nil
 	case command[0] == "gpasswd":
@@ -119,13 +126,13 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	case command[1] == "storage":
 		return "", datafolder.Format(s.root+"/var/lib/kcoord", datafolder.Membership{ClusterID: "kcoord", NodeID: 1, DirectoryID: datafolder.RandomUUID()})
 	case command[1] == "enable":
-		s.isRunning = true
+		s.isEnabled, s.isRunning = true, command[2] == "--now"
 		if firstFile(s.root+"/etc/systemd/system/kcoord.service.d/kafka.conf") == "" {
 			s.Error("kcoord starts without its drop-in")
 		}
 	case command[1] == "daemon-reload":
 		s.isTied = firstFile(s.root+"/etc/systemd/system/broker.service.d/kcoord.conf") != ""
-		if s.isTied && !s.isRunning {
+		if s.isTied && !s.isRunning && !s.isBrokerStopped {
 			s.Error("systemd stops the broker")
 		}
 	}
@@ -135,7 +142,7 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 // init returns the printed plan, and the advice that follows its steps.
 func (s *site) init() (plan, next string, _ error) {
 	s.calls = nil
-	m := Machine{root: s.root, folder: s.root + "/home/operator", names: []string{"kafka1"}, operator: "operator", program: "kcoord", run: s.run}
+	m := Machine{root: s.root, folder: s.root + "/home/operator", names: []string{"kafka1"}, operator: "operator", program: "kcoord", run: s.run, inquire: s.inquire}
 	p, err := Prepare(s.Context(), m, s.options)
 	if err != nil {
 		return "", "", err
@@ -398,6 +405,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"has already run":             func(s *site) { write(s, filepath.Join(s.root, "var/lib/kcoord", datafolder.LogFolder, "x"), "") },
 		"kcoord has already":          func(s *site) { s.isRunning = true },
 		"name it with --unit":         func(s *site) { s.options.Unit = "kafka.service" },
+		"no node of a running quorum": func(s *site) { s.options.Join = true },
+		"and also some on which":      func(s *site) { s.options.Join, s.options.Nodes = true, s.options.Nodes[:1] },
 		"with --properties":           func(s *site) { s.options.Properties += "x" },
 		"install kcoord's deb":        func(s *site) { os.RemoveAll(s.root + "/usr") },
 		"this folder needs node.pem":  func(s *site) { os.Remove(s.root + "/home/operator/node.pem") },

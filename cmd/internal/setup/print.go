@@ -17,6 +17,9 @@ func (p *Plan) Print(w io.Writer) error {
 		role = "an observer"
 	}
 	say(w, "This machine is %s, node %d, %s. Its broker runs as %s.", p.node.host, p.broker.id, role, p.node.brokerUser)
+	if p.node.joined != nil && !p.isFormatted {
+		say(w, "It joins the quorum that runs on the other machines.")
+	}
 	fmt.Fprintln(w)
 	listeners := table.New("LISTENER", "CLIENTS-CONNECT-TO", "PROTOCOL", "BROKER-MOVES-TO", "PROTOCOL")
 	for _, l := range p.broker.clients {
@@ -76,13 +79,20 @@ func (p *Plan) PrintNextSteps(w io.Writer) {
 	if p.node.admin != adminPort {
 		wait += fmt.Sprintf(" --admin 127.0.0.1:%d", p.node.admin)
 	}
-	fmt.Fprintln(w, "\nkcoord runs, and the broker stops and starts with it.")
+	state, when := "kcoord runs, and the broker stops and starts with it.", "When kcoord runs on all machines, move one broker at a time."
+	caution := "Before the first move, `" + wait + "` must succeed. Without a quorum, transactions stall."
+	if p.node.joined != nil {
+		when, caution = "If the other brokers have moved, move this one now.", "Without these lines, the broker's clients bypass kcoord."
+	}
+	if p.awaitsMove() {
+		state = "kcoord is set up, and will start with the broker."
+	}
+	fmt.Fprintln(w, "\n"+state)
 	if p.service.isActive() && slices.Contains(p.changed, p.paths.own(settingsFile)) {
 		say(w, "It still has its old settings: run `kcoord config reload`, which says whether it needs a restart.")
 	}
 	ways := []struct{ title, lines, file, first string }{
-		{"When kcoord runs on all machines, move one broker at a time. Its new lines are:", moveText(p.record.Lines), moveFile,
-			"Before the first move, `" + wait + "` must succeed. Without a quorum, transactions stall."},
+		{when + " Its new lines are:", moveText(p.record.Lines), moveFile, caution},
 		{"For the way back, the lines are:", backText(p.record.Lines), backFile,
 			"First give all groups and transactional ids back to the brokers, and turn their verification on:\n" + manual + "start/production.md#6-remove-kcoord"},
 	}

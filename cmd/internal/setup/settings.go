@@ -25,11 +25,14 @@ type node struct {
 
 	account, password     string
 	hasAccountCertificate bool
+
+	hasNodeName bool    // its certificate has nodeName
+	joined      *joined // nil for the first machines of a quorum
 }
 
 // newNode finds this machine among the hosts, and chooses its ports. The machine has the given names, and those of its
 // broker's listeners. The quorum's port may be 0.
-func newNode(b *broker, hosts, names []string, quorum int) (n node, err error) {
+func newNode(b *broker, hosts, names []string, quorum int, joins bool) (n node, err error) {
 	n.hosts = hosts
 	for i, host := range hosts {
 		if m := endpointPattern.FindStringSubmatch("N://" + host + ":1"); m == nil || m[2] != host || host == "" || strings.Count(host, ":") == 1 {
@@ -38,7 +41,9 @@ func newNode(b *broker, hosts, names []string, quorum int) (n node, err error) {
 			return n, usererror.Errorf("--nodes has %s twice: name each machine once", host)
 		}
 	}
-	if len(hosts) == 2 {
+	if len(hosts) == 1 && joins {
+		return n, refuse(brokersPage, "--nodes has only %s: name this machine, and also some on which kcoord runs", hosts[0])
+	} else if len(hosts) == 2 && !joins {
 		return n, refuse(quorumPage, "--nodes has two machines, but their quorum would not survive the restart of one: use three or more")
 	}
 	for _, e := range slices.Concat(b.listeners, b.advertised) {
@@ -83,7 +88,28 @@ func (n node) voters() []string {
 	return n.hosts[:min(3, len(n.hosts))]
 }
 
-func (n node) isVoter() bool { return slices.Contains(n.voters(), n.host) }
+func (n node) isVoter() bool {
+	if n.joined != nil {
+		return n.joined.IsVoter
+	}
+	return slices.Contains(n.voters(), n.host)
+}
+
+func (n node) address(host string) string { return config.Address{Host: host, Port: n.quorum}.String() }
+
+// nodeName is the alternative name with which certificates.sh marks a node's certificate.
+const nodeName = "urn:kcoord:node"
+
+// principals also admits later machines, but only if the authority marks its nodes. It may have issued other certificates too.
+func (n node) principals() (all []string) {
+	for _, host := range n.hosts {
+		all = append(all, principalOf(host))
+	}
+	if n.hasNodeName {
+		all = append(all, "URI:"+nodeName)
+	}
+	return all
+}
 
 func principalOf(host string) string { return "User:CN=" + host }
 
@@ -109,8 +135,7 @@ func settings(b *broker, n node, at paths) string {
 	for _, key := range slices.Sorted(maps.Keys(b.copied)) {
 		all = append(all, setting{key, b.copied[key]})
 	}
-	all = append(all, setting{"", "The brokers stay the coordinators until you remove these lines."},
-		setting{"broker.groups", ".*"}, setting{"broker.transactional.ids", ".*"})
+	all = append(all, ownerSettings(n.joined)...)
 	return strings.TrimPrefix(join(all, "", func(s setting) string {
 		if s.key == "" {
 			return "\n# " + s.value.(string) + "\n"
@@ -118,6 +143,22 @@ func settings(b *broker, n node, at paths) string {
 		text, _ := yaml.Marshal(map[string]any{s.key: s.value}) // strings, numbers and booleans cannot fail
 		return string(text)
 	}), "\n")
+}
+
+// ownerSettings leaves all names to the brokers, unless the quorum has decided otherwise before this machine came.
+func ownerSettings(j *joined) (all []setting) {
+	if j == nil {
+		return []setting{{"", "The brokers stay the coordinators until you remove these lines."}, {"broker.groups", ".*"}, {"broker.transactional.ids", ".*"}}
+	}
+	for _, key := range slices.Sorted(maps.Keys(j.Inherited)) {
+		if j.Inherited[key] != "" {
+			all = append(all, setting{key, j.Inherited[key]})
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return append([]setting{{"", "Copied from the other nodes. Keep these lines equal on all of them."}}, all...)
 }
 
 // prefix returns the beginning of a listener's keys in kcoord.yaml.
@@ -184,16 +225,19 @@ func upstreamSettings(b *broker, n node, at paths) []setting {
 }
 
 func quorumSettings(b *broker, n node, at paths) []setting {
-	address := func(host string) string { return config.Address{Host: host, Port: n.quorum}.String() }
+	bootstrap := n.voters()
+	if n.joined != nil { // any of them may be the one that runs
+		bootstrap = n.hosts
+	}
 	return []setting{
 		{"", "The quorum."},
 		{"quorum.node.id", b.id},
-		{"quorum.listen", address("0.0.0.0")},
-		{"quorum.advertise", address(n.host)},
-		{"quorum.bootstrap.servers", join(n.voters(), ",", address)},
+		{"quorum.listen", n.address("0.0.0.0")},
+		{"quorum.advertise", n.address(n.host)},
+		{"quorum.bootstrap.servers", join(bootstrap, ",", n.address)},
 		{"quorum.auto.join.enable", n.isVoter()},
 		{"quorum.ssl.keystore.location", at.own(nodeFile)},
 		{"quorum.ssl.truststore.location", at.own(quorumCAFile)},
-		{"quorum.node.principals", join(n.hosts, ";", principalOf)},
+		{"quorum.node.principals", strings.Join(n.principals(), ";")},
 	}
 }
