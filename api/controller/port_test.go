@@ -167,7 +167,9 @@ func TestAlternativeNameMakesANode(t *testing.T) {
 		uri, err := url.Parse(tc.uri)
 		check(t, err)
 		c := tc.issuer.Sign(t, &x509.Certificate{Subject: pkix.Name{CommonName: listed}, URIs: []*url.URL{uri}, IPAddresses: []net.IP{{127, 0, 0, 1}}})
-		other, _ := open(t, withTLS(t, ssl.Settings{KeystoreLocation: c.Keystore, TruststoreLocation: ca.Truststore}))
+		settings := ca.Settings(t, "other")
+		settings.KeystoreLocation = c.Keystore
+		other, _ := open(t, withTLS(t, settings))
 		if in, out := echo(t, other, p.Addr().String()), echo(t, p, other.Addr().String()); (in == nil) != tc.isNode || (out == nil) != tc.isNode {
 			t.Errorf("%s: accepting: %v; connecting: %v", tc.uri, in, out)
 		}

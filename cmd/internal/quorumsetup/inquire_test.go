@@ -21,7 +21,8 @@ func TestAnswersMustAgree(t *testing.T) {
 	} {
 		answers, errs := make([]quorum.Answer, 2), make([]error, 2)
 		for i, info := range infos {
-			if answers[i].Member = (quorum.Member{Node: int32(i), Info: []byte(info)}); info == down {
+			answers[i].Member = quorum.Member{Node: int32(i), Info: []byte(info)}
+			if info == down {
 				errs[i] = errors.New("refused")
 			}
 		}

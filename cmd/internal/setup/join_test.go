@@ -15,7 +15,8 @@ import (
 )
 
 func (s *site) inquire(_ context.Context, q config.Quorum, _ string) (*quorumsetup.Running, error) {
-	if s.asked = q.BootstrapServers; s.quorum == nil {
+	s.asked = q.BootstrapServers
+	if s.quorum == nil {
 		return nil, quorumsetup.ErrNoQuorum
 	}
 	return s.quorum, nil
