@@ -68,13 +68,22 @@ groups:
           description: Commits may fail or miss kcoord. `kcoord status` names the address. See https://github.com/kcoord/kcoord/blob/main/docs/operate/troubleshoot.md#clients-cannot-reach-kcoord
 
       - alert: KcoordReplicasWithoutSidecar
-        expr: kcoord_replicas_without_sidecar > 0
+        expr: kcoord_missing_sidecar{has_internal_replica="true", reason!="gone"} > 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} sees {{ $value }} brokers that have a replica of __consumer_offsets or __transaction_state, but no sidecar."
-          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord check` names the brokers, and prints the commands that move the replicas. See https://github.com/kcoord/kcoord/blob/main/docs/operate/coordinator-brokers.md
+          summary: "Broker {{ $labels.broker }} has a replica of __consumer_offsets or __transaction_state, but no sidecar."
+          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord status` gives the reason, and `kcoord check` the remedy. See https://github.com/kcoord/kcoord/blob/main/docs/operate/coordinator-brokers.md
+
+      - alert: KcoordBrokerWithoutSidecar
+        expr: kcoord_missing_sidecar{has_internal_replica="false", reason!="gone"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Broker {{ $labels.broker }} has no sidecar."
+          description: Its clients bypass kcoord, and nothing verifies their transactional writes. Give it a sidecar before it gets partitions. `kcoord status` gives the reason. See https://github.com/kcoord/kcoord/blob/main/docs/operate/troubleshoot.md
 
       - alert: KcoordClusterFeatureTooLow
         expr: kcoord_cluster_feature_too_low > 0

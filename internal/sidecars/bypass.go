@@ -29,11 +29,6 @@ func (f Facts) keepsPort(broker int32) bool {
 	})
 }
 
-// Unmoved returns the live brokers that do not listen behind the sidecars that take their ports.
-func (f Facts) Unmoved() []int32 {
-	return slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { return !f.keepsPort(broker) })
-}
-
 // checkSharedPorts fails if clients can bypass a sidecar that takes its broker's ports. Other sidecars cannot be held to that,
 // because their brokers' own ports stay open.
 func (f Facts) checkSharedPorts() error {

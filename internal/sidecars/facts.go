@@ -16,6 +16,8 @@ type Facts struct {
 	Sidecars map[int32][]string
 	// Shared has the sidecars that take their broker's ports, by the id of that broker.
 	Shared map[int32]SharedPorts
+	// Gone has the brokers whose sidecar no longer responds to the leader.
+	Gone map[int32]bool
 	// AwaitsSidecars means that this node has only just reached its broker, and that a sidecar has not named its broker yet.
 	AwaitsSidecars bool
 	// Settings has the Keys of the brokers that have answered, by id.
@@ -71,23 +73,6 @@ func OthersOnListener(settings map[int32]map[string]string, sidecar string) map[
 func (f Facts) verifies(broker int32) bool {
 	l := ListenersOf(f.Settings[broker])
 	return slices.ContainsFunc(f.Sidecars[broker], func(address string) bool { return leadsTo(l.Advertised[l.InterBroker], address) })
-}
-
-// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. Beside data brokers, these
-// include a broker whose listener between brokers bypasses its sidecar. If isComplete is false, there may be more.
-func (f Facts) ReplicasWithoutSidecar(hasDataBrokers bool) (without []int32, isComplete bool) {
-	if f.AwaitsSidecars {
-		return nil, false
-	}
-	isComplete = f.Err == nil
-	for _, broker := range f.Coordinators() {
-		isKnown := len(ListenersOf(f.Settings[broker]).Advertised) > 0
-		isComplete = isComplete && isKnown
-		if !f.HasSidecar(broker) || isKnown && hasDataBrokers && !f.verifies(broker) {
-			without = append(without, broker)
-		}
-	}
-	return without, isComplete
 }
 
 // CheckGroups fails if the brokers could send a group's clients past kcoord. A single broker passes even if it does not

@@ -150,11 +150,11 @@ func (l *Layout) setFacts(f *Facts, hasDataBrokers bool) {
 	}
 	var warned []int32
 	if hadDataBrokers {
-		warned, _ = before.ReplicasWithoutSidecar(true)
+		warned, _ = before.ReplicasWithoutSidecar()
 	} else {
 		l.o.Log.Info().Msg("some brokers have no sidecar, and their records do not pass through kcoord")
 	}
-	if without, _ := f.ReplicasWithoutSidecar(true); without != nil && !slices.Equal(without, warned) {
+	if without, _ := f.ReplicasWithoutSidecar(); without != nil && !slices.Equal(without, warned) {
 		l.o.Log.Warn().Ints32("brokers", without).Msg("these brokers have a replica of an internal topic but no sidecar, so their clients may bypass kcoord: run kcoord check")
 	}
 }
@@ -162,17 +162,18 @@ func (l *Layout) setFacts(f *Facts, hasDataBrokers bool) {
 // addSidecars adds the sidecars that have identified their broker. It remembers the broker of each
 // node in brokerOf, because a node cannot name its broker if it restarts while the broker is down.
 func (f *Facts) addSidecars(nodes []Node, brokerOf map[int32]int32) {
-	f.Sidecars, f.Shared = map[int32][]string{}, map[int32]SharedPorts{}
+	f.Sidecars, f.Shared, f.Gone = map[int32][]string{}, map[int32]SharedPorts{}, map[int32]bool{}
 	for _, n := range nodes {
 		if n.Broker >= 0 {
 			brokerOf[n.ID] = n.Broker
 		}
 		broker, isKnown := brokerOf[n.ID]
-		isSecond := n.IsLost && f.Sidecars[broker] != nil
+		isSecond := (n.IsLost && !f.Gone[broker] || n.IsGone) && f.Sidecars[broker] != nil
 		if !isKnown || isSecond {
 			continue
 		}
-		f.Sidecars[broker] = n.Addresses
+		f.Sidecars[broker], f.Gone[broker] = n.Addresses, n.IsGone
+		delete(f.Shared, broker)
 		if n.Shared != nil {
 			f.Shared[broker] = *n.Shared
 		}

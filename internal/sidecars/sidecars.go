@@ -4,7 +4,8 @@
 // them about transactions. So all replicas of these topics need a sidecar, also on the listener between brokers. Any other
 // replica could take over, with only the mirror's offsets and none of the transactions.
 //
-// A [Layout] follows a running cluster, and guards each take. [Handover] decides when a sidecar gives up the leadership of
+// A [Layout] follows a running cluster, knows each broker's [State], and guards each take.
+// [Handover] decides when a sidecar gives up the leadership of
 // its quorum, and [Isolation] decides when its broker must stop.
 package sidecars
 
@@ -110,8 +111,11 @@ const (
 	controlKey     = "control.plane.listener.name" // with ZooKeeper
 )
 
-// Keys are the settings of a broker that ListenersOf and Unserved need.
-var Keys = []string{advertisedKey, listenersKey, interBrokerKey, protocolKey, controllersKey, controlKey}
+// VerificationKey lets a broker ask the coordinator about each transactional write.
+const VerificationKey = "transaction.partition.verification.enable"
+
+// Keys are the settings of a broker that this package needs.
+var Keys = []string{advertisedKey, listenersKey, interBrokerKey, protocolKey, controllersKey, controlKey, VerificationKey}
 
 // Listeners are the listeners of a broker.
 type Listeners struct {

@@ -13,7 +13,9 @@ tests:
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: 1+0x60}
       - {series: 'kcoord_needs_attention{instance="ClientPathBroken",kind="client-path",severe="true"}', values: 1+0x60}
       - {series: 'kcoord_needs_attention{instance="TransactionsInDoubt",kind="in-doubt",severe="true"}', values: 1+0x60}
-      - {series: 'kcoord_replicas_without_sidecar{instance="ReplicasWithoutSidecar"}', values: 1+0x60}
+      - {series: 'kcoord_missing_sidecar{instance="ReplicasWithoutSidecar",broker="4",reason="absent",has_internal_replica="true"}', values: 1+0x60}
+      - {series: 'kcoord_missing_sidecar{instance="BrokerWithoutSidecar",broker="4",reason="absent",has_internal_replica="false"}', values: 1+0x60}
+      - {series: 'kcoord_missing_sidecar{instance="the node has its own alert",broker="4",reason="gone",has_internal_replica="true"}', values: 1+0x60}
       - {series: 'kcoord_cluster_feature_too_low{instance="ClusterFeatureTooLow",feature="group.version"}', values: 1+0x60}
       - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: 300+0x60}
       - {series: 'kcoord_mirror_stalled_seconds{instance="MirrorOld"}', values: 100+0x60}
@@ -74,6 +76,7 @@ tests:
           - {labels: '{alertname="KcoordClientPathBroken",instance="ClientPathBroken"}', value: 1}
           - {labels: '{alertname="KcoordTransactionsInDoubt",instance="TransactionsInDoubt"}', value: 1}
           - {labels: '{alertname="KcoordReplicasWithoutSidecar",instance="ReplicasWithoutSidecar"}', value: 1}
+          - {labels: '{alertname="KcoordBrokerWithoutSidecar",instance="BrokerWithoutSidecar"}', value: 1}
           - {labels: '{alertname="KcoordClusterFeatureTooLow",instance="ClusterFeatureTooLow"}', value: 1}
           - {labels: '{alertname="KcoordMirrorOld",instance="MirrorOld"}', value: 1}
           - {labels: '{alertname="KcoordMoveStuck",instance="MoveStuck"}', value: 1}
@@ -120,7 +123,9 @@ tests:
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_needs_attention{instance="ClientPathBroken",kind="client-path",severe="true"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_needs_attention{instance="TransactionsInDoubt",kind="in-doubt",severe="true"}', values: _x10 1 0+0x49}
-      - {series: 'kcoord_replicas_without_sidecar{instance="ReplicasWithoutSidecar"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_missing_sidecar{instance="ReplicasWithoutSidecar",broker="4",reason="absent",has_internal_replica="true"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_missing_sidecar{instance="BrokerWithoutSidecar",broker="4",reason="absent",has_internal_replica="false"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_missing_sidecar{instance="the node has its own alert",broker="4",reason="gone",has_internal_replica="true"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_cluster_feature_too_low{instance="ClusterFeatureTooLow",feature="group.version"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_mirror_age_seconds{instance="MirrorOld"}', values: _x10 300 0+0x49}
       - {series: 'kcoord_moves_age_seconds{instance="MoveStuck"}', values: _x10 300 0+0x49}

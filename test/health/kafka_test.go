@@ -41,7 +41,7 @@ func TestOneBroker(t *testing.T) {
 	s.expect(fault{kind: "client-path", text: `Clients bypass kcoord: broker 1 advertises \S+, which leads directly to a broker`})
 
 	advertise(freeport.Address())
-	s.expect(fault{kind: "brokers", text: "brokers without a sidecar: 1", stopsClient: true})
+	s.expect(fault{kind: "brokers", text: "do not advertise their sidecars: 1", stopsClient: true})
 	advertise(sidecar)
 	s.awaitHealth()
 	b.Kill()

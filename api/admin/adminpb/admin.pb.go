@@ -388,8 +388,20 @@ type NodeCondition struct {
 	PathUnknown string `protobuf:"bytes,13,opt,name=path_unknown,json=pathUnknown,proto3" json:"path_unknown,omitempty"`
 	// With sidecar.takes.port: the addresses of the node's listeners on which its broker still listens itself.
 	PortsAtBroker []string `protobuf:"bytes,14,rep,name=ports_at_broker,json=portsAtBroker,proto3" json:"ports_at_broker,omitempty"`
-	// With sidecar.takes.port: the live brokers that do not listen on loopback, behind their sidecars.
-	UnmovedBrokers []int32 `protobuf:"varint,15,rep,packed,name=unmoved_brokers,json=unmovedBrokers,proto3" json:"unmoved_brokers,omitempty"`
+	// The state of each broker's sidecar, by the broker's id. Only on a sidecar. These states need no action:
+	//
+	//	present       the broker has a sidecar
+	//	not-needed    it is a data broker beside coordinator brokers
+	//	unknown       the node cannot tell
+	//
+	// In the others, the sidecar is missing:
+	//
+	//	absent        no node has named the broker
+	//	gone          its node no longer responds to the leader
+	//	unmoved       it has kept the port that its sidecar should take
+	//	unadvertised  it sends its clients elsewhere
+	//	bypassed      the data brokers reach this coordinator broker without its sidecar
+	Sidecars map[int32]string `protobuf:"bytes,15,rep,name=sidecars,proto3" json:"sidecars,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// With sidecar.takes.port: a problem of the node's ports that only the operator can correct. It is also the "problem".
 	Mistake string `protobuf:"bytes,16,opt,name=mistake,proto3" json:"mistake,omitempty"`
 	// The listeners for clients that the node's broker has, but its sidecar does not serve.
@@ -526,9 +538,9 @@ func (x *NodeCondition) GetPortsAtBroker() []string {
 	return nil
 }
 
-func (x *NodeCondition) GetUnmovedBrokers() []int32 {
+func (x *NodeCondition) GetSidecars() map[int32]string {
 	if x != nil {
-		return x.UnmovedBrokers
+		return x.Sidecars
 	}
 	return nil
 }
@@ -3741,7 +3753,7 @@ const file_admin_proto_rawDesc = "" +
 	"\funreplicated\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\funreplicated\x12>\n" +
 	"\n" +
 	"at_min_isr\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\batMinIsr\x12H\n" +
-	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\xa8\x05\n" +
+	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\x86\x06\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +
@@ -3759,10 +3771,13 @@ const file_admin_proto_rawDesc = "" +
 	"\fnot_verified\x18\v \x03(\tR\vnotVerified\x12#\n" +
 	"\rcheck_command\x18\f \x01(\tR\fcheckCommand\x12!\n" +
 	"\fpath_unknown\x18\r \x01(\tR\vpathUnknown\x12&\n" +
-	"\x0fports_at_broker\x18\x0e \x03(\tR\rportsAtBroker\x12'\n" +
-	"\x0funmoved_brokers\x18\x0f \x03(\x05R\x0eunmovedBrokers\x12\x18\n" +
+	"\x0fports_at_broker\x18\x0e \x03(\tR\rportsAtBroker\x12H\n" +
+	"\bsidecars\x18\x0f \x03(\v2,.kcoord.admin.v1.NodeCondition.SidecarsEntryR\bsidecars\x12\x18\n" +
 	"\amistake\x18\x10 \x01(\tR\amistake\x12-\n" +
-	"\x12unserved_listeners\x18\x11 \x03(\tR\x11unservedListenersB\n" +
+	"\x12unserved_listeners\x18\x11 \x03(\tR\x11unservedListeners\x1a;\n" +
+	"\rSidecarsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
 	"\n" +
 	"\b_node_id\"O\n" +
 	"\tPathFault\x12\x12\n" +
@@ -4130,7 +4145,7 @@ func file_admin_proto_rawDescGZIP() []byte {
 	return file_admin_proto_rawDescData
 }
 
-var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_admin_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),     // 0: kcoord.admin.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),    // 1: kcoord.admin.v1.DescribeNodeResponse
@@ -4174,7 +4189,8 @@ var file_admin_proto_goTypes = []any{
 	(*GroupInUse)(nil),              // 39: kcoord.admin.v1.GroupInUse
 	(*OffsetsDiffer)(nil),           // 40: kcoord.admin.v1.OffsetsDiffer
 	(*OffsetDifference)(nil),        // 41: kcoord.admin.v1.OffsetDifference
-	nil,                             // 42: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	nil,                             // 42: kcoord.admin.v1.NodeCondition.SidecarsEntry
+	nil,                             // 43: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
 }
 var file_admin_proto_depIdxs = []int32{
 	4,  // 0: kcoord.admin.v1.DescribeNodeResponse.condition:type_name -> kcoord.admin.v1.NodeCondition
@@ -4184,63 +4200,64 @@ var file_admin_proto_depIdxs = []int32{
 	18, // 4: kcoord.admin.v1.RestartRisks.at_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
 	18, // 5: kcoord.admin.v1.RestartRisks.unknown_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
 	5,  // 6: kcoord.admin.v1.NodeCondition.path_faults:type_name -> kcoord.admin.v1.PathFault
-	8,  // 7: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
-	8,  // 8: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
-	9,  // 9: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
-	12, // 10: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
-	15, // 11: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
-	29, // 12: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	29, // 13: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
-	14, // 14: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	13, // 15: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
-	9,  // 16: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
-	18, // 17: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	18, // 18: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 19: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
-	18, // 20: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	17, // 21: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
-	18, // 22: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	21, // 23: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
-	22, // 24: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
-	24, // 25: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
-	18, // 26: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	29, // 27: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	18, // 28: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	31, // 29: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
-	32, // 30: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	37, // 31: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	34, // 32: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
-	24, // 33: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
-	18, // 34: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	33, // 35: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	42, // 36: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
-	15, // 37: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	41, // 38: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 39: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	6,  // 40: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	10, // 41: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	23, // 42: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	26, // 43: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	19, // 44: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	27, // 45: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	30, // 46: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	33, // 47: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	35, // 48: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
-	1,  // 49: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	7,  // 50: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	11, // 51: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	25, // 52: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	12, // 53: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	20, // 54: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	28, // 55: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	33, // 56: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	38, // 57: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	36, // 58: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
-	49, // [49:59] is the sub-list for method output_type
-	39, // [39:49] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	42, // 7: kcoord.admin.v1.NodeCondition.sidecars:type_name -> kcoord.admin.v1.NodeCondition.SidecarsEntry
+	8,  // 8: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
+	8,  // 9: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
+	9,  // 10: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	12, // 11: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
+	15, // 12: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
+	29, // 13: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	29, // 14: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
+	14, // 15: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	13, // 16: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
+	9,  // 17: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	18, // 18: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	18, // 19: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	16, // 20: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
+	18, // 21: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	17, // 22: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
+	18, // 23: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	21, // 24: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
+	22, // 25: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
+	24, // 26: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
+	18, // 27: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	29, // 28: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	18, // 29: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	31, // 30: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
+	32, // 31: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	37, // 32: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	34, // 33: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
+	24, // 34: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
+	18, // 35: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	33, // 36: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	43, // 37: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	15, // 38: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	41, // 39: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 40: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	6,  // 41: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	10, // 42: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	23, // 43: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	26, // 44: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	19, // 45: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	27, // 46: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	30, // 47: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	33, // 48: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	35, // 49: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
+	1,  // 50: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	7,  // 51: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	11, // 52: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	25, // 53: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	12, // 54: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	20, // 55: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	28, // 56: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	33, // 57: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	38, // 58: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	36, // 59: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
+	50, // [50:60] is the sub-list for method output_type
+	40, // [40:50] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -4279,7 +4296,7 @@ func file_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_proto_rawDesc), len(file_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

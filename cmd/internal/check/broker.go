@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -110,7 +111,7 @@ func (c *checker) hiddenRetention(brokers config.Brokers) bool {
 
 const (
 	shardsKey       = "offsets.topic.num.partitions"
-	verificationKey = "transaction.partition.verification.enable"
+	verificationKey = sidecars.VerificationKey
 )
 
 // valuesOf returns the settings that a broker does not hide.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/sidecars"
 )
 
@@ -56,13 +57,16 @@ func couldListen(address string) error {
 
 // movedBrokers checks which brokers have left their ports to sidecars. Their advertised addresses do not show that.
 func (c *checker) movedBrokers(ctx context.Context, s *survey) {
-	level := Fail
-	if leavesNewNames(c.config) { // the roll-out is under way
-		level = Warn
-	}
 	unmoved := s.brokers.where(func(b *broker) bool { return b.isOwn && c.hasUnmovedListener || isDataBroker(b) })
+	isInUse := func(b *broker) bool { // a new machine needs kcoord init before its move
+		return (hasInternalReplica(b) || hasUserPartitions(b)) && (!b.isOwn || datafolder.IsUsed(c.config.Data))
+	}
 	if unmoved != nil {
-		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. When kcoord runs on all machines, move these brokers to loopback, one at a time.", unmoved)
+		level := Warn
+		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // the roll-out has ended
+			level = Fail
+		}
+		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. When kcoord runs on their machines, move these brokers to loopback, one at a time.", unmoved)
 		return
 	}
 	for _, f := range c.fronts {

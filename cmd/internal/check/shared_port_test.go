@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
@@ -123,5 +125,20 @@ func TestBrokersTLS(t *testing.T) {
 		} else if checker.found != nil {
 			t.Errorf("%+v: %v", c, checker.found)
 		}
+	}
+}
+
+func TestNewMachinePassesBeforeItsMove(t *testing.T) {
+	t.Parallel()
+	for _, hasRun := range []bool{false, true} {
+		f, data, level := rollingOut(3), t.TempDir(), Warn
+		f.brokers[3].client = itself
+		if hasRun {
+			level = Fail
+			if err := os.MkdirAll(filepath.Join(data, datafolder.LogFolder, "x"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect(t, run(t, f.takingPort(t, false, "data="+data)...), level, "still have their ports: 3.")
 	}
 }

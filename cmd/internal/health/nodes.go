@@ -89,12 +89,8 @@ func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	if ids := c.GetMissingBrokers(); len(ids) > 0 {
 		all = append(all, newProblem("brokers", check, "The internal topics have replicas on brokers that are down: %s", cli.FormatRanges(ids)))
 	}
-	if ids := c.GetUnmovedBrokers(); len(ids) > 0 {
-		all = append(all, newProblem("brokers", check, "Clients can bypass kcoord at the brokers that have not moved to loopback: %s", cli.FormatRanges(ids)))
-	}
-	if ids := c.GetBrokersWithoutSidecar(); len(ids) > 0 {
-		all = append(all, newProblem("brokers", check, "Clients can bypass kcoord, because the internal topics have replicas on brokers without a sidecar: %s",
-			cli.FormatRanges(ids)))
+	for _, text := range MissingSidecars(c) {
+		all = append(all, newProblem("brokers", check, "%s", text))
 	}
 	return all
 }

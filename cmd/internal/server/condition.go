@@ -109,9 +109,11 @@ func (s *server) describeBrokers(ctx context.Context, sender cluster.Sender, c *
 	c.Brokers = placement.Live
 	c.MissingBrokers = slices.DeleteFunc(placement.Coordinators(), func(id int32) bool { return slices.Contains(placement.Live, id) })
 	if facts := s.layout.Facts(); facts != nil {
-		without, _ := facts.ReplicasWithoutSidecar(s.layout.SeesDataBrokers())
-		c.UnmovedBrokers = facts.Unmoved()
-		c.BrokersWithoutSidecar = slices.DeleteFunc(without, func(id int32) bool { return slices.Contains(c.UnmovedBrokers, id) })
+		c.BrokersWithoutSidecar, _ = facts.ReplicasWithoutSidecar()
+		c.Sidecars = map[int32]string{}
+		for broker, state := range facts.States() {
+			c.Sidecars[broker] = string(state)
+		}
 		c.UnservedListeners = s.unservedListeners(facts)
 	}
 	if !s.isEmbedded {

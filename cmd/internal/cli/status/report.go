@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/health"
+	"github.com/kcoord/kcoord/internal/sidecars"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -38,6 +39,9 @@ type setup struct {
 type brokers struct {
 	Listed  []int32 `yaml:"listed"`
 	Missing []int32 `yaml:"missing"`
+
+	Sidecars map[int32]string `yaml:"sidecars,omitempty"`
+	needNone int
 }
 
 type quorum struct {
@@ -131,7 +135,7 @@ func newReport(s *adminpb.DescribeStatusResponse) *report {
 func (r *report) addCondition(c *adminpb.NodeCondition) {
 	r.Setup.NodeID = c.NodeId
 	if c.GetBrokersUnknown() == "" {
-		r.Brokers = &brokers{Listed: c.GetBrokers(), Missing: c.GetMissingBrokers()}
+		r.Brokers = &brokers{Listed: c.GetBrokers(), Missing: c.GetMissingBrokers(), Sidecars: c.GetSidecars(), needNone: len(health.BrokersIn(sidecars.NotNeeded, c))}
 	}
 	if v := c.GetClusterMetadataVersion(); v != "" {
 		r.Versions.Cluster = &v

@@ -50,6 +50,9 @@ func (r *report) brokersRow() row {
 		if len(b.Missing) > 0 {
 			text += fmt.Sprintf(", %d more down", len(b.Missing))
 		}
+		if b.needNone > 0 {
+			text += fmt.Sprintf(", no sidecar needed on %d", b.needNone)
+		}
 	}
 	return row{"Brokers", text + ", upstream " + r.Setup.Upstream, ""}
 }

@@ -45,7 +45,7 @@ func (*WaitCommand) Help() string {
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
-		"Unlike kcoord status, it ignores the problems of groups, and clients that bypass kcoord, unless a broker has taken its port back while kcoord coordinates."
+		"It ignores the problems of groups. It names the brokers that lack a sidecar, but fails for that only if its own broker has the port while kcoord coordinates."
 }
 
 // Run prints each new reason to wait on stderr.
@@ -65,6 +65,9 @@ func (c *WaitCommand) Run(ctx context.Context) error {
 	if len(w.portsAtBroker) > 0 {
 		text += "\nThe broker still has the port " + table.Plain(strings.Join(w.portsAtBroker, " and ")) + ". kcoord takes it when the broker listens on loopback."
 	}
+	for _, missing := range w.missingSidecars {
+		text += "\n" + missing + "."
+	}
 	return cmp.Or(c.PrintNote(text), refusal)
 }
 
@@ -80,6 +83,7 @@ type waiter struct {
 	committed          int64 // the quorum's high watermark
 	risks              *adminpb.RestartRisks
 	portsAtBroker      []string
+	missingSidecars    []string
 }
 
 func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
@@ -146,7 +150,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return "", err
 	}
 	c := node.GetCondition()
-	w.portsAtBroker = c.GetPortsAtBroker()
+	w.portsAtBroker, w.missingSidecars = c.GetPortsAtBroker(), health.MissingSidecars(c)
 	if mistake := c.GetMistake(); mistake != "" {
 		return "", usererror.Errorf("%s", table.Plain(mistake))
 	}

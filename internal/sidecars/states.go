@@ -1,0 +1,92 @@
+package sidecars
+
+import (
+	"maps"
+	"slices"
+)
+
+// State tells whether a broker has a sidecar, needs none, or lacks one. The admin API and the metrics show these words.
+type State string
+
+// The states of a broker that is not known to lack a sidecar.
+const (
+	Present   State = "present"
+	NotNeeded State = "not-needed" // it is a data broker beside coordinator brokers
+	Unknown   State = "unknown"
+)
+
+// The reasons for which a broker lacks a sidecar.
+const (
+	Absent       State = "absent"       // no node has named the broker
+	Gone         State = "gone"         // its node no longer responds to the leader
+	Unmoved      State = "unmoved"      // it has kept the port that its sidecar should take
+	Unadvertised State = "unadvertised" // it sends its clients elsewhere
+	Bypassed     State = "bypassed"     // data brokers verify their transactions at this coordinator broker itself
+)
+
+// IsMissing reports whether the operator has to act.
+func (s State) IsMissing() bool { return s != Present && s != NotNeeded && s != Unknown }
+
+// States returns the state of each broker that is live, has a replica of an internal topic, or has had a sidecar.
+func (f Facts) States() map[int32]State {
+	states, coordinators := map[int32]State{}, f.Coordinators()
+	nodes := slices.Collect(maps.Keys(f.Sidecars))
+	without := Absent // the state of a live broker without a node and without a replica
+	if f.Err != nil || !slices.ContainsFunc(nodes, f.knowsListeners) {
+		without = Unknown
+	} else if slices.ContainsFunc(nodes, f.verifies) {
+		without = NotNeeded
+	}
+	for _, broker := range distinct(slices.Concat(f.Live, coordinators, nodes)) {
+		switch _, hasNode := f.Sidecars[broker]; {
+		case f.AwaitsSidecars:
+			states[broker] = Unknown
+		case hasNode:
+			states[broker] = f.stateWithNode(broker)
+		case slices.Contains(coordinators, broker), f.Settings[broker][VerificationKey] == "false":
+			states[broker] = Absent
+		default:
+			states[broker] = without
+		}
+	}
+	if slices.Contains(slices.Collect(maps.Values(states)), NotNeeded) {
+		for _, broker := range coordinators {
+			if states[broker] == Present && f.knowsListeners(broker) && !f.verifies(broker) {
+				states[broker] = Bypassed
+			}
+		}
+	}
+	return states
+}
+
+func (f Facts) stateWithNode(broker int32) State {
+	switch keepsPort := f.keepsPort(broker); {
+	case keepsPort && slices.Contains(f.Live, broker):
+		return Unmoved
+	case f.Gone[broker]:
+		return Gone
+	case keepsPort: // a sidecar also releases the port of a broker that is down
+		return Unknown
+	case len(f.unadvertised(broker)) > 0:
+		return Unadvertised
+	}
+	return Present
+}
+
+func (f Facts) knowsListeners(broker int32) bool {
+	return len(ListenersOf(f.Settings[broker]).Advertised) > 0
+}
+
+// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. A broker whose node has gone
+// cannot, because it still sends its clients to that node. If isComplete is false, there may be more.
+func (f Facts) ReplicasWithoutSidecar() (without []int32, isComplete bool) {
+	states := f.States()
+	isComplete = f.Err == nil && !f.AwaitsSidecars
+	for _, broker := range f.Coordinators() {
+		isComplete = isComplete && f.knowsListeners(broker)
+		if state := states[broker]; state.IsMissing() && state != Gone {
+			without = append(without, broker)
+		}
+	}
+	return without, isComplete
+}
