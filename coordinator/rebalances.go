@@ -59,5 +59,8 @@ func logRebalance(log zerolog.Logger, r group.Rebalance) {
 	if r.Late > 0 {
 		e = e.Int("removedBecauseLate", r.Late)
 	}
+	if r.Turnover != nil && len(r.Turnover.LeftBecause) > 0 {
+		e = e.Interface("left", r.Turnover.LeftBecause)
+	}
 	e.Stringer("duration", r.Ended.Sub(r.Began)).Int("members", r.Members).Msg(message)
 }

@@ -81,6 +81,7 @@ func groupEvent(e history.Event) *adminpb.GroupEvent {
 	if e.EndsLostTime() && !e.Since.IsZero() {
 		out.Detail = "the history lacks the time since " + inspect.FormatEventTime(e.Since)
 	}
+	out.Successor = eventActor(e.Successor)
 	if e.Standing != history.Fact {
 		out.Suspected = new(true)
 	}
@@ -104,6 +105,10 @@ func groupEvent(e history.Event) *adminpb.GroupEvent {
 				BeganMs: e.At.UnixMilli() - r.Duration.Milliseconds(), DurationMs: proto.Int64(r.Duration.Milliseconds()),
 			},
 			Generation: r.Generation, Members: int32(r.MemberCount), Interrupted: r.IsInterrupted, Joined: validTexts(r.Joined), Left: validTexts(r.Left),
+			LeftBecause: map[string]string{},
+		}
+		for id, because := range r.LeftBecause {
+			out.Rebalance.LeftBecause[validText(id)] = validText(because)
 		}
 	}
 	return out

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator"
@@ -17,6 +18,8 @@ const (
 	maxTxnEvents = 256
 	// maxFencesOfID keeps one id from filling the list of all fences.
 	maxFencesOfID = 10
+	// maxRebalance is the default rebalance timeout of Kafka's clients.
+	maxRebalance = 5 * time.Minute
 )
 
 // txnHistory reads from the history of a node. Without a node or a history, only the events in memory count.
@@ -41,7 +44,34 @@ func (r txnHistory) Of(ctx context.Context, id string, inMemory []txn.Event) ([]
 			return nil, err
 		}
 	}
-	return txnEvents(events), nil
+	all := txnEvents(events)
+	return all, r.addDepartures(ctx, events, all)
+}
+
+// addDepartures adds to each refusal of a member what the history of its group says about that member.
+func (r txnHistory) addDepartures(ctx context.Context, events []txn.Event, converted []*adminpb.TransactionEvent) error {
+	ofGroup := map[string][]history.Event{}
+	for i, ev := range slices.Backward(events) {
+		if ev.Member.ID == "" {
+			continue
+		}
+		past, isRead := ofGroup[ev.Member.Group]
+		if !isRead {
+			// The rebalance that has removed the member may end after the refusal.
+			q := history.Query{Kinds: []history.Kind{history.Rebalanced, history.CommitRefused}, Until: ev.At.Add(maxRebalance), Last: maxTxnRecords}
+			var err error
+			if past, err = r.Node.GroupHistory(ctx, ev.Member.Group, q); err != nil {
+				return err
+			}
+			ofGroup[ev.Member.Group] = past
+		}
+		d := history.FindDeparture(past, ev.Member.ID, ev.At)
+		converted[i].Successor = eventActor(d.Successor)
+		if d.Because != "" {
+			converted[i].Removal = new(validText(d.Because))
+		}
+	}
+	return nil
 }
 
 // Fences returns the latest fences and refusals of all ids, the latest first.
@@ -97,6 +127,10 @@ func txnEvents(events []txn.Event) []*adminpb.TransactionEvent {
 			ProducerIdBefore: int64(ev.Before.ID), ProducerEpochBefore: int32(ev.Before.Epoch),
 			ProducerIdAfter: int64(ev.After.ID), ProducerEpochAfter: int32(ev.After.Epoch), Count: int32(ev.Count), Words: ev.String(),
 		})
+		if ev.Rule == txn.RuleOffsetsRefused {
+			last := all[len(all)-1]
+			last.Group, last.MemberId = new(validText(ev.Member.Group)), new(validText(ev.Member.ID))
+		}
 	}
 	return all
 }

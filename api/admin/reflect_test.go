@@ -36,7 +36,7 @@ func newReflectionClient(t *testing.T, conn *grpc.ClientConn) *reflectionClient 
 		t.Fatal(err)
 	}
 	// Each service stands for the proto file that defines it. A file must come after the files that it imports.
-	for _, service := range []string{"Offsets", "Transactions", "Lags"} {
+	for _, service := range []string{"Offsets", "Lags", "History", "Transactions"} {
 		ask := &reflection.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: "kcoord.admin.v1." + service}
 		if err := stream.Send(&reflection.ServerReflectionRequest{MessageRequest: ask}); err != nil {
 			t.Fatal(err)

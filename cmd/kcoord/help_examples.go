@@ -38,7 +38,7 @@ var examples = map[string][]string{
 	"txns abort":    {"kcoord txns abort billing-1", "kcoord txns abort --in-doubt"},
 	"txns commit":   {"kcoord txns commit billing-1"},
 	"txns describe": {"kcoord txns describe billing-1"},
-	"txns explain":  {"kcoord txns explain billing-1"},
+	"txns explain":  {"kcoord txns explain billing-1", "kcoord txns explain --group billing", "kcoord txns explain 'billing-.*'"},
 
 	"record list":   {"kcoord record list --group billing", "kcoord record list --transactional-id billing-1"},
 	"record decode": {"kcoord record decode records.jsonl"},

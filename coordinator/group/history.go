@@ -101,7 +101,7 @@ func rebalanced(r Rebalance) history.Event {
 		},
 	}
 	if r.Turnover != nil {
-		ev.Rebalance.Joined, ev.Rebalance.Left = r.Turnover.Joined, r.Turnover.Left
+		ev.Rebalance.Joined, ev.Rebalance.Left, ev.Rebalance.LeftBecause = r.Turnover.Joined, r.Turnover.Left, r.Turnover.LeftBecause
 	}
 	return ev
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -153,7 +154,35 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	case membercheck.NoMember:
 		ev.Detail += ": transaction.offset.commit.legacy requires a member"
 	}
+	ev.Successor = m.successor(r)
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
+}
+
+// successor returns another member that has a partition of a refused commit now. It is zero if there is none, as during a rebalance.
+func (m *Machine) successor(r TxnCommit) history.Actor {
+	e := m.dir.Find(r.Group)
+	if r.MemberID == "" || e.members == nil || e.members.Empty() {
+		return history.Actor{}
+	}
+	refused := map[entity.TopicPartition]bool{}
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			refused[entity.PartitionOf(t.Topic, p.Partition)] = true
+		}
+	}
+	observed := e.members.Observe()
+	for _, mb := range observed.Members {
+		var assigned kmsg.ConsumerMemberAssignment
+		if mb.MemberID == r.MemberID || assigned.ReadFrom(mb.MemberAssignment) != nil {
+			continue
+		}
+		for _, t := range assigned.Topics {
+			if slices.ContainsFunc(t.Partitions, func(p int32) bool { return refused[entity.PartitionOf(t.Topic, p)] }) {
+				return withMember(history.Actor{ClientID: mb.ClientID, Host: mb.ClientHost}, mb.MemberID, observed.Generation)
+			}
+		}
+	}
+	return history.Actor{}
 }
 
 // followTxnCommit gives pending offsets their habits. So an aborted transaction leaves no trace in them.

@@ -69,6 +69,12 @@ func (h *harness) event(r state.Record) string {
 	}
 	if e.Rebalance != nil {
 		s += fmt.Sprintf(": %s, %s, joined %v, left %v", e.Rebalance.Cause, e.Rebalance.Duration, e.Rebalance.Joined, e.Rebalance.Left)
+		for _, id := range e.Rebalance.Left {
+			s += fmt.Sprintf("; %s %s", id, e.Rebalance.LeftBecause[id])
+		}
+	}
+	if e.Successor.MemberID != "" {
+		s += ", followed by " + e.Successor.MemberID
 	}
 	return named(h, s)
 }

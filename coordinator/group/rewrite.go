@@ -58,7 +58,7 @@ func (m *Machine) rememberDowngrade(e *entry, out *output) {
 	observed := e.members.Observe()
 	r := Rebalance{Cause: history.RemovedByDowngrade, Generation: observed.Generation}
 	for _, member := range observed.Consumer.Members {
-		r.Turnover = r.Turnover.Leave(member.MemberID)
+		r.Turnover = r.Turnover.Leave(member.MemberID, "was removed by a forced downgrade")
 	}
 	m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
 }

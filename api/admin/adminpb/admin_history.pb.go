@@ -463,7 +463,9 @@ type GroupEvent struct {
 	// is not known to be the author.
 	Member *Actor `protobuf:"bytes,9,opt,name=member,proto3,oneof" json:"member,omitempty"`
 	// The event is a commit that may be ordinary work. It causes no finding, but an undo offers it.
-	Suspected     *bool `protobuf:"varint,10,opt,name=suspected,proto3,oneof" json:"suspected,omitempty"`
+	Suspected *bool `protobuf:"varint,10,opt,name=suspected,proto3,oneof" json:"suspected,omitempty"`
+	// For the kind "commit-refused": the member that had one of the commit's partitions at that time. Absent: unknown.
+	Successor     *Actor `protobuf:"bytes,11,opt,name=successor,proto3,oneof" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -566,6 +568,13 @@ func (x *GroupEvent) GetSuspected() bool {
 		return *x.Suspected
 	}
 	return false
+}
+
+func (x *GroupEvent) GetSuccessor() *Actor {
+	if x != nil {
+		return x.Successor
+	}
+	return nil
 }
 
 // Actor is a client or an operator. Unknown fields are empty.
@@ -742,8 +751,10 @@ type PastRebalance struct {
 	// The next rebalance began before the members had their assignments.
 	Interrupted bool `protobuf:"varint,4,opt,name=interrupted,proto3" json:"interrupted,omitempty"`
 	// The ids of the members that came and went since the previous rebalance. Long lists are cut.
-	Joined        []string `protobuf:"bytes,5,rep,name=joined,proto3" json:"joined,omitempty"`
-	Left          []string `protobuf:"bytes,6,rep,name=left,proto3" json:"left,omitempty"`
+	Joined []string `protobuf:"bytes,5,rep,name=joined,proto3" json:"joined,omitempty"`
+	Left   []string `protobuf:"bytes,6,rep,name=left,proto3" json:"left,omitempty"`
+	// Why members have left, by their ids, for example "sent no heartbeat in time". The broker stores no causes.
+	LeftBecause   map[string]string `protobuf:"bytes,7,rep,name=left_because,json=leftBecause,proto3" json:"left_because,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -816,6 +827,13 @@ func (x *PastRebalance) GetJoined() []string {
 func (x *PastRebalance) GetLeft() []string {
 	if x != nil {
 		return x.Left
+	}
+	return nil
+}
+
+func (x *PastRebalance) GetLeftBecause() map[string]string {
+	if x != nil {
+		return x.LeftBecause
 	}
 	return nil
 }
@@ -1654,7 +1672,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"eventCount\x12\x19\n" +
 	"\bfirst_ms\x18\x05 \x01(\x03R\afirstMs\x12&\n" +
 	"\fundo_command\x18\x06 \x01(\tH\x00R\vundoCommand\x88\x01\x01B\x0f\n" +
-	"\r_undo_command\"\x99\x03\n" +
+	"\r_undo_command\"\xe2\x03\n" +
 	"\n" +
 	"GroupEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -1667,11 +1685,14 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x06source\x18\b \x01(\tH\x00R\x06source\x88\x01\x01\x123\n" +
 	"\x06member\x18\t \x01(\v2\x16.kcoord.admin.v1.ActorH\x01R\x06member\x88\x01\x01\x12!\n" +
 	"\tsuspected\x18\n" +
-	" \x01(\bH\x02R\tsuspected\x88\x01\x01B\t\n" +
+	" \x01(\bH\x02R\tsuspected\x88\x01\x01\x129\n" +
+	"\tsuccessor\x18\v \x01(\v2\x16.kcoord.admin.v1.ActorH\x03R\tsuccessor\x88\x01\x01B\t\n" +
 	"\a_sourceB\t\n" +
 	"\a_memberB\f\n" +
 	"\n" +
-	"_suspected\"\xf3\x01\n" +
+	"_suspectedB\f\n" +
+	"\n" +
+	"_successor\"\xf3\x01\n" +
 	"\x05Actor\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
@@ -1691,7 +1712,7 @@ const file_admin_history_proto_rawDesc = "" +
 	"\x06before\x18\x03 \x01(\x03H\x00R\x06before\x88\x01\x01\x12\x19\n" +
 	"\x05after\x18\x04 \x01(\x03H\x01R\x05after\x88\x01\x01B\t\n" +
 	"\a_beforeB\b\n" +
-	"\x06_after\"\xd1\x01\n" +
+	"\x06_after\"\xe5\x02\n" +
 	"\rPastRebalance\x128\n" +
 	"\trebalance\x18\x01 \x01(\v2\x1a.kcoord.admin.v1.RebalanceR\trebalance\x12\x1e\n" +
 	"\n" +
@@ -1700,7 +1721,11 @@ const file_admin_history_proto_rawDesc = "" +
 	"\amembers\x18\x03 \x01(\x05R\amembers\x12 \n" +
 	"\vinterrupted\x18\x04 \x01(\bR\vinterrupted\x12\x16\n" +
 	"\x06joined\x18\x05 \x03(\tR\x06joined\x12\x12\n" +
-	"\x04left\x18\x06 \x03(\tR\x04left\"J\n" +
+	"\x04left\x18\x06 \x03(\tR\x04left\x12R\n" +
+	"\fleft_because\x18\a \x03(\v2/.kcoord.admin.v1.PastRebalance.LeftBecauseEntryR\vleftBecause\x1a>\n" +
+	"\x10LeftBecauseEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"J\n" +
 	"\x18ListDeletedGroupsRequest\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xa5\x01\n" +
@@ -1784,7 +1809,7 @@ func file_admin_history_proto_rawDescGZIP() []byte {
 	return file_admin_history_proto_rawDescData
 }
 
-var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_admin_history_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_admin_history_proto_goTypes = []any{
 	(*ListGroupEventsRequest)(nil),    // 0: kcoord.admin.v1.ListGroupEventsRequest
 	(*ListGroupEventsResponse)(nil),   // 1: kcoord.admin.v1.ListGroupEventsResponse
@@ -1805,12 +1830,13 @@ var file_admin_history_proto_goTypes = []any{
 	(*PlanRestoresResponse)(nil),      // 16: kcoord.admin.v1.PlanRestoresResponse
 	(*ChangeBatch)(nil),               // 17: kcoord.admin.v1.ChangeBatch
 	(*GroupRestore)(nil),              // 18: kcoord.admin.v1.GroupRestore
-	(*TopicPartitions)(nil),           // 19: kcoord.admin.v1.TopicPartitions
-	(*Rebalance)(nil),                 // 20: kcoord.admin.v1.Rebalance
-	(*OffsetsPlan)(nil),               // 21: kcoord.admin.v1.OffsetsPlan
+	nil,                               // 19: kcoord.admin.v1.PastRebalance.LeftBecauseEntry
+	(*TopicPartitions)(nil),           // 20: kcoord.admin.v1.TopicPartitions
+	(*Rebalance)(nil),                 // 21: kcoord.admin.v1.Rebalance
+	(*OffsetsPlan)(nil),               // 22: kcoord.admin.v1.OffsetsPlan
 }
 var file_admin_history_proto_depIdxs = []int32{
-	19, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	20, // 0: kcoord.admin.v1.ListGroupEventsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	5,  // 1: kcoord.admin.v1.ListGroupEventsResponse.events:type_name -> kcoord.admin.v1.GroupEvent
 	4,  // 2: kcoord.admin.v1.ListEventsResponse.entries:type_name -> kcoord.admin.v1.EventSeries
 	5,  // 3: kcoord.admin.v1.EventSeries.event:type_name -> kcoord.admin.v1.GroupEvent
@@ -1818,34 +1844,36 @@ var file_admin_history_proto_depIdxs = []int32{
 	7,  // 5: kcoord.admin.v1.GroupEvent.changes:type_name -> kcoord.admin.v1.OffsetMove
 	8,  // 6: kcoord.admin.v1.GroupEvent.rebalance:type_name -> kcoord.admin.v1.PastRebalance
 	6,  // 7: kcoord.admin.v1.GroupEvent.member:type_name -> kcoord.admin.v1.Actor
-	20, // 8: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	11, // 9: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
-	6,  // 10: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
-	19, // 11: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	5,  // 12: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
-	21, // 13: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	5,  // 14: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
-	12, // 15: kcoord.admin.v1.PlanRestoresRequest.each:type_name -> kcoord.admin.v1.PlanRestoreRequest
-	17, // 16: kcoord.admin.v1.PlanRestoresResponse.reverses:type_name -> kcoord.admin.v1.ChangeBatch
-	17, // 17: kcoord.admin.v1.PlanRestoresResponse.candidates:type_name -> kcoord.admin.v1.ChangeBatch
-	18, // 18: kcoord.admin.v1.PlanRestoresResponse.groups:type_name -> kcoord.admin.v1.GroupRestore
-	5,  // 19: kcoord.admin.v1.ChangeBatch.first:type_name -> kcoord.admin.v1.GroupEvent
-	21, // 20: kcoord.admin.v1.GroupRestore.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	0,  // 21: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
-	2,  // 22: kcoord.admin.v1.History.ListEvents:input_type -> kcoord.admin.v1.ListEventsRequest
-	9,  // 23: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
-	12, // 24: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
-	15, // 25: kcoord.admin.v1.History.PlanRestores:input_type -> kcoord.admin.v1.PlanRestoresRequest
-	1,  // 26: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
-	3,  // 27: kcoord.admin.v1.History.ListEvents:output_type -> kcoord.admin.v1.ListEventsResponse
-	10, // 28: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
-	14, // 29: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
-	16, // 30: kcoord.admin.v1.History.PlanRestores:output_type -> kcoord.admin.v1.PlanRestoresResponse
-	26, // [26:31] is the sub-list for method output_type
-	21, // [21:26] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	6,  // 8: kcoord.admin.v1.GroupEvent.successor:type_name -> kcoord.admin.v1.Actor
+	21, // 9: kcoord.admin.v1.PastRebalance.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	19, // 10: kcoord.admin.v1.PastRebalance.left_because:type_name -> kcoord.admin.v1.PastRebalance.LeftBecauseEntry
+	11, // 11: kcoord.admin.v1.ListDeletedGroupsResponse.groups:type_name -> kcoord.admin.v1.DeletedGroup
+	6,  // 12: kcoord.admin.v1.DeletedGroup.by:type_name -> kcoord.admin.v1.Actor
+	20, // 13: kcoord.admin.v1.PlanRestoreRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	5,  // 14: kcoord.admin.v1.UndoCandidates.events:type_name -> kcoord.admin.v1.GroupEvent
+	22, // 15: kcoord.admin.v1.PlanRestoreResponse.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	5,  // 16: kcoord.admin.v1.PlanRestoreResponse.reverses:type_name -> kcoord.admin.v1.GroupEvent
+	12, // 17: kcoord.admin.v1.PlanRestoresRequest.each:type_name -> kcoord.admin.v1.PlanRestoreRequest
+	17, // 18: kcoord.admin.v1.PlanRestoresResponse.reverses:type_name -> kcoord.admin.v1.ChangeBatch
+	17, // 19: kcoord.admin.v1.PlanRestoresResponse.candidates:type_name -> kcoord.admin.v1.ChangeBatch
+	18, // 20: kcoord.admin.v1.PlanRestoresResponse.groups:type_name -> kcoord.admin.v1.GroupRestore
+	5,  // 21: kcoord.admin.v1.ChangeBatch.first:type_name -> kcoord.admin.v1.GroupEvent
+	22, // 22: kcoord.admin.v1.GroupRestore.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	0,  // 23: kcoord.admin.v1.History.ListGroupEvents:input_type -> kcoord.admin.v1.ListGroupEventsRequest
+	2,  // 24: kcoord.admin.v1.History.ListEvents:input_type -> kcoord.admin.v1.ListEventsRequest
+	9,  // 25: kcoord.admin.v1.History.ListDeletedGroups:input_type -> kcoord.admin.v1.ListDeletedGroupsRequest
+	12, // 26: kcoord.admin.v1.History.PlanRestore:input_type -> kcoord.admin.v1.PlanRestoreRequest
+	15, // 27: kcoord.admin.v1.History.PlanRestores:input_type -> kcoord.admin.v1.PlanRestoresRequest
+	1,  // 28: kcoord.admin.v1.History.ListGroupEvents:output_type -> kcoord.admin.v1.ListGroupEventsResponse
+	3,  // 29: kcoord.admin.v1.History.ListEvents:output_type -> kcoord.admin.v1.ListEventsResponse
+	10, // 30: kcoord.admin.v1.History.ListDeletedGroups:output_type -> kcoord.admin.v1.ListDeletedGroupsResponse
+	14, // 31: kcoord.admin.v1.History.PlanRestore:output_type -> kcoord.admin.v1.PlanRestoreResponse
+	16, // 32: kcoord.admin.v1.History.PlanRestores:output_type -> kcoord.admin.v1.PlanRestoresResponse
+	28, // [28:33] is the sub-list for method output_type
+	23, // [23:28] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_admin_history_proto_init() }
@@ -1870,7 +1898,7 @@ func file_admin_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_history_proto_rawDesc), len(file_admin_history_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

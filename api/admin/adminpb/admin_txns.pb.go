@@ -1911,6 +1911,51 @@ func (x *ExplainTransactionResponse) GetHistoryOff() bool {
 	return false
 }
 
+// The output of "kcoord txns explain" for a group or a pattern.
+type ExplainedTransactions struct {
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Transactions  []*ExplainTransactionResponse `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainedTransactions) Reset() {
+	*x = ExplainedTransactions{}
+	mi := &file_admin_txns_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainedTransactions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainedTransactions) ProtoMessage() {}
+
+func (x *ExplainedTransactions) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_txns_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainedTransactions.ProtoReflect.Descriptor instead.
+func (*ExplainedTransactions) Descriptor() ([]byte, []int) {
+	return file_admin_txns_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ExplainedTransactions) GetTransactions() []*ExplainTransactionResponse {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
 type ListFencesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return at most this many events. 0: 100. The maximum is 1,000.
@@ -1923,7 +1968,7 @@ type ListFencesRequest struct {
 
 func (x *ListFencesRequest) Reset() {
 	*x = ListFencesRequest{}
-	mi := &file_admin_txns_proto_msgTypes[27]
+	mi := &file_admin_txns_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +1980,7 @@ func (x *ListFencesRequest) String() string {
 func (*ListFencesRequest) ProtoMessage() {}
 
 func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[27]
+	mi := &file_admin_txns_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +1993,7 @@ func (x *ListFencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFencesRequest.ProtoReflect.Descriptor instead.
 func (*ListFencesRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{27}
+	return file_admin_txns_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListFencesRequest) GetLimit() int32 {
@@ -1978,7 +2023,7 @@ type ListFencesResponse struct {
 
 func (x *ListFencesResponse) Reset() {
 	*x = ListFencesResponse{}
-	mi := &file_admin_txns_proto_msgTypes[28]
+	mi := &file_admin_txns_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2035,7 @@ func (x *ListFencesResponse) String() string {
 func (*ListFencesResponse) ProtoMessage() {}
 
 func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[28]
+	mi := &file_admin_txns_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2048,7 @@ func (x *ListFencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFencesResponse.ProtoReflect.Descriptor instead.
 func (*ListFencesResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{28}
+	return file_admin_txns_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListFencesResponse) GetEvents() []*TransactionEvent {
@@ -2032,7 +2077,7 @@ type ListOpenTransactionsRequest struct {
 
 func (x *ListOpenTransactionsRequest) Reset() {
 	*x = ListOpenTransactionsRequest{}
-	mi := &file_admin_txns_proto_msgTypes[29]
+	mi := &file_admin_txns_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2089,7 @@ func (x *ListOpenTransactionsRequest) String() string {
 func (*ListOpenTransactionsRequest) ProtoMessage() {}
 
 func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[29]
+	mi := &file_admin_txns_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2102,7 @@ func (x *ListOpenTransactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenTransactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListOpenTransactionsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{29}
+	return file_admin_txns_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListOpenTransactionsRequest) GetLimit() int32 {
@@ -2092,7 +2137,7 @@ type ListOpenTransactionsResponse struct {
 
 func (x *ListOpenTransactionsResponse) Reset() {
 	*x = ListOpenTransactionsResponse{}
-	mi := &file_admin_txns_proto_msgTypes[30]
+	mi := &file_admin_txns_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2104,7 +2149,7 @@ func (x *ListOpenTransactionsResponse) String() string {
 func (*ListOpenTransactionsResponse) ProtoMessage() {}
 
 func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[30]
+	mi := &file_admin_txns_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2162,7 @@ func (x *ListOpenTransactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOpenTransactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListOpenTransactionsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{30}
+	return file_admin_txns_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListOpenTransactionsResponse) GetTransactions() []*DescribedTransaction {
@@ -2184,14 +2229,21 @@ type TransactionEvent struct {
 	OtherClientId   string `protobuf:"bytes,15,opt,name=other_client_id,json=otherClientId,proto3" json:"other_client_id,omitempty"`
 	OtherClientHost string `protobuf:"bytes,16,opt,name=other_client_host,json=otherClientHost,proto3" json:"other_client_host,omitempty"`
 	// For an operator's decision: the name that kcoord's own commands send. It is not verified.
-	User          string `protobuf:"bytes,17,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,17,opt,name=user,proto3" json:"user,omitempty"`
+	// For the rule offsets-refused: the group, and the member that the offsets have named.
+	Group    *string `protobuf:"bytes,18,opt,name=group,proto3,oneof" json:"group,omitempty"`
+	MemberId *string `protobuf:"bytes,19,opt,name=member_id,json=memberId,proto3,oneof" json:"member_id,omitempty"`
+	// Why that member has lost its place, for example "sent no heartbeat in time", and a member that has got its partitions.
+	// Only ExplainTransaction sets them. Absent: the group's history does not say.
+	Removal       *string `protobuf:"bytes,20,opt,name=removal,proto3,oneof" json:"removal,omitempty"`
+	Successor     *Actor  `protobuf:"bytes,21,opt,name=successor,proto3,oneof" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransactionEvent) Reset() {
 	*x = TransactionEvent{}
-	mi := &file_admin_txns_proto_msgTypes[31]
+	mi := &file_admin_txns_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2255,7 @@ func (x *TransactionEvent) String() string {
 func (*TransactionEvent) ProtoMessage() {}
 
 func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[31]
+	mi := &file_admin_txns_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2268,7 @@ func (x *TransactionEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionEvent.ProtoReflect.Descriptor instead.
 func (*TransactionEvent) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{31}
+	return file_admin_txns_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TransactionEvent) GetAtMs() int64 {
@@ -2338,6 +2390,34 @@ func (x *TransactionEvent) GetUser() string {
 	return ""
 }
 
+func (x *TransactionEvent) GetGroup() string {
+	if x != nil && x.Group != nil {
+		return *x.Group
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetMemberId() string {
+	if x != nil && x.MemberId != nil {
+		return *x.MemberId
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetRemoval() string {
+	if x != nil && x.Removal != nil {
+		return *x.Removal
+	}
+	return ""
+}
+
+func (x *TransactionEvent) GetSuccessor() *Actor {
+	if x != nil {
+		return x.Successor
+	}
+	return nil
+}
+
 type SendOffsetsToTransactionRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
@@ -2351,7 +2431,7 @@ type SendOffsetsToTransactionRequest struct {
 
 func (x *SendOffsetsToTransactionRequest) Reset() {
 	*x = SendOffsetsToTransactionRequest{}
-	mi := &file_admin_txns_proto_msgTypes[32]
+	mi := &file_admin_txns_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2443,7 @@ func (x *SendOffsetsToTransactionRequest) String() string {
 func (*SendOffsetsToTransactionRequest) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[32]
+	mi := &file_admin_txns_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2456,7 @@ func (x *SendOffsetsToTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionRequest.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{32}
+	return file_admin_txns_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SendOffsetsToTransactionRequest) GetTransactionalId() string {
@@ -2430,7 +2510,7 @@ type ConsumerGroupMetadata struct {
 
 func (x *ConsumerGroupMetadata) Reset() {
 	*x = ConsumerGroupMetadata{}
-	mi := &file_admin_txns_proto_msgTypes[33]
+	mi := &file_admin_txns_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2522,7 @@ func (x *ConsumerGroupMetadata) String() string {
 func (*ConsumerGroupMetadata) ProtoMessage() {}
 
 func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[33]
+	mi := &file_admin_txns_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2535,7 @@ func (x *ConsumerGroupMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerGroupMetadata.ProtoReflect.Descriptor instead.
 func (*ConsumerGroupMetadata) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{33}
+	return file_admin_txns_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ConsumerGroupMetadata) GetGroup() string {
@@ -2494,7 +2574,7 @@ type SendOffsetsToTransactionResponse struct {
 
 func (x *SendOffsetsToTransactionResponse) Reset() {
 	*x = SendOffsetsToTransactionResponse{}
-	mi := &file_admin_txns_proto_msgTypes[34]
+	mi := &file_admin_txns_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2586,7 @@ func (x *SendOffsetsToTransactionResponse) String() string {
 func (*SendOffsetsToTransactionResponse) ProtoMessage() {}
 
 func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[34]
+	mi := &file_admin_txns_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2599,7 @@ func (x *SendOffsetsToTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendOffsetsToTransactionResponse.ProtoReflect.Descriptor instead.
 func (*SendOffsetsToTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{34}
+	return file_admin_txns_proto_rawDescGZIP(), []int{35}
 }
 
 // A detail of FAILED_PRECONDITION: the refused commit, with Kafka's error code and the name of the error.
@@ -2535,7 +2615,7 @@ type OffsetsRefused struct {
 
 func (x *OffsetsRefused) Reset() {
 	*x = OffsetsRefused{}
-	mi := &file_admin_txns_proto_msgTypes[35]
+	mi := &file_admin_txns_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2627,7 @@ func (x *OffsetsRefused) String() string {
 func (*OffsetsRefused) ProtoMessage() {}
 
 func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_txns_proto_msgTypes[35]
+	mi := &file_admin_txns_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2640,7 @@ func (x *OffsetsRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsRefused.ProtoReflect.Descriptor instead.
 func (*OffsetsRefused) Descriptor() ([]byte, []int) {
-	return file_admin_txns_proto_rawDescGZIP(), []int{35}
+	return file_admin_txns_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OffsetsRefused) GetGroup() string {
@@ -2595,7 +2675,7 @@ var File_admin_txns_proto protoreflect.FileDescriptor
 
 const file_admin_txns_proto_rawDesc = "" +
 	"\n" +
-	"\x10admin_txns.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\"$\n" +
+	"\x10admin_txns.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\x1a\x13admin_history.proto\"$\n" +
 	"\"ListQuarantinedTransactionsRequest\"r\n" +
 	"#ListQuarantinedTransactionsResponse\x12K\n" +
 	"\ftransactions\x18\x01 \x03(\v2'.kcoord.admin.v1.QuarantinedTransactionR\ftransactions\"~\n" +
@@ -2770,7 +2850,9 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\vtransaction\x18\x01 \x01(\v2%.kcoord.admin.v1.DescribedTransactionR\vtransaction\x129\n" +
 	"\x06events\x18\x02 \x03(\v2!.kcoord.admin.v1.TransactionEventR\x06events\x12\x1f\n" +
 	"\vhistory_off\x18\x03 \x01(\bR\n" +
-	"historyOff\"T\n" +
+	"historyOff\"h\n" +
+	"\x15ExplainedTransactions\x12O\n" +
+	"\ftransactions\x18\x01 \x03(\v2+.kcoord.admin.v1.ExplainTransactionResponseR\ftransactions\"T\n" +
 	"\x11ListFencesRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12)\n" +
 	"\x10without_restarts\x18\x02 \x01(\bR\x0fwithoutRestarts\"p\n" +
@@ -2786,7 +2868,7 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x05total\x18\x02 \x01(\x05R\x05total\x12V\n" +
 	"\x13broker_transactions\x18\x03 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\x12brokerTransactions\x12!\n" +
 	"\fbroker_total\x18\x04 \x01(\x05R\vbrokerTotal\x12%\n" +
-	"\x0ebroker_unknown\x18\x05 \x01(\tR\rbrokerUnknown\"\xd9\x04\n" +
+	"\x0ebroker_unknown\x18\x05 \x01(\tR\rbrokerUnknown\"\xa2\x06\n" +
 	"\x10TransactionEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04rule\x18\x02 \x01(\tR\x04rule\x12\x1b\n" +
@@ -2806,7 +2888,18 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x0fother_principal\x18\x0e \x01(\tR\x0eotherPrincipal\x12&\n" +
 	"\x0fother_client_id\x18\x0f \x01(\tR\rotherClientId\x12*\n" +
 	"\x11other_client_host\x18\x10 \x01(\tR\x0fotherClientHost\x12\x12\n" +
-	"\x04user\x18\x11 \x01(\tR\x04user\"\xb7\x02\n" +
+	"\x04user\x18\x11 \x01(\tR\x04user\x12\x19\n" +
+	"\x05group\x18\x12 \x01(\tH\x00R\x05group\x88\x01\x01\x12 \n" +
+	"\tmember_id\x18\x13 \x01(\tH\x01R\bmemberId\x88\x01\x01\x12\x1d\n" +
+	"\aremoval\x18\x14 \x01(\tH\x02R\aremoval\x88\x01\x01\x129\n" +
+	"\tsuccessor\x18\x15 \x01(\v2\x16.kcoord.admin.v1.ActorH\x03R\tsuccessor\x88\x01\x01B\b\n" +
+	"\x06_groupB\f\n" +
+	"\n" +
+	"_member_idB\n" +
+	"\n" +
+	"\b_removalB\f\n" +
+	"\n" +
+	"_successor\"\xb7\x02\n" +
 	"\x1fSendOffsetsToTransactionRequest\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12$\n" +
 	"\vproducer_id\x18\x02 \x01(\x03H\x00R\n" +
@@ -2868,7 +2961,7 @@ func file_admin_txns_proto_rawDescGZIP() []byte {
 	return file_admin_txns_proto_rawDescData
 }
 
-var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_admin_txns_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_admin_txns_proto_goTypes = []any{
 	(*ListQuarantinedTransactionsRequest)(nil),  // 0: kcoord.admin.v1.ListQuarantinedTransactionsRequest
 	(*ListQuarantinedTransactionsResponse)(nil), // 1: kcoord.admin.v1.ListQuarantinedTransactionsResponse
@@ -2897,77 +2990,81 @@ var file_admin_txns_proto_goTypes = []any{
 	(*HangingTransaction)(nil),                  // 24: kcoord.admin.v1.HangingTransaction
 	(*ExplainTransactionRequest)(nil),           // 25: kcoord.admin.v1.ExplainTransactionRequest
 	(*ExplainTransactionResponse)(nil),          // 26: kcoord.admin.v1.ExplainTransactionResponse
-	(*ListFencesRequest)(nil),                   // 27: kcoord.admin.v1.ListFencesRequest
-	(*ListFencesResponse)(nil),                  // 28: kcoord.admin.v1.ListFencesResponse
-	(*ListOpenTransactionsRequest)(nil),         // 29: kcoord.admin.v1.ListOpenTransactionsRequest
-	(*ListOpenTransactionsResponse)(nil),        // 30: kcoord.admin.v1.ListOpenTransactionsResponse
-	(*TransactionEvent)(nil),                    // 31: kcoord.admin.v1.TransactionEvent
-	(*SendOffsetsToTransactionRequest)(nil),     // 32: kcoord.admin.v1.SendOffsetsToTransactionRequest
-	(*ConsumerGroupMetadata)(nil),               // 33: kcoord.admin.v1.ConsumerGroupMetadata
-	(*SendOffsetsToTransactionResponse)(nil),    // 34: kcoord.admin.v1.SendOffsetsToTransactionResponse
-	(*OffsetsRefused)(nil),                      // 35: kcoord.admin.v1.OffsetsRefused
-	(*UnreadableRecord)(nil),                    // 36: kcoord.admin.v1.UnreadableRecord
-	(*TopicPartitions)(nil),                     // 37: kcoord.admin.v1.TopicPartitions
-	(*OffsetToSet)(nil),                         // 38: kcoord.admin.v1.OffsetToSet
+	(*ExplainedTransactions)(nil),               // 27: kcoord.admin.v1.ExplainedTransactions
+	(*ListFencesRequest)(nil),                   // 28: kcoord.admin.v1.ListFencesRequest
+	(*ListFencesResponse)(nil),                  // 29: kcoord.admin.v1.ListFencesResponse
+	(*ListOpenTransactionsRequest)(nil),         // 30: kcoord.admin.v1.ListOpenTransactionsRequest
+	(*ListOpenTransactionsResponse)(nil),        // 31: kcoord.admin.v1.ListOpenTransactionsResponse
+	(*TransactionEvent)(nil),                    // 32: kcoord.admin.v1.TransactionEvent
+	(*SendOffsetsToTransactionRequest)(nil),     // 33: kcoord.admin.v1.SendOffsetsToTransactionRequest
+	(*ConsumerGroupMetadata)(nil),               // 34: kcoord.admin.v1.ConsumerGroupMetadata
+	(*SendOffsetsToTransactionResponse)(nil),    // 35: kcoord.admin.v1.SendOffsetsToTransactionResponse
+	(*OffsetsRefused)(nil),                      // 36: kcoord.admin.v1.OffsetsRefused
+	(*UnreadableRecord)(nil),                    // 37: kcoord.admin.v1.UnreadableRecord
+	(*TopicPartitions)(nil),                     // 38: kcoord.admin.v1.TopicPartitions
+	(*Actor)(nil),                               // 39: kcoord.admin.v1.Actor
+	(*OffsetToSet)(nil),                         // 40: kcoord.admin.v1.OffsetToSet
 }
 var file_admin_txns_proto_depIdxs = []int32{
 	2,  // 0: kcoord.admin.v1.ListQuarantinedTransactionsResponse.transactions:type_name -> kcoord.admin.v1.QuarantinedTransaction
-	36, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
+	37, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	5,  // 3: kcoord.admin.v1.ListTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	8,  // 4: kcoord.admin.v1.RetirementResponse.retirements:type_name -> kcoord.admin.v1.Retirement
 	11, // 5: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	37, // 6: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	37, // 7: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	38, // 6: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	38, // 7: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	15, // 8: kcoord.admin.v1.AbortPlan.records:type_name -> kcoord.admin.v1.OpenRecords
 	14, // 9: kcoord.admin.v1.ListInDoubtResponse.transactions:type_name -> kcoord.admin.v1.AbortPlan
 	14, // 10: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
-	37, // 11: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	38, // 11: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
 	24, // 12: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
 	11, // 13: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	31, // 14: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	31, // 15: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	11, // 16: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	11, // 17: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	33, // 18: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	38, // 19: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 20: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	9,  // 21: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	12, // 22: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	14, // 23: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	13, // 24: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
-	14, // 25: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
-	6,  // 26: kcoord.admin.v1.Transactions.PlanRetirement:input_type -> kcoord.admin.v1.RetirementRequest
-	6,  // 27: kcoord.admin.v1.Transactions.ApplyRetirement:input_type -> kcoord.admin.v1.RetirementRequest
-	18, // 28: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
-	20, // 29: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	22, // 30: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	25, // 31: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 32: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	32, // 33: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	27, // 34: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
-	29, // 35: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
-	4,  // 36: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	10, // 37: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	14, // 38: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	16, // 39: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	14, // 40: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
-	17, // 41: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
-	7,  // 42: kcoord.admin.v1.Transactions.PlanRetirement:output_type -> kcoord.admin.v1.RetirementResponse
-	7,  // 43: kcoord.admin.v1.Transactions.ApplyRetirement:output_type -> kcoord.admin.v1.RetirementResponse
-	19, // 44: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
-	21, // 45: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	23, // 46: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	26, // 47: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 48: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	34, // 49: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	28, // 50: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
-	30, // 51: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
-	36, // [36:52] is the sub-list for method output_type
-	20, // [20:36] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	32, // 14: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	26, // 15: kcoord.admin.v1.ExplainedTransactions.transactions:type_name -> kcoord.admin.v1.ExplainTransactionResponse
+	32, // 16: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	11, // 17: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	11, // 18: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	39, // 19: kcoord.admin.v1.TransactionEvent.successor:type_name -> kcoord.admin.v1.Actor
+	34, // 20: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	40, // 21: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 22: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	9,  // 23: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	12, // 24: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	14, // 25: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	13, // 26: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
+	14, // 27: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
+	6,  // 28: kcoord.admin.v1.Transactions.PlanRetirement:input_type -> kcoord.admin.v1.RetirementRequest
+	6,  // 29: kcoord.admin.v1.Transactions.ApplyRetirement:input_type -> kcoord.admin.v1.RetirementRequest
+	18, // 30: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
+	20, // 31: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	22, // 32: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	25, // 33: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 34: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	33, // 35: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	28, // 36: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
+	30, // 37: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
+	4,  // 38: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	10, // 39: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	14, // 40: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	16, // 41: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	14, // 42: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
+	17, // 43: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
+	7,  // 44: kcoord.admin.v1.Transactions.PlanRetirement:output_type -> kcoord.admin.v1.RetirementResponse
+	7,  // 45: kcoord.admin.v1.Transactions.ApplyRetirement:output_type -> kcoord.admin.v1.RetirementResponse
+	19, // 46: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
+	21, // 47: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	23, // 48: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	26, // 49: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 50: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	35, // 51: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	29, // 52: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
+	31, // 53: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
+	38, // [38:54] is the sub-list for method output_type
+	22, // [22:38] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }
@@ -2976,6 +3073,7 @@ func file_admin_txns_proto_init() {
 		return
 	}
 	file_admin_proto_init()
+	file_admin_history_proto_init()
 	file_admin_txns_proto_msgTypes[3].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[5].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[6].OneofWrappers = []any{}
@@ -2986,13 +3084,14 @@ func file_admin_txns_proto_init() {
 	file_admin_txns_proto_msgTypes[14].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[32].OneofWrappers = []any{}
 	file_admin_txns_proto_msgTypes[33].OneofWrappers = []any{}
+	file_admin_txns_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_txns_proto_rawDesc), len(file_admin_txns_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -37,7 +37,7 @@ func (g *Group) Join(s *Step, tok machine.Token, r Join) {
 	switch {
 	case !g.hasRoom(s.Config.MaxSize, r.MemberID):
 		if mb := g.members[r.MemberID]; mb != nil {
-			g.remove(s, mb)
+			g.remove(s, mb, "did not fit into group.max.size")
 		}
 		g.removePending(s, r.MemberID)
 		s.Out.Reply(tok, JoinError(groupMaxSizeReached, ""))

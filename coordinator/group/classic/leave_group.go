@@ -18,7 +18,7 @@ func (g *Group) Leave(s *Step, r *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupRespon
 	for i, leaving := range r.Members {
 		mb, code := (*member)(nil), unknownMemberID
 		if g != nil {
-			mb, code = g.leave(s, leaving.MemberID, leaving.InstanceID)
+			mb, code = g.leave(s, leaving.MemberID, leaving.InstanceID, leaving.Reason)
 		}
 		if left == nil && mb != nil {
 			left, reason = mb, leaving.Reason
@@ -40,7 +40,7 @@ func (g *Group) Leave(s *Step, r *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupRespon
 }
 
 // leave removes one member and returns it. A request from an operator names a static member only by its instance id.
-func (g *Group) leave(s *Step, id string, instance *string) (*member, int16) {
+func (g *Group) leave(s *Step, id string, instance, reason *string) (*member, int16) {
 	var mb *member
 	switch {
 	case id == "" && instance != nil:
@@ -61,7 +61,7 @@ func (g *Group) leave(s *Step, id string, instance *string) (*member, int16) {
 	// If the client is still running, it joins again as a new member.
 	g.replyToJoin(s, mb, JoinError(unknownMemberID, ""))
 	g.replyToSync(s, mb, SyncError(unknownMemberID))
-	g.remove(s, mb)
+	g.remove(s, mb, MemberLeft.Predicate(reason))
 	return mb, none
 }
 

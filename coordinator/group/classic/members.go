@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/machine"
 )
 
@@ -60,12 +61,12 @@ func (g *Group) index(mb *member) {
 	}
 }
 
-// remove removes a member that has no parked requests, and ends its session.
-func (g *Group) remove(s *Step, mb *member) {
+// remove removes a member that has no parked requests, and ends its session. The argument because is for the history.
+func (g *Group) remove(s *Step, mb *member, because string) {
 	s.Timers.cancel(&mb.session)
 	g.changes++
 	delete(g.members, mb.id)
-	g.turnover = g.turnover.Leave(mb.id)
+	g.turnover = g.turnover.Leave(mb.id, because)
 	if i, found := g.find(mb.id); found {
 		g.sorted = slices.Delete(g.sorted, i, i+1)
 	}
@@ -96,7 +97,7 @@ func (g *Group) replace(old *member, id string, c Client) *member {
 	g.bytes += mb.size() - old.size()
 	wasLeader := g.leader == old
 	delete(g.members, old.id)
-	g.turnover = g.turnover.Leave(old.id).Join(id)
+	g.turnover = g.turnover.Leave(old.id, kind.Replaced).Join(id)
 	if i, found := g.find(old.id); found {
 		g.sorted = slices.Delete(g.sorted, i, i+1)
 	}

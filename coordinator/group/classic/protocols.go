@@ -91,7 +91,7 @@ func (g *Group) removeIncompatible(s *Step) {
 			continue
 		}
 		g.replyToJoin(s, mb, JoinError(inconsistentGroupProtocol, ""))
-		g.remove(s, mb)
+		g.remove(s, mb, "had no assignor in common with the others")
 	}
 }
 

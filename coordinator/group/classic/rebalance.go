@@ -76,7 +76,7 @@ func (g *Group) completeJoin(s *Step) {
 		if mb := g.sorted[i]; len(mb.joins) == 0 && mb.instance == nil {
 			s.TimedOut++
 			g.latest.Late++
-			g.remove(s, mb)
+			g.remove(s, mb, "did not join again in time")
 		}
 	}
 	if g.isFromRecord {

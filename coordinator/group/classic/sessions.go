@@ -19,7 +19,7 @@ func (g *Group) endSession(s *Step, mb *member) {
 	}
 	s.TimedOut++
 	g.replyToJoin(s, mb, JoinError(unknownMemberID, ""))
-	g.remove(s, mb)
+	g.remove(s, mb, SessionTimeout.Predicate(nil))
 	switch g.state {
 	case stable, completingRebalance:
 		g.rebalance(s, SessionTimeout, mb, nil)

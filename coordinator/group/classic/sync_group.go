@@ -123,7 +123,7 @@ func (g *Group) removeUnsynced(s *Step) {
 		if mb := g.sorted[i]; mb.unsynced {
 			late = mb
 			s.TimedOut++
-			g.remove(s, mb)
+			g.remove(s, mb, SyncTimeout.Predicate(nil))
 		}
 	}
 	g.rebalance(s, SyncTimeout, late, nil)

@@ -39,6 +39,7 @@ const (
 	fieldCommandID     protowire.Number = 22
 	fieldCommandGroups protowire.Number = 23
 	fieldDismisses     protowire.Number = 24 // repeated
+	fieldSuccessor     protowire.Number = 25 // has the fields of an actor
 )
 
 const (
@@ -51,6 +52,7 @@ const (
 	fieldIsInterrupted
 	fieldJoined
 	fieldLeft
+	fieldLeftBecause // follows its fieldLeft
 )
 
 // maxText limits the texts of an event that clients choose, in bytes.
@@ -83,6 +85,9 @@ func AppendEvent(b []byte, e Event) []byte {
 	b = appendInt(b, fieldSource, int64(e.Source))
 	if e.Presumed != (Actor{}) {
 		b = appendBytes(b, fieldPresumed, appendActor(nil, &e.Presumed))
+	}
+	if e.Successor != (Actor{}) {
+		b = appendBytes(b, fieldSuccessor, appendActor(nil, &e.Successor))
 	}
 	if e.Txn != nil {
 		b = appendBytes(b, fieldTxn, appendTxn(nil, e.Txn))
@@ -138,6 +143,8 @@ func DecodeEvent(b []byte) (Event, bool) {
 			e.Source = Source(n)
 		case fieldPresumed:
 			return eachField(text, e.Presumed.decodeField)
+		case fieldSuccessor:
+			return eachField(text, e.Successor.decodeField)
 		default:
 			return e.By.decodeField(field, n, text)
 		}
@@ -201,6 +208,7 @@ func appendRebalance(b []byte, r *Rebalance) []byte {
 	}
 	for _, id := range r.Left {
 		b = appendText(b, fieldLeft, id)
+		b = appendText(b, fieldLeftBecause, r.LeftBecause[id])
 	}
 	return b
 }
@@ -227,6 +235,14 @@ func decodeRebalance(b []byte) (*Rebalance, bool) {
 			r.Joined = append(r.Joined, string(text))
 		case fieldLeft:
 			r.Left = append(r.Left, string(text))
+		case fieldLeftBecause:
+			if len(r.Left) == 0 {
+				return false
+			}
+			if r.LeftBecause == nil {
+				r.LeftBecause = map[string]string{}
+			}
+			r.LeftBecause[r.Left[len(r.Left)-1]] = string(text)
 		}
 		return true
 	})

@@ -21,7 +21,7 @@ var (
 			{"t", math.MaxInt32, Position{math.MaxInt64, codecTime, 4, "", [16]byte{1}}, Position{Offset: math.MinInt64}, Context{}},
 			{Topic: "u", Partition: -2},
 		},
-		Rebalance: &Rebalance{"cause", "why", time.Second, 5, 2, 1, true, []string{"a", "b"}, []string{"c"}},
+		Rebalance: &Rebalance{"cause", "why", time.Second, 5, 2, 1, true, []string{"a", "b"}, []string{"c"}, nil},
 	}
 )
 

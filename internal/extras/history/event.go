@@ -30,6 +30,8 @@ type Event struct {
 	// Presumed stands in for By in an event of the broker, whose log names no senders. It is the member that had the
 	// partitions, or the one that came or went. For other commits it only tells senders apart. Never show it as the author.
 	Presumed Actor
+	// Successor is the member that had a partition of a refused commit at that time. It is zero if that is unknown.
+	Successor Actor
 	// Starts has log starts that an earlier commit has passed. Such an event has the kind Committed, and no changes.
 	// restore.Judge moves them to the Jump.
 	Starts []LogStart
@@ -150,4 +152,6 @@ type Rebalance struct {
 	IsInterrupted bool
 	// Joined and Left are the ids of the members that came and went since the previous rebalance. Long lists are cut.
 	Joined, Left []string
+	// LeftBecause has the predicate of a sentence for members in Left, such as "sent no heartbeat in time". The broker stores none.
+	LeftBecause map[string]string
 }

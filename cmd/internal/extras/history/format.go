@@ -20,6 +20,9 @@ func FormatEvent(e *adminpb.GroupEvent) string {
 		if len(e.GetChanges()) > 0 {
 			text += "  " + table.Plain(formatPartitions(e.GetChanges())) + "\n"
 		}
+		if next := e.GetSuccessor(); next != nil {
+			text += "  " + cli.FormatSuccessor(next) + "\n"
+		}
 		return text
 	}
 	outcome, r := fmt.Sprint("generation ", past.GetGeneration()), past.GetRebalance()
@@ -33,7 +36,11 @@ func FormatEvent(e *adminpb.GroupEvent) string {
 	}
 	text := fmt.Sprintf("%s  %s%s: %s\n", at, outcome, formatCount(e), FormatCause(r))
 	for _, id := range past.GetLeft() {
-		text += "  left     " + table.Plain(id) + "\n"
+		line := id
+		if because := past.GetLeftBecause()[id]; because != "" && because != "left" {
+			line += " (" + strings.TrimPrefix(because, "left: ") + ")"
+		}
+		text += "  left     " + table.Plain(line) + "\n"
 	}
 	for _, id := range past.GetJoined() {
 		text += "  joined   " + table.Plain(id) + "\n"

@@ -231,11 +231,11 @@ func (g *Group) checkChange(mb *member, id string, next info) *Failure {
 // replace gives a static member the id of its new client. The member keeps its partitions.
 func (g *Group) replace(cat *Catalog, mb *member, id string) {
 	if other := g.members[id]; other != nil && other != mb { // the client was in the group without this instance id
-		g.deleteMember(other)
+		g.deleteMember(other, "")
 		g.deleteUnused(other.regex())
 		g.raiseEpoch(cat, kind.MemberLeft, other)
 	}
-	g.deleteMember(mb)
+	g.deleteMember(mb, kind.Replaced)
 	mb.id, mb.epoch, mb.previous = id, joinEpoch, joinEpoch
 	g.putInfo(mb, &mb.info)
 	g.putTarget(mb, mb.target)

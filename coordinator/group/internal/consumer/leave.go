@@ -26,7 +26,7 @@ func (g *Group) leave(r Heartbeat) (*Reply, *Failure) {
 // remove removes some members. If only classic members remain, the group may become a classic group. reason may be nil.
 func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
 	for _, mb := range members {
-		g.deleteMember(mb)
+		g.deleteMember(mb, cause.Predicate(reason))
 		g.deleteUnused(mb.regex())
 	}
 	cat := g.catalog()

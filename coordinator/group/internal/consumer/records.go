@@ -114,12 +114,12 @@ func (g *Group) deleteUnused(regex string) {
 	}
 }
 
-// deleteMember deletes a member's records, in the order that Kafka expects when it reads them.
-func (g *Group) deleteMember(mb *member) {
+// deleteMember deletes a member's records, in the order that Kafka expects when it reads them. The argument because is for the history.
+func (g *Group) deleteMember(mb *member, because string) {
 	g.stopTimers(mb)
 	g.index(mb, -1)
 	delete(g.members, mb.id)
-	g.turnover = g.turnover.Leave(mb.id)
+	g.turnover = g.turnover.Leave(mb.id, because)
 	g.write(&groupmeta.ConsumerGroupCurrentMemberAssignmentKey{Group: g.id, MemberID: mb.id}, nil)
 	g.write(&groupmeta.ConsumerGroupTargetAssignmentMemberKey{Group: g.id, MemberID: mb.id}, nil)
 	g.write(&groupmeta.ConsumerGroupMemberMetadataKey{Group: g.id, MemberID: mb.id}, nil)

@@ -17,6 +17,18 @@ const (
 	ProtocolChanged Cause = "the group changed its protocol"
 )
 
+// Replaced is the value of Turnover.LeftBecause for a static member whose instance has joined with a new id.
+const Replaced = "was replaced by a client with the same instance id"
+
+// Predicate says what the member in a cause has done, for Turnover.LeftBecause. The client's reason may be nil.
+func (c Cause) Predicate(reason *string) string {
+	_, predicate, _ := strings.Cut(string(c), "member ")
+	if text := Reason(reason); text != "" {
+		return predicate + ": " + text
+	}
+	return predicate
+}
+
 // GivenBack is the reason why members leave during a give-back.
 const GivenBack = "kcoord gives the group back to the broker"
 

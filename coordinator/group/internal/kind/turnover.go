@@ -1,6 +1,9 @@
 package kind
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // maxTurnover limits each list of a Turnover, in bytes. It is enough for about 200 members.
 const maxTurnover = 16 << 10
@@ -8,8 +11,11 @@ const maxTurnover = 16 << 10
 // Turnover lists the ids of the members that came and went since the latest rebalance ended. The methods accept nil, and
 // return the new value.
 type Turnover struct {
-	Joined, Left           []string
-	joinedBytes, leftBytes int
+	Joined, Left []string
+	// LeftBecause has the predicate of a sentence for members in Left, such as "sent no heartbeat in time".
+	LeftBecause map[string]string
+
+	joinedBytes, leftBytes, becauseBytes int
 }
 
 // Join adds a new member. A member that returns with its id was never away.
@@ -19,19 +25,27 @@ func (t *Turnover) Join(id string) *Turnover {
 	}
 	if i := slices.Index(t.Left, id); i >= 0 {
 		t.Left, t.leftBytes = slices.Delete(t.Left, i, i+1), t.leftBytes-sizeOf(id)
+		delete(t.LeftBecause, id)
 	} else if t.joinedBytes+sizeOf(id) <= maxTurnover {
 		t.Joined, t.joinedBytes = append(t.Joined, id), t.joinedBytes+sizeOf(id)
 	}
 	return t
 }
 
-// Leave adds a member that has gone.
-func (t *Turnover) Leave(id string) *Turnover {
+// Leave adds a member that has gone. The argument because may be empty.
+func (t *Turnover) Leave(id, because string) *Turnover {
 	if t == nil {
 		t = new(Turnover)
 	}
-	if t.leftBytes+sizeOf(id) <= maxTurnover {
-		t.Left, t.leftBytes = append(t.Left, id), t.leftBytes+sizeOf(id)
+	if t.leftBytes+sizeOf(id) > maxTurnover {
+		return t
+	}
+	t.Left, t.leftBytes = append(t.Left, id), t.leftBytes+sizeOf(id)
+	if because != "" && t.becauseBytes+sizeOf(because) <= maxTurnover {
+		if t.LeftBecause == nil {
+			t.LeftBecause = map[string]string{}
+		}
+		t.LeftBecause[id], t.becauseBytes = because, t.becauseBytes+sizeOf(because)
 	}
 	return t
 }
@@ -41,7 +55,7 @@ func (t *Turnover) Clone() *Turnover {
 	if t == nil {
 		return nil
 	}
-	return &Turnover{slices.Clone(t.Joined), slices.Clone(t.Left), t.joinedBytes, t.leftBytes}
+	return &Turnover{slices.Clone(t.Joined), slices.Clone(t.Left), maps.Clone(t.LeftBecause), t.joinedBytes, t.leftBytes, t.becauseBytes}
 }
 
 func sizeOf(id string) int { return 16 + len(id) }

@@ -1,0 +1,61 @@
+package history
+
+import (
+	"slices"
+	"time"
+)
+
+// Departure says how a member has lost its place in a group. Unknown fields are empty.
+type Departure struct {
+	Because   string // as in Rebalance.LeftBecause
+	Successor Actor  // a member that has got its partitions
+}
+
+// FindDeparture returns a member's latest departure before one of its commits was refused. It needs the group's events of the kinds
+// Rebalanced and CommitRefused, the oldest first.
+func FindDeparture(events []Event, memberID string, refused time.Time) (d Departure) {
+	isVacant := false // the member has left, and no later rebalance has ended with members
+	var joined Actor  // the latest member that has joined since
+	for _, e := range events {
+		r := e.Rebalance
+		if r == nil {
+			if e.By.MemberID == memberID && e.Successor.MemberID != "" && !e.At.After(refused) {
+				d.Successor, isVacant = e.Successor, false
+			}
+			continue
+		}
+		// A member that leaves after the refusal was no zombie. The group may have refused its old generation.
+		isEarlier := !e.At.Add(-r.Duration).After(refused)
+		if isEarlier && slices.Contains(r.Left, memberID) {
+			d, isVacant, joined = Departure{Because: r.LeftBecause[memberID]}, true, Actor{}
+			if e.Source != Coordinated {
+				d.Because = "left or timed out"
+			}
+		}
+		if slices.Contains(r.Left, joined.MemberID) {
+			joined = Actor{}
+		}
+		for _, id := range r.Joined {
+			if !slices.Contains(r.Left, id) {
+				joined = e.actorOf(id)
+			}
+		}
+		if isVacant && r.MemberCount > 0 && !r.IsInterrupted {
+			isVacant = false
+			if r.MemberCount == 1 { // the only member has all partitions
+				d.Successor = joined
+			}
+		}
+	}
+	return d
+}
+
+// actorOf returns what a rebalance knows about one of its members.
+func (e *Event) actorOf(memberID string) Actor {
+	for _, a := range [...]Actor{e.By, e.Presumed} {
+		if a.MemberID == memberID {
+			return a
+		}
+	}
+	return Actor{MemberID: memberID, Generation: e.Rebalance.Generation}
+}
