@@ -49,15 +49,16 @@ func (n *Node) MemberChecks() (report membercheck.Report, err error) {
 		}
 		err = cmp.Or(err, shards.Look(s, func(m *group.Machine) { m.MemberChecks(&report) }))
 	}
+	n.followGuarded(report)
 	slices.SortFunc(report.Groups, func(a, b membercheck.Group) int { return cmp.Compare(a.ID, b.ID) })
 	return report, err
 }
 
-// askRefused sends a request to each group of a shard that has refused offsets.
+// askRefused sends a request to each group of a shard that has refused offsets, or is guarded.
 func askRefused(s shards.Group, request func(id string) group.Request) error {
 	var ids []string
 	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
-		if label == membercheck.Label {
+		if label == membercheck.Label || label == ownership.Guard {
 			ids = append(ids, id)
 		}
 	})
@@ -77,6 +78,7 @@ func (n *Node) runMemberChecks() {
 		case w := <-n.memberChecks.warnings:
 			logWithoutMember(limited, w)
 		case <-expiry.C:
+			n.expireGuards()
 			for _, s := range n.groups {
 				_ = askRefused(s, func(id string) group.Request { return membercheck.Expire{Group: id} }) // the next tick tries again
 			}
@@ -105,7 +107,7 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 
 // beginRefusal tells a group since when the producer that it has refused may have had unprocessed records. If that fails, the client
 // must not see the refusal, so that it sends its offsets again.
-func (n *Node) beginRefusal(r TxnCommit, since time.Time) error {
+func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	if since.IsZero() && r.ProducerID >= 0 {
 		// Without an event, the time stays unknown. That can only repeat more records.
 		starts, _ := n.TxnHistory(n.ctx, r.TransactionalID, history.Query{Kinds: []history.Kind{history.ProducerStarted}, Last: 1})
@@ -114,7 +116,7 @@ func (n *Node) beginRefusal(r TxnCommit, since time.Time) error {
 		}
 	}
 	_, err := wait.Reply(n.ctx, func(reply func(group.Response, error)) {
-		n.Group(membercheck.Begin{Group: r.Group, TransactionalID: r.TransactionalID, At: since}, reply)
+		n.Group(membercheck.Begin{Group: r.Group, TransactionalID: r.TransactionalID, At: since, LastCommit: lastCommit}, reply)
 	})
 	return err
 }

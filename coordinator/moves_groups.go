@@ -71,8 +71,8 @@ func (n *Node) giveBackGroups(ctx context.Context, groups []string, c moves.Grou
 // does nothing if the move has already begun. A refusal is logged.
 func (n *Node) GiveBackSoon(group string) { n.groupMover.GiveBackSoon(group) }
 
-// GiveBackEmpty gives a group back unless it has members, so that it can become a streams group. It waits for the
-// result. The result isAtBroker is false if the group has members.
-func (n *Node) GiveBackEmpty(ctx context.Context, group string) (isAtBroker bool, err error) {
-	return n.groupMover.GiveBackEmpty(ctx, group)
+// GiveBackEmpty gives a group back unless it has members, so that it can become a streams or share group. It waits for
+// the result. The result isAtBroker is false if the group has members. A streams group is guarded afterwards.
+func (n *Node) GiveBackEmpty(ctx context.Context, group, newType string) (isAtBroker bool, err error) {
+	return n.groupMover.GiveBackEmpty(ctx, group, newType)
 }

@@ -92,6 +92,12 @@ func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []own
 		if q.Passage != nil && (answers[i].Owner == ownership.Broker || q.Passage.Outcome != history.InFlight) {
 			n.watcher.Announce(q.ID, q.Passage)
 		}
+		if q.Commit != nil && answers[i].IsGuarded {
+			var err error
+			if answers[i].Refusal, err = n.checkGuarded(ctx, q.ID, q.Commit); err != nil {
+				answers[i] = ownership.Answer{}
+			}
+		}
 	}
 	return answers
 }

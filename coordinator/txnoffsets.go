@@ -113,7 +113,7 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 					return
 				}
 				noted, _ := resp.(txn.RefusalNoted)
-				go func() { reply(done, n.beginRefusal(r, noted.Since)) }()
+				go func() { reply(done, n.beginRefusal(r, noted.Since, time.Time{})) }()
 			})
 		})
 	})

@@ -66,7 +66,7 @@ func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeG
 	found, err := g.inspector.Group(ctx, id, req.GetBroker())
 	if inspect.IsAtBroker(err) {
 		e := kerr.GroupIDNotFound
-		d := &adminpb.DescribedGroup{Group: id, ErrorCode: int32(e.Code), Error: e.Message, State: "Dead", Generation: -1, AtBroker: true}
+		d := &adminpb.DescribedGroup{Group: id, ErrorCode: int32(e.Code), Error: e.Message, State: "Unknown", Generation: -1, AtBroker: true}
 		return &inspect.Group{ID: id, Code: e.Code}, d, nil
 	}
 	if err == nil && req.GetOffsets() && found.Code == 0 {

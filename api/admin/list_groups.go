@@ -74,7 +74,7 @@ func (g *groups) onlyRefused(pattern *regexp.Regexp) (found []group.Listed) {
 	}
 	report, _ := node.MemberChecks() // the list of the other groups fails for the same reasons
 	for _, checked := range report.Groups {
-		if checked.Denied > 0 && !node.HasGroup(checked.ID) && (pattern == nil || pattern.MatchString(checked.ID)) {
+		if checked.Denied > 0 && !checked.Refusals.IsGuarded && !node.HasGroup(checked.ID) && (pattern == nil || pattern.MatchString(checked.ID)) {
 			found = append(found, group.Listed{ID: checked.ID, State: "Dead"})
 		}
 	}

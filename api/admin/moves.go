@@ -112,7 +112,7 @@ func mover(n *coordinator.Node, kind audit.Move, req *adminpb.MovesRequest) func
 func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {
 	return &adminpb.MoveReport{
 		Name: r.Name, Status: string(r.Status), Detail: validText(r.Detail), State: r.State, HeldMs: r.Held.Milliseconds(),
-		Type: r.Type, Members: int32(r.Members), Offsets: int32(r.Offsets), Cancels: r.Cancels,
+		Type: r.Type, Members: int32(r.Members), Offsets: int32(r.Offsets), Cancels: r.Cancels, Stays: unlessZero(r.Stays),
 	}
 }
 

@@ -36,6 +36,7 @@ type request struct {
 	Owners               []ownership.Question
 	BeginOffsets         *txn.BeginOffsets
 	Pass                 *txn.Pass
+	OffsetsRefused       *txn.OffsetsRefused
 	Features             *features.Call
 	NumberConn           bool
 	Relay                *relay.Request

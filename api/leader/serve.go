@@ -115,6 +115,8 @@ func (f *follower) handle(req request) response {
 			f.count(writer{req.Pass.TransactionalID, req.Pass.Producer, true})
 		}
 		return response{Passage: passage, Failed: !ok}
+	case req.OffsetsRefused != nil:
+		f.askTxn(*req.OffsetsRefused)
 	case req.EndWrite != nil:
 		f.endWrite(*req.EndWrite)
 	case req.Marker != nil:

@@ -110,6 +110,10 @@ func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	case txn.Pass:
 		resp, err := s.call(request{Pass: &req})
 		reply(resp.Passage, err)
+	case txn.OffsetsRefused:
+		req.Conn = 0
+		_, err := s.call(request{OffsetsRefused: &req})
+		reply(txn.RefusalNoted{}, err)
 	case txn.EndWrite:
 		_, err := s.call(request{EndWrite: &req})
 		reply(txn.Result{}, err)

@@ -33,21 +33,35 @@ func (m *Machine) isInForce(refused *membercheck.Record) bool {
 	return len(refused.WithoutEnded(m.listedTopic).Topics) > 0
 }
 
-func (e *entry) hasRefused() bool { return e.own.Record(membercheck.Label) != nil }
-
-func (e *entry) readRefused() *membercheck.Record {
-	return membercheck.Decode(e.own.Record(membercheck.Label))
+func (e *entry) storedRefusals() []byte {
+	if e.isGuarded() {
+		return e.guardedRefusals()
+	}
+	return e.own.Record(membercheck.Label)
 }
 
+func (e *entry) hasRefused() bool { return e.storedRefusals() != nil }
+
+func (e *entry) readRefused() *membercheck.Record { return membercheck.Decode(e.storedRefusals()) }
+
 func (m *Machine) writeRefused(e *entry, r *membercheck.Record, out *output) {
+	label := membercheck.Label
+	r.IsGuarded = e.isGuarded()
+	if r.IsGuarded {
+		label = ownership.Guard
+	}
 	r.UpdateHold(func() []string { return m.memberIDs(e) })
-	if value := r.Encode(); !bytes.Equal(value, e.own.Record(membercheck.Label)) {
-		out.Record(private(ownership.Key(e.id, membercheck.Label), value))
+	if value := r.Encode(); !bytes.Equal(value, e.own.Record(label)) {
+		out.Record(private(ownership.Key(e.id, label), value))
 	}
 }
 
 func (e *entry) dropRefused(out *output) {
-	if e.hasRefused() {
+	switch {
+	case !e.hasRefused():
+	case e.isGuarded():
+		out.Record(private(ownership.Key(e.id, ownership.Guard), []byte(membercheck.NoRefusals)))
+	default:
 		out.Record(private(ownership.Key(e.id, membercheck.Label), nil))
 	}
 }
@@ -122,7 +136,11 @@ func (m *Machine) checkedOffsets(e *entry, r TxnCommit) (all []membercheck.Offse
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
 			rec := state.Record{Topic: t.Topic, Partition: p.Partition, Offset: state.Offset{Offset: p.Offset, TopicID: t.TopicID}}
-			all = append(all, m.checkedOffset(e, &rec))
+			o := m.checkedOffset(e, &rec)
+			if committed, has := r.atBroker[o.TopicPartition]; has {
+				o.Committed, o.MayBePlain = committed, true
+			}
+			all = append(all, o)
 		}
 	}
 	return all
@@ -163,7 +181,7 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		return
 	}
 	// kcoord refuses each commit of a broker's transaction until the group has followed it to the broker. That move waits for the cure.
-	awaitsCure := r.ProducerID < 0 && legacy != LegacyNot && e.hasRefused() && m.isInForce(e.readRefused())
+	awaitsCure := r.ProducerID < 0 && !e.isGuarded() && legacy != LegacyNot && e.hasRefused() && m.isInForce(e.readRefused())
 	if code == none && !awaitsCure {
 		return
 	}
@@ -301,7 +319,7 @@ func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs 
 }
 
 func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done {
-	var lastPlain time.Time
+	lastPlain := r.LastCommit
 	if g := m.hard.Group(e.id); g != nil {
 		g.EachOffset(func(_ string, _ int32, o state.Offset) { // an auto-commit also covers the partitions that were only polled
 			if m.mayBePlain(e, o) && o.Committed.After(lastPlain) {
@@ -326,7 +344,7 @@ func (m *Machine) endRefused(e *entry, r membercheck.End, out *output) (isEnded 
 func refuseEndRefused(membercheck.End, int16) bool { return false }
 
 func (m *Machine) expireRefused(e *entry, _ membercheck.Expire, out *output) Done {
-	if e.exists() && m.heldBy(e) != nil { // a hold lasts as long as its offsets
+	if !e.hasRefused() || e.exists() && m.heldBy(e) != nil { // a hold lasts as long as its offsets
 		return Done{}
 	}
 	end := time.UnixMilli(e.readRefused().At).Add(m.cfg.Retention)

@@ -61,6 +61,12 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).putBack, refuseSetAside)
 	case setaside.Expire:
 		answer(o, r, (*Machine).expireSetAside, refuseSetAside)
+	case GuardedCommit:
+		answer(o, r, (*Machine).guardedCommit, refuseGuardedCommit)
+	case membercheck.Guard:
+		answer(o, r, (*Machine).setGuard, ignore)
+	case membercheck.Follow:
+		answer(o, r, (*Machine).followGuarded, ignore)
 	case membercheck.Begin:
 		answer(o, r, (*Machine).beginRefused, ignore)
 	case membercheck.End:

@@ -59,13 +59,28 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
 	switch r := r.(type) {
 	case ownership.Ask:
-		if r.Passage != nil && r.Passage.Outcome == history.Accepted {
+		switch {
+		case r.Claim && r.Guard && resp.(ownership.Answer).Owner == ownership.Broker:
+			m.setGuard(e, membercheck.Guard{IsOn: true}, out)
+		case r.Passage == nil:
+		case e.isGuarded():
+			m.noteGuardedPassage(e, r.Passage)
+		case r.Passage.Outcome == history.Accepted:
 			m.notePassage(e)
 		}
-	case ownership.Log:
-		if r.Move.Phase == ownership.Done {
-			m.checked.NoteMove(e.id, r.Move.Serves == ownership.Broker)
+	case ownership.Learn:
+		if e.isGuarded() && e.own.WasNew() { // the broker no longer has the group
+			m.setGuard(e, membercheck.Guard{}, out)
+			m.checked.Forget(e.id)
 		}
+	case ownership.Log:
+		if r.Move.Phase != ownership.Done {
+			break
+		}
+		if r.Move.Serves == ownership.Kcoord {
+			m.setGuard(e, membercheck.Guard{}, out)
+		}
+		m.checked.NoteMove(e.id, r.Move.Serves == ownership.Broker && e.own.Record(ownership.Guard) == nil)
 	}
 	m.resize(e, m.hard.Group(e.id))
 	return resp
@@ -130,6 +145,8 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
 	if label == membercheck.Label && m.checked.NoteRecord(id, rec.Value) {
 		m.report(e, m.hard.Group(id), wentBack) // the mirror copies the way back of a held group
+	} else if label == ownership.Guard && e.own.Record(membercheck.Label) == nil {
+		m.checked.NoteRecord(id, e.guardedRefusals())
 	}
 	m.dir.Applied(e, offset)
 	m.resize(e, m.hard.Group(id))

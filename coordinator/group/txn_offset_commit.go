@@ -7,6 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
@@ -22,6 +23,8 @@ type TxnCommit struct {
 	By        history.Actor // the client; the machine adds the member and the transactional id
 	// Connection is the number of the client's connection, or 0.
 	Connection uint64
+
+	atBroker map[entity.TopicPartition]int64 // see GuardedCommit
 }
 
 // TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it
@@ -143,6 +146,10 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if isMember := e.isSupported() && r.MemberID != "" && r.Generation >= 0; isMember {
 		return none, LegacyNot
 	}
+	return m.mayCommitWithoutMember(e, r)
+}
+
+func (m *Machine) mayCommitWithoutMember(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	switch legacy := m.cfg.legacy(r.Group); {
 	case legacy != LegacyDenied && !e.wasRefused(r):
 		return none, legacy

@@ -45,7 +45,7 @@ func (g Group) AfterCure() (steps []string) {
 	default:
 		steps = append(steps, Remedy(g.ID, g.By.ID))
 	}
-	if g.Refusals.IsTxnAtBroker {
+	if g.Refusals.IsTxnAtBroker && !g.Refusals.IsGuarded {
 		steps = append(steps, "The broker owns the transactional id, so move the group there too: "+shell.Command("kcoord groups give-back %s", shell.Pattern(g.ID)))
 	}
 	return append(steps, "Start the application.")

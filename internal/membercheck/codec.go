@@ -22,9 +22,16 @@ func Decode(value []byte) *Record {
 	return r
 }
 
-// Encode returns the stored form, or nil if no offset is left.
+// NoRefusals is the stored form of a guarded group without refusals.
+const NoRefusals = "{}"
+
+// Encode returns the stored form. If no offset is left, that is nil, or NoRefusals for a guarded group.
 func (r *Record) Encode() []byte {
-	if len(r.Topics) == 0 {
+	switch {
+	case len(r.Topics) > 0:
+	case r.IsGuarded:
+		return []byte(NoRefusals)
+	default:
 		return nil
 	}
 	value, _ := json.Marshal(r) // cannot fail for these types

@@ -28,6 +28,11 @@
 // (Record.IsHeld). A group of plain consumers with one stray producer looks the same, and is held too. That loses nothing.
 // The broker cannot hold offsets, so the mirror copies the way back, and a give-back is refused.
 //
+// # Guarded groups
+//
+// The check also applies to some groups of the broker (see package ownership). Their way back comes from the broker's offsets, and
+// [Follow] notes the commits that pass it. They are never held, and the broker checks the commits that name a member.
+//
 // # Stored form
 //
 // A Record is a private record of its group, in JSON (see codec.go). It keeps the name with kcoord, even if the group does not exist yet.

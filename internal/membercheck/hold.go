@@ -11,7 +11,7 @@ type Hold struct {
 // IsHeld reports whether an auto-commit may have moved the group's offsets past refused records, and no transaction has committed since
 // the latest refusal.
 func (r *Record) IsHeld() bool {
-	if len(r.Topics) == 0 || r.Resumed != 0 {
+	if len(r.Topics) == 0 || r.Resumed != 0 || r.IsGuarded {
 		return false
 	}
 	return r.IsPreceded || r.HasPlainCommit && r.hasPassed()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/ownership"
 )
 
 // Label is the label of a Record among the private records of its group.
@@ -45,6 +46,16 @@ type Record struct {
 
 	// Hold is set while the group is held. Records of releases up to 0.7.0 lack it, so only IsHeld decides.
 	Hold *Hold `json:"hold,omitempty"`
+	// IsGuarded means that the broker owns the group.
+	IsGuarded bool `json:"guarded,omitempty"`
+}
+
+// Stored returns the stored form of a group's refusals, or nil if it has none.
+func Stored(s ownership.Status) []byte {
+	if guard := s.Records[ownership.Guard]; s.IsGuarded && string(guard) != NoRefusals {
+		return guard
+	}
+	return s.Records[Label]
 }
 
 // Topic has the partitions of a topic that have a way back.
@@ -217,7 +228,7 @@ func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.T
 	if r.Resumed == 0 {
 		r.Resumed = now.UnixMilli()
 	}
-	return r.commit(now, offsets)
+	return r.Commit(now, offsets)
 }
 
 // CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that the
@@ -229,10 +240,11 @@ func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.T
 			r.enter(now, o, 0)
 		}
 	}
-	return r.commit(now, offsets)
+	return r.Commit(now, offsets)
 }
 
-func (r *Record) commit(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+// Commit is like CommitInTxn, for a commit of an unknown kind.
+func (r *Record) Commit(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
 	for _, o := range offsets {
 		p := r.Find(o.TopicPartition)
 		if p != nil && !p.IsPassed && o.Offset > p.WayBack && !isOtherTopic(r.Topics[o.Topic].ID, o.TopicID) {

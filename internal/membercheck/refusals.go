@@ -44,6 +44,7 @@ type Refusals struct {
 	IsTxnAtBroker bool
 	HasNoOffset   bool // a refused partition has no way back, and no offset
 	IsHeld        bool // see Record.IsHeld
+	IsGuarded     bool // the broker owns the group
 
 	// Passed is the time at which a commit has passed the way back, or zero. Partition is then one of the passed partitions.
 	Passed    time.Time
@@ -57,7 +58,7 @@ func (r *Record) Refusals() (all Refusals) {
 	if len(r.Topics) == 0 {
 		return all
 	}
-	all = Refusals{Cause: NoMember, Count: r.Count, By: r.By, IsTxnAtBroker: r.IsTxnAtBroker, IsHeld: r.IsHeld()}
+	all = Refusals{Cause: NoMember, Count: r.Count, By: r.By, IsTxnAtBroker: r.IsTxnAtBroker, IsHeld: r.IsHeld(), IsGuarded: r.IsGuarded}
 	all.Since, all.Last = time.UnixMilli(r.firstRefusal()), time.UnixMilli(r.At)
 	for tp, p := range r.All {
 		all.HasNoOffset = all.HasNoOffset || p.WayBack < 0 && !p.IsPassed

@@ -6,7 +6,27 @@ import "time"
 type Begin struct {
 	Group, TransactionalID string
 	At                     time.Time // zero: unknown
+	// LastCommit is the time of a guarded group's latest commit, which may be an auto-commit.
+	LastCommit time.Time
 }
+
+// Guard turns the check on or off for the time in which the broker has a group. The response is a group.Done.
+type Guard struct {
+	Group string
+	IsOn  bool
+}
+
+// Follow tells a guarded group its committed offsets. The response is a group.Done.
+type Follow struct {
+	Group   string
+	Offsets []Offset
+}
+
+// Entity implements group.Request.
+func (r Guard) Entity() (string, bool) { return r.Group, true }
+
+// Entity implements group.Request.
+func (r Follow) Entity() (string, bool) { return r.Group, true }
 
 // End deletes the Record of a group for a cure, if it still has this number of refusals. The response says whether it has.
 type End struct {

@@ -26,7 +26,7 @@ type Group struct {
 	By   Client
 	Seen time.Time
 
-	IsAtBroker bool
+	IsAtBroker bool // and not guarded
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
 	// Denied counts the refusals of commits without a member. It is 0 after a cure, and once the group has resumed.

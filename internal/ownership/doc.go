@@ -28,6 +28,12 @@
 // client. A stamp can also change without a move, for example in a failover. The client then retries. After a take,
 // kcoord handles a commit or a heartbeat itself instead. A follower keeps no answers, and asks the leader each time.
 //
+// # Guarded groups
+//
+// Only the broker can coordinate a streams group. That is not the operator's choice, so the member check stays on: the
+// group has a record with the label [Guard]. The record counts while the broker has the group, whatever its type. It ends with
+// a take, with an operator's give-back, or when the broker no longer has the group.
+//
 // # Private records
 //
 // A name can have records of kcoord's own, in the same log as Kafka's. Their keys have no type of Kafka's, so all

@@ -33,6 +33,8 @@ type Move struct {
 	// Accepted names a risk that the plan of the move has accepted. It belongs to the Mover, and all phases keep the value of the
 	// first. Releases before 0.6.0 drop it, so the empty value must accept nothing.
 	Accepted string `json:"accepted,omitempty"`
+	// Cause says why kcoord has begun the move by itself. All phases keep it.
+	Cause string `json:"cause,omitempty"`
 
 	// The driver sets the following fields. A Mover may set Began to restart its time limits.
 	Began time.Time `json:"began"`

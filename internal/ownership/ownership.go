@@ -51,6 +51,27 @@ type Question struct {
 	Fenced *StaticMember
 	// Passage names the author of a request that changes a group at the broker, or is nil.
 	Passage *history.Passage
+	// Guard makes a claimed group a guarded one.
+	Guard bool
+	// Commit is a commit to a guarded group that the node must check, or nil.
+	Commit *Commit
+}
+
+// Commit is a transactional commit that names no current member. Check the client's rights first.
+type Commit struct {
+	By         history.Actor // with the transactional id, and the member id and generation of the request
+	Version    int16
+	ProducerID int64 // -1 if the broker owns the transactional id
+	Epoch      int16
+	Offsets    []CommitOffset
+}
+
+// CommitOffset is one partition of a Commit.
+type CommitOffset struct {
+	Topic     string
+	TopicID   [16]byte
+	Partition int32
+	Offset    int64
 }
 
 // Answer names the owner.
@@ -64,6 +85,10 @@ type Answer struct {
 	IsClaimed bool
 	// WasDrained is the result of State.WasDrained for Question.Fenced.
 	WasDrained bool
+	// IsGuarded is the result of State.IsGuarded.
+	IsGuarded bool
+	// Refusal is the error code for Question.Commit, or 0 if the broker may get it.
+	Refusal int16
 }
 
 // Errors of State.Admit.

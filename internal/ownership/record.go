@@ -24,6 +24,10 @@ type Record struct {
 // does not make the name kcoord's, and it outlasts a give-back.
 const Handover = "txn.handover"
 
+// Guard is the label of the record that keeps the member check on for a group of the broker. It is a membercheck.Record. It shares
+// the label Handover, because earlier releases would take the group for their own if it had any other.
+const Guard = Handover
+
 // Key returns the key of a name's private record.
 func Key(id, label string) []byte { return append(keyOf(RecordPrefix, id), label...) }
 

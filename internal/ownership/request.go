@@ -24,8 +24,9 @@ type Inspect struct{ entity.Name }
 
 // Status is the response to Inspect.
 type Status struct {
-	Owner Owner // Nobody: held or unknown
-	Move  *Move // nil: none
+	Owner     Owner // Nobody: held or unknown
+	Move      *Move // nil: none
+	IsGuarded bool
 	// Askers says when each member last passed through kcoord to the broker. It is soft state.
 	Askers     map[string]time.Time
 	TxnCommits TxnCommits        // soft state, too

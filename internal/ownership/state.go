@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/entity"
 )
 
 const (
@@ -115,6 +117,11 @@ func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.recordsByLa
 // hasRecords reports whether private records make the name kcoord's.
 func (s *State) hasRecords() bool {
 	return s.records != nil && (s.records.next != nil || s.records.label != Handover)
+}
+
+// IsGuarded reports whether the member check applies to a group that kcoord does not have.
+func (s *State) IsGuarded(has bool) bool {
+	return !has && s.move == nil && !s.hasRecords() && s.Record(Guard) != nil
 }
 
 // Size returns the memory of the state, in bytes.
@@ -230,6 +237,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 			s.outside.notePassage(now, r.Passage)
 		}
 		current.WasDrained = r.Fenced != nil && s.WasDrained(*r.Fenced)
+		current.IsGuarded = r.Kind == entity.Group && s.IsGuarded(has)
 		return current
 	case Learn:
 		if isOutside && current.Owner != Broker { // a claim or a give-back may be newer than the broker's response
@@ -237,7 +245,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 		}
 		return nil
 	case Inspect:
-		status := Status{Owner: current.Owner, Move: s.move, Records: s.recordsByLabel()}
+		status := Status{Owner: current.Owner, Move: s.move, IsGuarded: r.Kind == entity.Group && s.IsGuarded(has), Records: s.recordsByLabel()}
 		if s.outside != nil {
 			status.Askers, status.TxnCommits = maps.Clone(s.outside.askers), s.TxnCommits()
 		}

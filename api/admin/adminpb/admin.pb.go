@@ -1316,7 +1316,7 @@ type DescribedGroup struct {
 	Type string `protobuf:"bytes,15,opt,name=type,proto3" json:"type,omitempty"`
 	// The group epoch for which the target assignment was computed. Only for the type "consumer".
 	AssignmentEpoch *int32 `protobuf:"varint,16,opt,name=assignment_epoch,json=assignmentEpoch,proto3,oneof" json:"assignment_epoch,omitempty"`
-	// The broker owns the group. Unless the request sets "broker", the error is GROUP_ID_NOT_FOUND.
+	// The broker owns the group. Unless the request sets "broker", the error is GROUP_ID_NOT_FOUND, and the state "Unknown".
 	AtBroker bool `protobuf:"varint,17,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
 	// The time of the latest commit or reset among the offsets, in milliseconds since 1970, if offsets are requested.
 	// Absent if the group has none, or if the time is unknown.

@@ -132,7 +132,8 @@ func (x *ListMemberChecksResponse) GetIncomplete() string {
 type MemberCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// What happens to its next such commit: "refused", "exempt", or "broker" if the broker owns the group.
+	// What happens to its next such commit: "refused", "exempt", or "broker" if the broker owns the group and kcoord
+	// does not check it.
 	Outcome string `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// The group's policy is allow or warn. Otherwise kcoord refuses such commits once it owns the group. An exempt group with
 	// "refusals" has the outcome "refused", because its application must start again.

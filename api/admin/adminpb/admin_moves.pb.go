@@ -166,7 +166,10 @@ type MoveReport struct {
 	Offsets int32  `protobuf:"varint,8,opt,name=offsets,proto3" json:"offsets,omitempty"`
 	// The transactional id already has the requested owner, and the call cancels its waiting move to the other one. The
 	// status is "planned" or "unchanged".
-	Cancels       bool `protobuf:"varint,9,opt,name=cancels,proto3" json:"cancels,omitempty"`
+	Cancels bool `protobuf:"varint,9,opt,name=cancels,proto3" json:"cancels,omitempty"`
+	// The group stays at the broker, because it is or was a streams group. The call at most turns its member check on or off, as
+	// "detail" says. The status is never "moved".
+	Stays         *bool `protobuf:"varint,10,opt,name=stays,proto3,oneof" json:"stays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -264,6 +267,13 @@ func (x *MoveReport) GetCancels() bool {
 	return false
 }
 
+func (x *MoveReport) GetStays() bool {
+	if x != nil && x.Stays != nil {
+		return *x.Stays
+	}
+	return false
+}
+
 type ResumeMirrorRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -356,7 +366,7 @@ const file_admin_moves_proto_rawDesc = "" +
 	"\x03now\x18\x04 \x01(\bR\x03now\x12\x14\n" +
 	"\x05force\x18\x05 \x01(\bR\x05force\"B\n" +
 	"\rMovesResponse\x121\n" +
-	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\xe1\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\x86\x02\n" +
 	"\n" +
 	"MoveReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -367,7 +377,10 @@ const file_admin_moves_proto_rawDesc = "" +
 	"\x04type\x18\x06 \x01(\tR\x04type\x12\x18\n" +
 	"\amembers\x18\a \x01(\x05R\amembers\x12\x18\n" +
 	"\aoffsets\x18\b \x01(\x05R\aoffsets\x12\x18\n" +
-	"\acancels\x18\t \x01(\bR\acancels\"+\n" +
+	"\acancels\x18\t \x01(\bR\acancels\x12\x19\n" +
+	"\x05stays\x18\n" +
+	" \x01(\bH\x00R\x05stays\x88\x01\x01B\b\n" +
+	"\x06_stays\"+\n" +
 	"\x13ResumeMirrorRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x16\n" +
 	"\x14ResumeMirrorResponse2\x81\x02\n" +
@@ -417,6 +430,7 @@ func file_admin_moves_proto_init() {
 	if File_admin_moves_proto != nil {
 		return
 	}
+	file_admin_moves_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -51,10 +51,14 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 		return rep, obstacle
 	}
 	rep.Type, rep.State, rep.Members, rep.Offsets = taken.Type, taken.State, len(taken.Members), records.Offsets()
+	if taken.Type == cluster.StreamsGroup {
+		rep.Stays = true
+		return rep, t.planGuard(id, taken, seen)
+	}
 	if _, mayPass := errors.AsType[notYet](obstacle); obstacle != nil && !mayPass {
 		return rep, obstacle
 	}
-	if err := cmp.Or(t.checkRight(ctx, id), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
+	if err := cmp.Or(t.checkCured(id, seen), t.checkRight(ctx, id), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
 		return rep, err
 	}
 	for _, txn := range records.Transactions() {

@@ -15,6 +15,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/coordinator/internal/setaside"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -52,11 +54,16 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 			rep, first, err = m.planGiveBack(ctx, id, c.Force)
 		}
 		if err == nil && !c.DryRun {
-			err = m.flushEarly(ctx, id)
+			err = m.prepareGiveBack(ctx, id, false)
 		}
+		first.Cause = c.cause
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case errors.Is(err, errOnlyGuard) && c.cause != "": // only an operator turns the check off
+			r.refuse(rep, errUnchanged)
+		case errors.Is(err, errOnlyGuard):
+			m.changeGuard(rep, false, c.DryRun, r)
 		case isLate && c.DryRun:
 			r.send(rep, Planned, "it waits first, because "+late.Error())
 		case err != nil:
@@ -85,7 +92,8 @@ func (m *Groups) GiveBackSoon(id string) {
 	m.soon[id] = true
 	go func() {
 		var last Report
-		if err := m.GiveBack(context.Background(), []string{id}, GroupCommand{}, func(r Report) { last = r }); err != nil || last.Status == Refused {
+		c := GroupCommand{cause: "a transaction of the broker has committed to it"}
+		if err := m.GiveBack(context.Background(), []string{id}, c, func(r Report) { last = r }); err != nil || last.Status == Refused {
 			m.Log.Warn().Err(err).Str("group", id).Str("reason", last.Detail).
 				Msg("a transaction of the broker commits to a group that cannot be given back: remove the obstacle, or move its transactional id with kcoord txns take")
 			_ = wait.Sleep(m.Context, retrySoon)
@@ -97,7 +105,7 @@ func (m *Groups) GiveBackSoon(id string) {
 }
 
 // GiveBackEmpty gives a group back unless it has members, and reports whether the broker may have it afterwards.
-func (m *Groups) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool, err error) {
+func (m *Groups) GiveBackEmpty(ctx context.Context, id, newType string) (isAtBroker bool, err error) {
 	if err := m.Owners.Check(); err != nil {
 		return false, err
 	}
@@ -106,17 +114,20 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id string) (isAtBroker bool,
 	}
 	_, first, err := m.planGiveBack(ctx, id, false)
 	if err != nil || string(first.Data) != wasStopped {
-		if errors.Is(err, errUnchanged) {
+		if errors.Is(err, errUnchanged) || errors.Is(err, errOnlyGuard) {
 			return true, nil
 		}
 		return false, err
 	}
-	if err := m.flushEarly(ctx, id); err != nil {
+	if err := m.prepareGiveBack(ctx, id, newType == cluster.StreamsGroup); err != nil {
 		return false, err
 	}
+	first.Cause = "a member has joined it as a " + newType + " group, which only the broker coordinates"
 	last, err := m.Owners.Move(ctx, groupName(strings.Clone(id)), first, nil)
 	if err == nil && last.Serves != ownership.Broker {
 		err = errors.New(last.Problem)
+	} else if err == nil {
+		m.Log.Info().Str("group", id).Str("reason", first.Cause).Msg("kcoord has given a group to the broker")
 	}
 	return err == nil, err
 }
@@ -127,6 +138,10 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	if err != nil || status.Move != nil {
 		return rep, first, cmp.Or(err, ownership.ErrMoving)
+	}
+	if status.IsGuarded {
+		rep.Detail, err = m.checkRefused(id, status, force)
+		return rep, first, cmp.Or(err, errOnlyGuard)
 	}
 	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
 	if err != nil {
@@ -177,6 +192,15 @@ func setAsideNote(status ownership.Status) string {
 		}
 	}
 	return ""
+}
+
+// prepareGiveBack stores whether the group will be guarded. That precedes the move, so that no crash can leave the group unguarded.
+func (m *Groups) prepareGiveBack(ctx context.Context, id string, isGuarded bool) error {
+	if err := m.flushEarly(ctx, id); err != nil {
+		return err
+	}
+	_, err := m.Ask(membercheck.Guard{Group: id, IsOn: isGuarded})
+	return err
 }
 
 // flushEarly lets the mirror raise the broker's epoch of a consumer group before any request waits. That takes two requests

@@ -112,7 +112,7 @@ func (m *Groups) Step(ctx context.Context, id string, move ownership.Move) (owne
 	case flushing:
 		return m.flush(ctx, id, move)
 	case undoing, deleting:
-		discard := group.Discard{Group: id, By: m.actor(id)}
+		discard := group.Discard{Group: id, By: m.actor(id), Detail: move.Cause}
 		if move.Phase == undoing {
 			discard.Detail = "the take was undone"
 		}

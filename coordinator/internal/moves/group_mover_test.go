@@ -383,7 +383,7 @@ func TestGiveBack(t *testing.T) {
 	inWorld(t, "for a streams group leaves members alone", func(w *world) {
 		m := w.runningAtKcoord(true)
 		for _, want := range []bool{false, true, true} {
-			isAtBroker, err := w.kcoord.GiveBackEmpty(w.t.Context(), "g")
+			isAtBroker, err := w.kcoord.GiveBackEmpty(w.t.Context(), "g", "streams")
 			if isAtBroker != want || err != nil {
 				w.t.Fatalf("got %t, %v, want %t", isAtBroker, err, want)
 			}

@@ -12,7 +12,7 @@ const refusedRisk = "kcoord has refused its transactional commits, and the move 
 
 // checkRefused fails if a group needs a cure. For a forced give-back, the result is a note for the plan instead, unless the group is held.
 func (m *Groups) checkRefused(id string, status ownership.Status, force bool) (note string, _ error) {
-	switch refused := membercheck.Decode(status.Records[membercheck.Label]).WithoutEnded(m.TopicIDs); {
+	switch refused := membercheck.Decode(membercheck.Stored(status)).WithoutEnded(m.TopicIDs); {
 	case len(refused.Topics) == 0:
 		return "", nil
 	case refused.IsHeld():

@@ -40,6 +40,8 @@ const (
 type GroupCommand struct {
 	DryRun bool
 	Force  bool // accept the risks of checkTxnCommits and checkRefused
+
+	cause string // see ownership.Move.Cause
 }
 
 // Take moves groups from the broker to kcoord. It reads each partition of __consumer_offsets once.
@@ -121,6 +123,8 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 			case mayPass && !isLast:
 				waiting = append(waiting, id)
 				continue
+			case errors.Is(obstacle, errOnlyGuard):
+				t.changeGuard(rep, true, t.DryRun, t.reporter)
 			case obstacle != nil:
 				t.refuse(rep, obstacle)
 			case t.DryRun:

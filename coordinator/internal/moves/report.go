@@ -23,6 +23,8 @@ type Report struct {
 	Type    string // classic, consumer, share or streams
 	Members int
 	Offsets int
+	// Stays means that the group stays at the broker, and that the command at most turns its member check on or off.
+	Stays bool
 }
 
 // Status says how far a move is. All but Running end the reports about a name.

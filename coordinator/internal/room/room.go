@@ -59,6 +59,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 		}
 	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
 		setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Begin, membercheck.End, membercheck.Expire,
+		membercheck.Guard, membercheck.Follow, group.GuardedCommit,
 		group.Drain, group.Marker, txn.End, txn.ForceEnd, txn.RetireID, txn.MarkersDone, txn.PartitionsDeleted, txn.NoteDoubt, txn.Looked,
 		ownership.Write:
 		return diskspace.Blocked

@@ -10,6 +10,8 @@
 // As in Kafka, an empty classic group can become a streams group. kcoord first gives it back with its offsets. For its
 // other groups, kcoord answers GROUP_ID_NOT_FOUND.
 //
+// A streams group that reaches the broker in one of these ways keeps the member check: see package ownership.
+//
 // A refused join must change no owner. So the broker first gets a trial, which it checks like the join and which cannot
 // create the group. If it still refuses the join, the claim ends, and kcoord takes its group back.
 //

@@ -35,7 +35,7 @@ type request struct {
 // giver is a coordinator that can give groups back: a *coordinator.Node.
 type giver interface {
 	CheckOwners() error
-	GiveBackEmpty(ctx context.Context, group string) (isAtBroker bool, err error)
+	GiveBackEmpty(ctx context.Context, group, newType string) (isAtBroker bool, err error)
 	TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(coordinator.MoveReport)) error
 }
 
@@ -78,7 +78,7 @@ func (r request) pass(claims bool) bool { return r.passOrUndo(claims, func() {})
 // passOrUndo is like pass, and calls undo before the client gets a refusal of the broker.
 func (r request) passOrUndo(claims bool, undo func()) bool {
 	q := call.OfGroup(r.group, "")
-	q.Claim = claims
+	q.Claim, q.Guard = claims, r.kind == streams
 	p, isPassed := r.k.Pass(q, r.forwardWhenReady)
 	if call.VerdictOf(p.Resp) == call.Refused {
 		undo()
@@ -149,7 +149,7 @@ func (r request) replaceOwnGroup() {
 	defer cancel()
 	isReplaced, err := r.mayReplace(ctx)
 	if isReplaced {
-		isReplaced, err = node.GiveBackEmpty(ctx, r.group)
+		isReplaced, err = node.GiveBackEmpty(ctx, r.group, string(r.kind))
 	}
 	switch {
 	case err != nil:

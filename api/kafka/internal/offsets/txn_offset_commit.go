@@ -36,17 +36,21 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	var failures []failure
 	k.Respond = func(k *call.Call, resp group.Response, err error) kmsg.Response {
 		if r, is := resp.(call.Unchanged); is && err == nil {
+			if out, isCommit := r.Response.(*kmsg.TxnOffsetCommitResponse); isCommit && len(failures) > 0 {
+				addTxnFailures(k, out, failures)
+			}
 			return r.Response
 		}
 		return txnOffsetCommitResponse(k, req, failures, resp, err)
 	}
-	ofID, ofGroup := txnCommitOwners(k, req)
+	ofID, ofGroup, isGuarded := txnCommitOwners(k, req)
+	needsCheck := isGuarded && (req.MemberID == "" || req.Generation < 0) // the broker checks a member itself
 	switch {
 	case ofID == ownership.Nobody || ofGroup == ownership.Nobody:
 		k.Complete(nil, coordinator.ErrNotCoordinator)
 		return nil
-	case ofID == ownership.Broker && ofGroup == ownership.Broker && k.BrokerVersion() == k.Version:
-		passTxnCommit(k, req, ofID)
+	case ofID == ownership.Broker && ofGroup == ownership.Broker && k.BrokerVersion() == k.Version && !needsCheck:
+		passTxnCommit(k, req, ofID, needsCheck)
 		return nil
 	}
 	if !k.Authorize(access.TxnWrite, req.TransactionalID, k.Respond) || !k.Authorize(access.GroupRead, req.Group, k.Respond) {
@@ -61,7 +65,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 		return nil
 	}
 	if ofGroup == ownership.Broker {
-		passTxnCommit(k, req, ofID)
+		passTxnCommit(k, req, ofID, needsCheck)
 		return nil
 	}
 	k.Conn.Transactions().CommitInTxn(

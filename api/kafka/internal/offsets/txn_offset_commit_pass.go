@@ -28,10 +28,10 @@ import (
 const lastWithoutAdding = 4
 
 // txnCommitOwners returns the owners of the id and of the group.
-func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner) {
+func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner, isGuarded bool) {
 	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, "")
 	if k.Conn.Owns(id.Name) && k.Conn.Owns(g.Name) {
-		return ownership.Kcoord, ownership.Kcoord
+		return ownership.Kcoord, ownership.Kcoord, false
 	}
 	answers := k.Conn.Owners([]call.Question{id, g})
 	ofID, ofGroup = answers[0].Owner, answers[1].Owner
@@ -39,11 +39,12 @@ func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGr
 		g.Claim = true
 		ofGroup = k.Conn.Owners([]call.Question{g})[0].Owner
 	}
-	return ofID, ofGroup
+	return ofID, ofGroup, answers[1].IsGuarded
 }
 
-// passTxnCommit forwards offsets for a group of the broker, and completes the call.
-func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownership.Owner) {
+// passTxnCommit forwards offsets for a group of the broker, and completes the call. If needsCheck is true, the topics must have
+// their names and ids.
+func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownership.Owner, needsCheck bool) {
 	begin := txn.BeginOffsets{Implicit: k.Version > lastWithoutAdding, VerifyOffsets: txn.VerifyOffsets{
 		Client: k.Conn.TxnClient(), TransactionalID: req.TransactionalID, Group: req.Group, Control: k.Conn.Controls(req.TransactionalID),
 		Producer: txn.Producer{ID: txn.ProducerID(req.ProducerID), Epoch: txn.Epoch(req.ProducerEpoch)},
@@ -55,11 +56,17 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 			q.Passage.Marks = append(q.Passage.Marks, history.Mark(p.Partition, p.Offset))
 		}
 	}
+	check := func() error {
+		if !needsCheck {
+			return nil
+		}
+		return checkGuarded(k, req, q.Passage.By, ofID)
+	}
 	p, isPassed := k.Pass(q, func() (kmsg.Response, error) {
 		if ofID == ownership.Kcoord {
-			return forwardInOwnTxn(k, req, begin)
+			return forwardInOwnTxn(k, req, begin, check)
 		}
-		return forwardInBrokersTxn(k, req, txn.PassOf(begin))
+		return forwardInBrokersTxn(k, req, txn.PassOf(begin), check)
 	})
 	if !isPassed {
 		p.Err = coordinator.ErrNotCoordinator
@@ -68,10 +75,42 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 		k.Conn.RefuseStale(k, s)
 		return
 	}
+	if code, isRefused := errors.AsType[refusal](p.Err); isRefused {
+		k.Complete(group.TxnCommitReply(req, int16(code)), nil)
+		return
+	}
 	if p.Err == nil && req.InstanceID != nil {
 		p.Err = makeAbortableIfDrained(k, req, p.Resp)
 	}
 	k.Complete(p.Resp, p.Err)
+}
+
+// refusal is the error code of the member check.
+type refusal int16
+
+func (r refusal) Error() string { return kerr.TypedErrorForCode(int16(r)).Message }
+
+// checkGuarded returns nil if the broker may get a commit without a member.
+func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Actor, ofID ownership.Owner) error {
+	q := call.OfGroup(req.Group, "")
+	q.Commit = &ownership.Commit{By: by, Version: k.Version, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
+	q.Commit.By.Generation = req.Generation
+	if ofID == ownership.Broker {
+		q.Commit.ProducerID = -1
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			q.Commit.Offsets = append(q.Commit.Offsets, ownership.CommitOffset{Topic: t.Topic, TopicID: t.TopicID, Partition: p.Partition, Offset: p.Offset})
+		}
+	}
+	switch a := k.Conn.Owners([]call.Question{q})[0]; {
+	case a.Owner != ownership.Broker:
+		return coordinator.ErrNotCoordinator
+	case a.Refusal != 0:
+		k.Conn.ReportLegacyCommit(group.LegacyDenied)
+		return refusal(a.Refusal)
+	}
+	return nil
 }
 
 // makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID if a give-back has removed
@@ -110,12 +149,16 @@ func fencedPartitions(resp any) (fenced []*kmsg.TxnOffsetCommitResponseTopicPart
 	return fenced
 }
 
-func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass txn.Pass) (kmsg.Response, error) {
+func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass txn.Pass, check func() error) (kmsg.Response, error) {
 	if k.Version > lastWithoutAdding && k.BrokerVersion() <= lastWithoutAdding {
 		return nil, kerr.UnsupportedVersion // nobody would add the partition, so the offsets would stay pending
 	}
 	pass.ReportsEnd = pass.Action == txn.ActCommitOffsets
+	var refused error
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
+		if refused = check(); refused != nil {
+			return nil, nil // an error would count as a write that may still arrive
+		}
 		if k.BrokerVersion() == k.Version {
 			return forwardUnchanged(k, req)
 		}
@@ -124,6 +167,8 @@ func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass tx
 	switch {
 	case !isPassed:
 		return nil, coordinator.ErrNotCoordinator
+	case refused != nil:
+		return nil, refused
 	case passage.IsAnswered:
 		return group.TxnCommitReply(req, passage.Code), nil
 	}
@@ -137,7 +182,7 @@ func forwardUnchanged(k *call.Call, req kmsg.Request) (kmsg.Response, error) {
 }
 
 // forwardInOwnTxn treats the request like a Produce: it counts as in flight until the broker has answered.
-func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.BeginOffsets) (kmsg.Response, error) {
+func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.BeginOffsets, check func() error) (kmsg.Response, error) {
 	answer, err := k.AwaitTxn(begin)
 	if s, isLate := answer.(txn.Stale); isLate {
 		return nil, s
@@ -149,15 +194,33 @@ func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.B
 	case verdict.Code != 0:
 		return group.TxnCommitReply(req, verdict.Code), nil
 	}
-	isAnswered := false
+	isAnswered := true
 	if verdict.Counted {
 		defer func() {
 			end := txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: !isAnswered}
 			k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // after a failure, the next term assumes that it is unanswered
 		}()
 	}
+	if err := check(); err != nil {
+		return nil, err
+	}
+	isAnswered = false
 	req.Version = min(k.BrokerVersion(), lastWithoutAdding)
 	resp, err := k.ForwardAsIs(req)
 	isAnswered = err == nil
+	noteZombie(k, req, resp)
 	return resp, err
+}
+
+// noteZombie adds the broker's refusal of a member to the events of the transactional id.
+func noteZombie(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp kmsg.Response) {
+	r, _ := resp.(*kmsg.TxnOffsetCommitResponse)
+	if r == nil || len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {
+		return
+	}
+	member := txn.RefusedMember{Group: req.Group, ID: req.MemberID, Generation: req.Generation, Code: r.Topics[0].Partitions[0].ErrorCode}
+	if member.IsStale() {
+		refused := txn.OffsetsRefused{Client: k.Conn.TxnSender(), TransactionalID: req.TransactionalID, Member: member}
+		k.Conn.Transactions().Txn(refused, func(txn.Response, error) {}) // only kcoord txns explain needs it
+	}
 }

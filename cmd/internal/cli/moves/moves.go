@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -17,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/table"
 )
 
@@ -121,9 +123,12 @@ func (m *move) run(ctx context.Context) error {
 // action says what the planned reports do, for the question to the operator.
 func (m *move) action(planned []*adminpb.MoveReport) string {
 	var parts []string
-	cancelled := countCancelled(planned)
-	if moved := len(planned) - cancelled; moved > 0 {
+	cancelled, staying := countCancelled(planned), countStaying(planned)
+	if moved := len(planned) - cancelled - staying; moved > 0 {
 		parts = append(parts, "move "+m.count(moved)+" to "+m.owner)
+	}
+	if staying > 0 {
+		parts = append(parts, m.checkVerb()+" the member check of "+m.count(staying))
 	}
 	if cancelled > 0 {
 		parts = append(parts, "cancel "+table.Count(int64(cancelled), "waiting move"))
@@ -135,8 +140,12 @@ func (m *move) action(planned []*adminpb.MoveReport) string {
 func (m *move) summary(results []*adminpb.MoveReport) string {
 	var sentences []string
 	cancelled := countCancelled(results)
-	if cancelled == 0 || cancelled < len(results) {
+	staying := countStaying(withStatus(results, coordinator.MoveUnchanged))
+	if cancelled+staying == 0 || cancelled+staying < len(results) {
 		sentences = append(sentences, fmt.Sprintf("Moved %s to %s.", m.count(len(withStatus(results, coordinator.MoveDone))), m.owner))
+	}
+	if staying > 0 {
+		sentences = append(sentences, fmt.Sprintf("Changed the member check of %s.", m.count(staying)))
 	}
 	if cancelled > 0 {
 		sentences = append(sentences, fmt.Sprintf("Cancelled %s.", table.Count(int64(cancelled), "waiting move")))
@@ -146,6 +155,23 @@ func (m *move) summary(results []*adminpb.MoveReport) string {
 			"If it has stopped for good, run kcoord txns retire PATTERN.", m.count(waiting)))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// checkVerb says what the command does with the member check of a group that stays at the broker.
+func (m *move) checkVerb() string {
+	if m.to == admin.OwnerKcoord {
+		return "start"
+	}
+	return "end"
+}
+
+func countStaying(reports []*adminpb.MoveReport) (n int) {
+	for _, r := range reports {
+		if r.GetStays() {
+			n++
+		}
+	}
+	return n
 }
 
 func countCancelled(reports []*adminpb.MoveReport) (n int) {
@@ -185,6 +211,11 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
 	case noMatch != nil && err == nil:
 		return nil, noMatch
+	}
+	for _, r := range plan {
+		if r.GetType() == cluster.ShareGroup && m.to == admin.OwnerKcoord && !slices.Contains(m.Patterns, r.GetName()) { // a pattern skips it
+			r.Status, r.Detail, r.Stays = string(coordinator.MoveUnchanged), "", new(true)
+		}
 	}
 	return plan, err
 }

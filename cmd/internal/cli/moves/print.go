@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -30,6 +31,8 @@ func (m *move) printPlan(plan []*adminpb.MoveReport) error {
 			verdict, note = "refused", "Refused: "+r.GetDetail()
 		} else if r.GetCancels() {
 			verdict = "cancel"
+		} else if r.GetStays() {
+			verdict, note = m.checkVerb()+" the check", "The group stays at the broker, and "+r.GetDetail()
 		}
 		if numbers[note] == 0 {
 			numbers[note] = len(numbers) + 1
@@ -37,7 +40,11 @@ func (m *move) printPlan(plan []*adminpb.MoveReport) error {
 		}
 		t.Row(append(m.kind.row(r), fmt.Sprintf("%s (%d)", verdict, numbers[note]))...)
 	}
-	if n := len(plan) - t.Len(); n > 0 {
+	skipped := countStaying(withStatus(plan, coordinator.MoveUnchanged))
+	if skipped > 0 {
+		notes = append(notes, fmt.Sprintf("Skipped %s: streams groups and share groups stay at the broker.", m.count(skipped)))
+	}
+	if n := len(plan) - t.Len() - skipped; n > 0 {
 		notes = append(notes, fmt.Sprintf("Already at %s: %s.", m.owner, m.count(n)))
 	}
 	if err := m.admin.PrintTable(t, "There is nothing to move."); err != nil {
@@ -59,6 +66,8 @@ func (m *move) formatReport(r *adminpb.MoveReport) string {
 		text = fmt.Sprintf("moved, requests waited %s", time.Duration(r.GetHeldMs())*time.Millisecond)
 	case has(r, coordinator.MoveDone):
 		text = "moved"
+	case has(r, coordinator.MoveUnchanged) && r.GetStays():
+		text = strings.TrimSuffix("stays at the broker: "+text, ": ")
 	case has(r, coordinator.MoveUnchanged) && text != "":
 		text = "stays at " + m.owner + ": " + text
 	case has(r, coordinator.MoveUnchanged):

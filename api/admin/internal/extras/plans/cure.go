@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
@@ -132,14 +133,21 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 	if err != nil {
 		return nil, nil, inspect.Status(err)
 	}
-	if s.Records[membercheck.Label] == nil {
+	stored := membercheck.Stored(s)
+	if stored == nil {
 		return nil, nil, status.Errorf(codes.NotFound, "group %q has no refused commits to cure: kcoord groups member-check lists such groups", id)
 	}
-	g, err := pl.readGroup(ctx, id, false)
+	g, err := pl.readGroup(ctx, id, s.IsGuarded)
 	if err != nil {
 		return nil, nil, err
 	}
-	return membercheck.Decode(s.Records[membercheck.Label]), g, nil
+	refused := membercheck.Decode(stored)
+	if refused.IsGuarded { // the record learns of the broker's commits only later
+		for _, o := range g.Offsets {
+			refused.Commit(time.Now(), []membercheck.Offset{{TopicPartition: o.TopicPartition(), Offset: o.Offset}})
+		}
+	}
+	return refused, g, nil
 }
 
 // checkNoReaders fails if a member may have got an offset.
@@ -185,7 +193,7 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *memberch
 	if len(inputs) == 0 {
 		return nil, nil
 	}
-	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true, AllowMembers: true}
+	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true, AllowMembers: true, MayAskBroker: refused.IsGuarded}
 	for _, topic := range inputs {
 		reset.Partitions = append(reset.Partitions, entity.TopicPartitions{Topic: topic})
 	}
@@ -325,7 +333,7 @@ func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Act
 	if refused.Count != plan.Refusals {
 		return a, stillRuns
 	}
-	plan.Reason = history.Cured.Phrase()
+	plan.Reason, plan.IsAtBroker = history.Cured.Phrase(), refused.IsGuarded
 	if _, err := pl.submit(ctx, &plan.Plan, by, true); err != nil { // check the plan before any producer is fenced
 		return a, err
 	}

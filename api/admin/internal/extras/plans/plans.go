@@ -78,6 +78,14 @@ func (c *Change) keepPosition(now *cluster.Offset) {
 // readGroup reads a group for a plan. If mayAskBroker is false, a group of the broker is an error.
 func (pl *Planner) readGroup(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.Inspector.GroupWithOffsets(ctx, id, mayAskBroker)
+	if b := pl.Inspector.Brokers(); inspect.IsAtBroker(err) && b != nil { // the error advises a take
+		switch found := inspect.GroupAtBroker(ctx, b, id); found.Type {
+		case cluster.StreamsGroup:
+			return nil, status.Errorf(codes.NotFound, `group %q is a streams group, which stays at the broker: set "broker" in the request`, id)
+		case cluster.ShareGroup:
+			return nil, checkPlannable(found)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

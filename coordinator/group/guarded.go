@@ -1,0 +1,81 @@
+package group
+
+import (
+	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/ownership"
+)
+
+// This file applies the member check to the broker's guarded groups. Package ownership says which these are.
+
+// GuardedCommit checks a commit that names no current member, before the broker gets it. The response is a TxnCommitted.
+type GuardedCommit struct {
+	TxnCommit
+	// Committed has the group's offsets at the broker. While it is nil, the result LegacyDenied is not stored.
+	Committed map[entity.TopicPartition]int64
+}
+
+// Entity implements Request.
+func (r GuardedCommit) Entity() (string, bool) { return r.Group, true }
+
+func (e *entry) isGuarded() bool { return e.own.IsGuarded(e.exists()) }
+
+func (m *Machine) guardedCommit(e *entry, r GuardedCommit, out *output) TxnCommitted {
+	if !e.isGuarded() {
+		return refuseGuardedCommit(r, none)
+	}
+	r.atBroker = r.Committed
+	code, legacy := m.mayCommitWithoutMember(e, r.TxnCommit)
+	if legacy != LegacyDenied || r.Committed != nil {
+		if code != none {
+			m.rememberTxnCommit(r.TxnCommit, code, legacy, out)
+		}
+		m.noteTxnCommit(e, r.TxnCommit, code, legacy, out)
+	}
+	return TxnCommitted{TxnCommitReply(r.TxnOffsetCommitRequest, code), legacy}
+}
+
+func refuseGuardedCommit(r GuardedCommit, code int16) TxnCommitted {
+	return refuseTxnCommit(r.TxnCommit, code)
+}
+
+func (m *Machine) setGuard(e *entry, r membercheck.Guard, out *output) Done {
+	key, isOn := ownership.Key(e.id, ownership.Guard), e.own.Record(ownership.Guard) != nil
+	if r.IsOn == isOn {
+		return Done{}
+	}
+	if e.isGuarded() || r.IsOn {
+		m.checked.NoteMove(e.id, !r.IsOn)
+	}
+	if r.IsOn {
+		out.Record(private(key, []byte(membercheck.NoRefusals)))
+	} else {
+		out.Record(private(key, nil))
+	}
+	return Done{}
+}
+
+func (m *Machine) followGuarded(e *entry, r membercheck.Follow, out *output) Done {
+	if e.isGuarded() && e.hasRefused() {
+		refused := e.readRefused()
+		refused.Commit(m.now, r.Offsets)
+		m.writeRefused(e, refused, out)
+	}
+	return Done{}
+}
+
+// noteGuardedPassage forgets the commits without a member of a producer that now names one.
+func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage) {
+	if p.By.TransactionalID != "" && p.By.IsMember() {
+		m.checked.NoteMember(e.id, p.By.TransactionalID)
+	}
+}
+
+// guardedRefusals returns the stored refusals from the time at the broker, or nil.
+func (e *entry) guardedRefusals() []byte {
+	if value := e.own.Record(ownership.Guard); string(value) != membercheck.NoRefusals {
+		return value
+	}
+	return nil
+}
