@@ -73,6 +73,16 @@ func TestOtherNodes(t *testing.T) {
 	}
 }
 
+func TestGoneObserverNeedsAttention(t *testing.T) {
+	quorum := &adminpb.DescribeQuorumResponse{LeaderId: 1, Observers: []*adminpb.QuorumMember{
+		{NodeId: 4, SilentMs: -1, Gone: true, BrokerId: new(int32(7))}, {NodeId: 5},
+	}}
+	const want = "Node 4 does not respond to the leader (it is the sidecar of broker 7): start it, or run kcoord quorum remove 4 if it is retired."
+	if got := quorumProblems(quorum); len(got) != 1 || got[0].GetText() != want {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestHandoverRaisesNoAlarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := Reader{API: cli.NewAPI(follower{calls: new(int), handsOver: true}), SkipsLists: true}.Read(t.Context())
