@@ -130,7 +130,7 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 		})
 	}
 	if r.Hanging != nil && hasBroker {
-		calls.Go(func() { a.hanging = r.Hanging.get(ctx, api) })
+		calls.Go(func() { a.hanging = r.Hanging.get(ctx, api, r.AwaitsFindings) })
 	}
 	if a.node.GetWatchesOnly() {
 		return

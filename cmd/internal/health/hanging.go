@@ -26,8 +26,8 @@ type HangingSearch struct {
 	found []*adminpb.HangingTransaction
 }
 
-// get waits briefly for a search that is due. It asks again about earlier finds, which the operator may have ended.
-func (h *HangingSearch) get(ctx context.Context, api cli.API) []*adminpb.HangingTransaction {
+// get starts a search if one is due, and may wait briefly for it. It asks again about earlier finds, which the operator may have ended.
+func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) []*adminpb.HangingTransaction {
 	h.mu.Lock()
 	if h.done == nil && !time.Now().Before(h.next) {
 		h.done = make(chan struct{})
@@ -35,7 +35,7 @@ func (h *HangingSearch) get(ctx context.Context, api cli.API) []*adminpb.Hanging
 	}
 	done := h.done
 	h.mu.Unlock()
-	if done != nil {
+	if done != nil && mayWait {
 		select {
 		case <-done:
 		case <-time.After(freshPatience):

@@ -39,7 +39,7 @@ func TestHangingTransactionIsReportedUntilItEnds(t *testing.T) {
 		}{{0, one, 1, 1}, {time.Second, one, 1, 1}, {time.Second, nil, 0, 1}, {time.Minute, nil, 0, 2}, {time.Minute, one, 1, 3}} {
 			time.Sleep(step.after)
 			p.hanging = step.hanging
-			if got := hangingProblems(&answers{hanging: search.get(t.Context(), cli.NewAPI(p))}); len(got) != step.problems || p.searches != step.searches {
+			if got := hangingProblems(&answers{hanging: search.get(t.Context(), cli.NewAPI(p), true)}); len(got) != step.problems || p.searches != step.searches {
 				t.Errorf("step %d: %v after %d searches", i, got, p.searches)
 			}
 		}
