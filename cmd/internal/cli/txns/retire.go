@@ -130,10 +130,11 @@ func printRetirements(a *cli.AdminFlags, plan []*adminpb.Retirement) error {
 		case coordinator.TxnSkipped:
 			verdict = "keep"
 		case coordinator.MoveRefused:
-			if !slices.Contains(reasons, r.GetDetail()) {
-				reasons = append(reasons, r.GetDetail())
+			reason := table.Plain(r.GetDetail())
+			if !slices.Contains(reasons, reason) {
+				reasons = append(reasons, reason)
 			}
-			verdict = fmt.Sprintf("refused (%d)", slices.Index(reasons, r.GetDetail())+1)
+			verdict = fmt.Sprintf("refused (%d)", slices.Index(reasons, reason)+1)
 		default:
 		}
 		t.Row(r.GetTransactionalId(), r.GetState(), formatLastUse(r.LastUsedMs), r.GetOwner(), verdict)
@@ -142,7 +143,7 @@ func printRetirements(a *cli.AdminFlags, plan []*adminpb.Retirement) error {
 		return err
 	}
 	for i, reason := range reasons {
-		if err := a.PrintNote(fmt.Sprintf("(%d) Refused: %s.", i+1, table.Plain(reason))); err != nil {
+		if err := a.PrintNote(fmt.Sprintf("(%d) Refused: %s.", i+1, reason)); err != nil {
 			return err
 		}
 	}
