@@ -105,7 +105,34 @@ func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	if err := p.checkStreamsState(r.Targets); err != nil {
 		return nil, err
 	}
-	return p.result, p.fitToTopics(r, req.Moment == AtTime)
+	if err := p.fitToTopics(r, req.Moment == AtTime); err != nil {
+		return p.result, err
+	}
+	if n := repeatedRecords(p.result.Plan.Changes, r.Reverses.Changes); n > 0 {
+		p.warn("consumers will read up to %s again, which the group has committed since the change", table.Count(n, "record"))
+	}
+	return p.result, nil
+}
+
+// repeatedRecords counts the records that a plan takes back and that were committed after the change which it reverses. So it leaves
+// out the records that the change has skipped. The count includes markers and compacted records.
+func repeatedRecords(planned []Change, reversed []history.Change) (n int64) {
+	after := map[entity.TopicPartition]int64{}
+	for _, c := range reversed {
+		after[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
+	}
+	for _, c := range planned {
+		resumed, isReversed := after[entity.PartitionOf(c.Topic, c.Partition)]
+		if !isReversed || c.Current == nil || c.New == nil {
+			continue
+		}
+		from := *c.New
+		if resumed <= *c.Current { // otherwise the group has gone back since
+			from = max(from, resumed)
+		}
+		n += max(*c.Current-from, 0)
+	}
+	return n
 }
 
 // warnIfInGap warns if the offsets before a change are only the last ones that kcoord has read.

@@ -90,6 +90,41 @@ func TestUndoWarnings(t *testing.T) {
 	}
 }
 
+// TestUndoCountsRepeatedRecords undoes a change of two partitions from offset 100. The group has then committed both.
+func TestUndoCountsRepeatedRecords(t *testing.T) {
+	for _, c := range []struct {
+		name                 string
+		after, now, logStart int64
+		want                 string
+	}{
+		{"the skipped records are new", 260, 300, 0, "80"},
+		{"no commit since", 260, 260, 0, ""},
+		{"the consumers already repeat records", 0, 50, 0, ""},
+		{"deleted records", 260, 300, 290, "20"},
+		{"a deleted offset", history.None, 130, 0, "60"},
+		{"the group has gone back", 260, 110, 0, "20"},
+	} {
+		reset := history.Event{At: time.Unix(2, 0), Kind: history.Reset}
+		facts := restoreFacts{Topics: func([]string) (map[string]restoreTopic, error) {
+			log := lag.Range{Start: c.logStart, End: 1000}
+			return map[string]restoreTopic{"a": {Partitions: 2, Logs: map[int32]lag.Range{0: log, 1: log}}}, nil
+		}}
+		for n := range int32(2) {
+			reset.Changes = append(reset.Changes, history.Change{Topic: "a", Partition: n, Before: history.Position{Offset: 100}, After: history.Position{Offset: c.after}})
+			facts.Committed = append(facts.Committed, cluster.Offset{Topic: "a", Partition: n, Offset: c.now})
+		}
+		facts.Events = []history.Event{reset}
+		plan, err := planRestore(&Restore{Group: "g", Moment: BeforeLatestChange, Force: true}, facts)
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+		_, rest, _ := strings.Cut(strings.Join(plan.Warnings, "; "), "will read up to ")
+		if got, _, _ := strings.Cut(rest, " records again"); got != c.want {
+			t.Errorf("%s: got %q records, want %q: %q", c.name, got, c.want, plan.Warnings)
+		}
+	}
+}
+
 func TestUndoOfAJumpNamesTheOtherPartitions(t *testing.T) {
 	jump := history.Change{Topic: "a", Before: history.Position{Offset: 5}, After: history.Position{Offset: 15}}
 	resp, err := planRestore(&Restore{Group: "g", Moment: BeforeLatestChange}, restoreFacts{
