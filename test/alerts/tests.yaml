@@ -32,7 +32,7 @@ tests:
       - {series: 'kcoord_lag_complete{instance="LagIncomplete"}', values: 0+0x60}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="g",kind="stuck"}', values: 1+0x60}
       - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="h",kind="no-members"}', values: 1+0x60}
-      - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="i",kind="reset"}', values: 1+0x60}
+      - {series: 'kcoord_group_findings{instance="GroupIsNotConsuming",consumergroup="i",kind="abandoned"}', values: 1+0x60}
       - {series: 'kcoord_group_findings{instance="GroupCommitsRefused",consumergroup="g",kind="commits-refused"}', values: 1+0x60}
       - {series: 'kcoord_group_accidents_total{instance="GroupAccident",kind="deleted"}', values: 0+1x60}
       - {series: 'kcoord_watch_complete{instance="WatchIncomplete"}', values: 0+0x60}
@@ -163,6 +163,31 @@ tests:
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
         eval_time: 30m
+        exp_samples: []
+
+  # An accident names its group, and ends with its undo. Many groups share one alert.
+  - interval: 1m
+    input_series:
+      - {series: 'kcoord_lag_complete{instance="a"}', values: 1x10}
+      - {series: 'kcoord_group_accidents_total{instance="a",kind="reset"}', values: 0 1x9}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="g",kind="reset"}', values: _ 1x4 stale}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="1",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="2",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="3",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="4",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="5",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="6",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="7",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="8",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="9",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="10",kind="deleted"}', values: 1x10}
+      - {series: 'kcoord_group_findings{instance="a",consumergroup="11",kind="deleted"}', values: 1x10}
+    promql_expr_test:
+      - expr: count by (consumergroup, kind) (ALERTS{alertname="KcoordGroupAccident",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: [{labels: '{consumergroup="g",kind="reset"}', value: 1}, {labels: '{kind="deleted"}', value: 1}]
+      - expr: ALERTS{alertname="KcoordGroupAccident",kind="reset"}
+        eval_time: 7m
         exp_samples: []
 
   # A consumer in a crash loop alternates between two findings.

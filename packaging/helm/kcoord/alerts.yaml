@@ -157,14 +157,17 @@ groups:
           summary: "kcoord refuses the transactional commits of group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }}."
           description: "`kcoord groups describe GROUP` names the client and the cause. If it says that the group is held, consumers wait for their offsets: stop the application, and run `kcoord groups cure GROUP`."
 
-      - alert: KcoordGroupAccident
-        expr: increase(kcoord_group_accidents_total[15m]) > 0
+      - alert: KcoordGroupAccident # one for each group, or one for more than ten; the counter stands in with metrics.group.lag=off
+        expr: >-
+          count without (consumergroup) (kcoord_group_findings{kind=~"reset|deleted|expired|went-past-.*"}) > 10
+          or ignoring (consumergroup) kcoord_group_findings{kind=~"reset|deleted|expired|went-past-.*"}
+          or increase(kcoord_group_accidents_total[15m]) > 0 unless ignoring (kind) kcoord_lag_complete
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "A group on {{ $labels.instance }} has a new finding of the kind {{ $labels.kind }}."
-          description: "The page and kcoord's log name the group, and the command that undoes the change. `kcoord groups list --only-with-findings` and `kcoord groups deleted` list such groups too."
+          summary: "{{ with $labels.consumergroup }}Group {{ . | reReplaceAll `[\\x60[:cntrl:]]` `?` }} has{{ else }}Groups on {{ $labels.instance }} have{{ end }} a finding of the kind {{ $labels.kind }}."
+          description: "`kcoord status` shows the change, and the command that undoes it. If you accept the change, run `kcoord groups dismiss GROUP`. For went-past-refused, cure the group instead."
 
       - alert: KcoordWatchIncomplete
         expr: kcoord_watch_complete == 0
