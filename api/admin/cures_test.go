@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -223,6 +225,32 @@ func TestCureKeepsOffsetsUnderReaders(t *testing.T) {
 	w.expectApply(plan, codes.OK)
 	if got := w.fetch(); got != "6" || len(plan.Changes) > 0 || w.begin() == 0 {
 		t.Errorf("a consumer gets %s, or the producer is not fenced, after the plan %v", got, plan)
+	}
+}
+
+// TestCureHasOneEvent includes the cures that move no offset, with and without readers.
+func TestCureHasOneEvent(t *testing.T) {
+	for _, c := range []struct {
+		choice              string
+		isPassed, hasReader bool
+		changes             int
+	}{{"", false, false, 0}, {"keep", false, true, 0}, {"go-back", true, false, 1}} {
+		w := newCureTest(t)
+		w.commit("g", 1, 3)
+		w.startAt(4)
+		if c.hasReader {
+			w.join("g")
+		}
+		w.refuse(8)
+		if c.isPassed {
+			w.commit("g", 0, 8)
+		}
+		w.expectApply(w.plan(&adminpb.PlanCureRequest{Choice: c.choice}), codes.OK)
+		events, err := w.node.GroupHistory(t.Context(), "g", history.Query{})
+		events = slices.DeleteFunc(events, func(e history.Event) bool { return e.Origin() != history.Cured })
+		if err != nil || len(events) != 1 || len(events[0].Changes) != c.changes {
+			t.Errorf("%+v: the history has the cures %+v: %v", c, events, err)
+		}
 	}
 }
 
