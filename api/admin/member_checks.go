@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -41,6 +42,12 @@ func (m *memberChecks) ListMemberChecks(_ context.Context, req *adminpb.ListMemb
 	for _, g := range report.Groups {
 		if !g.Seen.IsZero() && (g.Denied > 0 || !req.GetOnlyWithRefusals()) {
 			resp.Checks = append(resp.Checks, memberCheck(g))
+		}
+		if r := g.Refusals; r.Cause == membercheck.StaleMember && time.Since(r.Last) < membercheck.MaxStalePause {
+			resp.StaleMembers = append(resp.StaleMembers, &adminpb.MemberCheck{
+				Group: validText(g.ID), Outcome: "stale member", Refusals: r.Count, LastSeenMs: r.Last.UnixMilli(),
+				ClientId: validText(r.By.ID), ClientHost: validText(r.By.Host), TransactionalId: validText(r.By.TransactionalID),
+			})
 		}
 	}
 	return resp, nil

@@ -72,7 +72,10 @@ type ListMemberChecksResponse struct {
 	// The start of kcoord, or the election of its leader. Of earlier commits, it knows only those that count as "refusals".
 	SinceMs int64 `protobuf:"varint,2,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// Why the list may also lack later commits. Empty: it is complete.
-	Incomplete    string `protobuf:"bytes,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete string `protobuf:"bytes,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The groups that have recently refused a member or a generation that is not current, until another commit takes its place.
+	// A group with "refusals" in "checks" is left out. Each entry describes the latest such commit, and has the outcome "stale member".
+	StaleMembers  []*MemberCheck `protobuf:"bytes,4,rep,name=stale_members,json=staleMembers,proto3" json:"stale_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +129,13 @@ func (x *ListMemberChecksResponse) GetIncomplete() string {
 		return x.Incomplete
 	}
 	return ""
+}
+
+func (x *ListMemberChecksResponse) GetStaleMembers() []*MemberCheck {
+	if x != nil {
+		return x.StaleMembers
+	}
+	return nil
 }
 
 // MemberCheck describes a group, and its latest commit without a member.
@@ -249,13 +259,14 @@ const file_admin_member_checks_proto_rawDesc = "" +
 	"\n" +
 	"\x19admin_member_checks.proto\x12\x0fkcoord.admin.v1\"G\n" +
 	"\x17ListMemberChecksRequest\x12,\n" +
-	"\x12only_with_refusals\x18\x01 \x01(\bR\x10onlyWithRefusals\"\x8b\x01\n" +
+	"\x12only_with_refusals\x18\x01 \x01(\bR\x10onlyWithRefusals\"\xce\x01\n" +
 	"\x18ListMemberChecksResponse\x124\n" +
 	"\x06checks\x18\x01 \x03(\v2\x1c.kcoord.admin.v1.MemberCheckR\x06checks\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\tR\n" +
-	"incomplete\"\x99\x02\n" +
+	"incomplete\x12A\n" +
+	"\rstale_members\x18\x04 \x03(\v2\x1c.kcoord.admin.v1.MemberCheckR\fstaleMembers\"\x99\x02\n" +
 	"\vMemberCheck\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x16\n" +
@@ -291,13 +302,14 @@ var file_admin_member_checks_proto_goTypes = []any{
 }
 var file_admin_member_checks_proto_depIdxs = []int32{
 	2, // 0: kcoord.admin.v1.ListMemberChecksResponse.checks:type_name -> kcoord.admin.v1.MemberCheck
-	0, // 1: kcoord.admin.v1.MemberChecks.ListMemberChecks:input_type -> kcoord.admin.v1.ListMemberChecksRequest
-	1, // 2: kcoord.admin.v1.MemberChecks.ListMemberChecks:output_type -> kcoord.admin.v1.ListMemberChecksResponse
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 1: kcoord.admin.v1.ListMemberChecksResponse.stale_members:type_name -> kcoord.admin.v1.MemberCheck
+	0, // 2: kcoord.admin.v1.MemberChecks.ListMemberChecks:input_type -> kcoord.admin.v1.ListMemberChecksRequest
+	1, // 3: kcoord.admin.v1.MemberChecks.ListMemberChecks:output_type -> kcoord.admin.v1.ListMemberChecksResponse
+	3, // [3:4] is the sub-list for method output_type
+	2, // [2:3] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_admin_member_checks_proto_init() }
