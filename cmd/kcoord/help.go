@@ -135,7 +135,7 @@ func printCommands(ctx *kong.Context, sections []helpSection) error {
 func putOwnFlagsFirst(command *kong.Node) {
 	shared := []string{"output", "config", "properties", "set", "log-level", "log-format", "help", "version"}
 	if callsAPI(command) { // otherwise --admin is an address at which the command listens
-		shared = append(shared, "admin", "tls", "tls-ca", "tls-cert", "tls-key")
+		shared = append(shared, "admin", "tls", "tls-ca", "tls-cert", "tls-key", "tls-fingerprint")
 	}
 	for parent := command.Parent; parent != nil; parent = parent.Parent {
 		command.Flags, parent.Flags = slices.Concat(command.Flags, parent.Flags), nil

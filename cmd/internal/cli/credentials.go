@@ -2,7 +2,12 @@ package cli
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -20,6 +25,8 @@ type tlsFlags struct {
 	TLSCA   string `name:"tls-ca" placeholder:"FILE" env:"KCOORD_TLS_CA" help:"Trusted certificate authorities (default: those of the system)."`
 	TLSCert string `name:"tls-cert" placeholder:"FILE" env:"KCOORD_TLS_CERT" help:"Client certificate, as PEM, PKCS12 or JKS. Set its password in KCOORD_TLS_PASSWORD."`
 	TLSKey  string `name:"tls-key" placeholder:"FILE" env:"KCOORD_TLS_KEY" help:"Private key, if it is not in the file of --tls-cert."`
+
+	TLSFingerprint string `name:"tls-fingerprint" placeholder:"SHA256" help:"Also trust the certificate with this fingerprint, whoever has signed it. The commands on kcoord's page have this flag."`
 }
 
 func tlsFromEnv() tlsFlags {
@@ -46,6 +53,7 @@ func (a *AdminFlags) ConnectionFlags() string {
 	add("--tls-ca", a.TLSCA, implied.TLSCA)
 	add("--tls-cert", a.TLSCert, implied.TLSCert)
 	add("--tls-key", a.TLSKey, implied.TLSKey)
+	add("--tls-fingerprint", a.TLSFingerprint, "")
 	if a.TLS && !implied.TLS {
 		words = append(words, "--tls")
 	}
@@ -82,10 +90,41 @@ func (a *AdminFlags) credentials() (client.Credentials, error) {
 		return c, usererror.Mark(errors.New(flagsOfSettings.Replace(err.Error())))
 	}
 	c.TLS = stores.ClientConfig(a.Admin)
-	if a.TLSCA == "" && a.serverSSL.HasKeystore() {
+	switch {
+	case a.TLSFingerprint != "":
+		return c, trustFingerprint(c.TLS, a.TLSFingerprint)
+	case a.TLSCA == "" && a.serverSSL.HasKeystore():
 		trustOwnCertificate(c.TLS, a.serverSSL)
 	}
 	return c, nil
+}
+
+// Fingerprint returns the value of --tls-fingerprint for a certificate in DER.
+func Fingerprint(certificate []byte) string { return fmt.Sprintf("%x", sha256.Sum256(certificate)) }
+
+// trustFingerprint accepts one certificate without its authority and its host names. Any other gets the usual verification,
+// because a load balancer may lead to another node.
+func trustFingerprint(c *tls.Config, value string) error {
+	fingerprint := strings.ToLower(strings.ReplaceAll(value, ":", "")) // openssl prints AB:CD
+	if sum, err := hex.DecodeString(fingerprint); err != nil || len(sum) != sha256.Size {
+		return usererror.Errorf("--tls-fingerprint %.100q: give the SHA-256 of kcoord's certificate as 64 hexadecimal digits", value)
+	}
+	c.InsecureSkipVerify = true // VerifyConnection replaces Go's checks
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		chain := state.PeerCertificates
+		if Fingerprint(chain[0].Raw) == fingerprint {
+			return nil
+		}
+		options := x509.VerifyOptions{DNSName: c.ServerName, Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, issuer := range chain[1:] {
+			options.Intermediates.AddCert(issuer)
+		}
+		if _, err := chain[0].Verify(options); err != nil {
+			return fmt.Errorf("%w, and its fingerprint is not that of --tls-fingerprint", err)
+		}
+		return nil
+	}
+	return nil
 }
 
 // handshakeError explains a message of gRPC about a failed TLS handshake. It returns nil for other messages.
