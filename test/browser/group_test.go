@@ -62,6 +62,45 @@ func TestGroup(t *testing.T) {
 	}
 	b.see("#undo", "^A change of offsets was undone")
 	b.expect(`$$("#undo .command, #attention .command").length`, "0")
+	b.follow(`#title a[href^="records"]`)
+	b.await(offsetsWithTopicID, "^true,true,true$")
+}
+
+// offsetsWithTopicID tells for each offset in the view Records whether it has the id of its topic.
+const offsetsWithTopicID = `$$("#records tbody tr").map(e => e.textContent).filter(s => s.includes("OffsetCommitValue"))
+	.map(s => /"topicId":"(?!A{22})/.test(s))`
+
+func TestRestoreInTheHistory(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 10)
+	d.commit("billing", 7)
+	d.admin("offsets", "reset", "billing", "--topic", "orders:0", "--to-offset", "3", "--yes")
+	b := newTab(t, d.Node)
+	b.open("/group?id=billing")
+	b.see("#history code", "^kcoord offsets restore billing --at ")
+	d.paste(b.eval(`$("#history code").textContent`))
+	b.open("/group?id=billing")
+	b.see("#undo", `^Earlier offsets were restored .* 1 partition: 4 records forward\. These are the offsets of 20\S+Z\.`)
+	b.expect(`$$("#history .badge").slice(0, 2).map(e => e.textContent)`, "restore,reset")
+	b.open("/events")
+	b.see("#events tbody", " restore billing .* reset billing ")
+}
+
+// TestPartitionsOnPhone has long values in each column.
+func TestPartitionsOnPhone(t *testing.T) {
+	d := startDev(t)
+	d.produce(d.client, 1000)
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: "orders", At: 5, LeaderEpoch: -1, Metadata: strings.Repeat("AgAAAYwr", 8)})
+	offsets.Add(kadm.Offset{Topic: "orders", Partition: 1, At: 12_345_678_901, LeaderEpoch: -1})
+	rig.Retry(t, "a commit", func() error { return kadm.NewClient(d.client).CommitAllOffsets(t.Context(), "billing", offsets) })
+	d.join("billing", "consumer-billing-service-7d9f8b6c5d-x2x7q-StreamThread-1")
+	b := newTab(t, d.Node)
+	b.open("/group?id=billing")
+	b.see("#partitions", "12,345,678,901 .* beyond the end .*StreamThread-1")
+	b.inspect("group-long-values")
+	b.resize(380, 800)
+	b.expect(`/12,345,678,901[^]*beyond the end[^]*StreamThread-1/.test($("#partitions").innerText)`, "true")
 }
 
 func (d dev) committed() kadm.OffsetResponses {

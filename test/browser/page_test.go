@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/internal/table"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -132,6 +133,42 @@ func TestFilters(t *testing.T) {
 	b.follow("#topics tbody a")
 	b.expect(`[$("[name=topic]").value, $("[name=state]").value]`, "orders,")
 	b.see("#matches", "^2 of 2 groups")
+}
+
+func TestSearchIgnoresOuterSpaces(t *testing.T) {
+	d := startDev(t)
+	d.commit("billing", 0)
+	d.commit("old-billing", 0)
+	d.admin("groups", "delete", "old-billing", "--yes")
+	d.begin("billing", "writer")
+	b := newTab(t, d.Node)
+	for path, results := range map[string][]string{"/": {"#groups tbody", "#deleted tbody"}, "/events": {"#events tbody"}, "/transactions": {"h1", "#open tbody"}} {
+		b.open(path)
+		b.eval(`$("#search").value = " billing "`)
+		b.follow("[role=search] button")
+		for _, selector := range results {
+			b.see(selector, "billing")
+		}
+	}
+}
+
+// TestCommandWithTLS runs a command in a shell that knows no file of the certificate's authority.
+func TestCommandWithTLS(t *testing.T) {
+	t.Parallel()
+	node := rig.NewDev(t, rig.Settings{"admin.ssl.keystore.location": ssltest.NewCA(t, "private").Issue(t, "kcoord").Keystore})
+	node.Start()
+	d := withOrders(t, node)
+	d.produce(d.client, 10)
+	d.commit("billing", 7)
+	d.resetAsTool("billing", "adminclient-1")
+	b := newTab(t, node)
+	b.open("/group?id=billing")
+	b.see("#attention code", "^kcoord offsets undo billing .*--tls")
+	b.inspect("group-tls")
+	d.paste(b.eval(`$("#attention code").textContent`))
+	if offset := d.offset("billing"); offset != 7 {
+		t.Errorf("the offset is %d, want 7", offset)
+	}
 }
 
 // TestManyFindings also checks that an update leaves the opened list open.

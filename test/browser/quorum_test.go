@@ -8,9 +8,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -31,7 +28,7 @@ func TestQuorum(t *testing.T) {
 			leader.join(group, fmt.Sprint(group, "-", i+1))
 		}
 	}
-	leader.commitWithoutMember("reports")
+	leader.refuse("reports-1", rig.Member{Group: "reports", Generation: -1}, 3) // enough for the finding commits-refused
 
 	b := newTab(t, leader.Node)
 	b.open("/")
@@ -55,30 +52,4 @@ func (d dev) commitBehind(group string, lag int64) {
 	var offsets kadm.Offsets
 	ends.Each(func(end kadm.ListedOffset) { offsets.AddOffset(end.Topic, end.Partition, end.Offset-lag, -1) })
 	rig.Retry(d.t, "a commit", func() error { return admin.CommitAllOffsets(d.t.Context(), group, offsets) })
-}
-
-// commitWithoutMember repeats a refused commit often enough to cause the finding commits-refused.
-func (d dev) commitWithoutMember(group string) {
-	ctx, name := d.t.Context(), group+"-1"
-	client := d.Franz(d.t, kgo.ClientID(name), kgo.TransactionalID(name))
-	id, epoch, err := client.ProducerID(ctx)
-	rig.Check(d.t, err)
-	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: name, ProducerID: id, ProducerEpoch: epoch, Group: group}
-	_, err = add.RequestWith(ctx, client)
-	rig.Check(d.t, err)
-	topics, err := kadm.NewClient(client).ListTopics(ctx, "orders")
-	rig.Check(d.t, err)
-	commit := kmsg.TxnOffsetCommitRequest{
-		TransactionalID: name, ProducerID: id, ProducerEpoch: epoch, Group: group, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: "orders", TopicID: topics["orders"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 900, LeaderEpoch: -1}},
-		}},
-	}
-	for range 3 {
-		resp, err := commit.RequestWith(ctx, client)
-		rig.Check(d.t, err)
-		if code := resp.Topics[0].Partitions[0].ErrorCode; code != kerr.UnknownMemberID.Code {
-			d.t.Fatalf("a commit without a member got %v, want UNKNOWN_MEMBER_ID", kerr.ErrorForCode(code))
-		}
-	}
 }

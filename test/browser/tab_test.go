@@ -199,7 +199,7 @@ func (b *tab) inspect(name string) {
 	for _, width := range []int{380, 1280} {
 		b.resize(width, 800)
 		b.expect(`document.documentElement.scrollWidth`, fmt.Sprint(width))
-		b.expect(`$$(".stacked").every(e => e.parentElement.scrollWidth == e.parentElement.clientWidth)`, "true")
+		b.expect(`$$(".scroll").filter(e => e.scrollWidth > e.clientWidth).map(e => e.closest("section").id)`, "")
 		b.expect(overlappingLabels, "")
 		b.expect(splitWords, "")
 		if *screenshots != "" {

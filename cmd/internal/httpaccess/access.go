@@ -3,6 +3,7 @@ package httpaccess
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -26,6 +27,12 @@ type Access struct {
 	Address netip.AddrPort // on which the admin API listens; the zero value if it is off
 	Host    string         // the host as the operator wrote it, which is the name that a certificate has
 	Log     zerolog.Logger // gets the refusals, which anyone can cause
+}
+
+// Certificate returns the certificate that the admin API has now, in DER. It requires TLS from package ssl, which follows reloads.
+func (a Access) Certificate() []byte {
+	current, _ := a.TLS.GetConfigForClient(&tls.ClientHelloInfo{}) // never fails
+	return current.Certificates[0].Certificate[0]
 }
 
 // Guard admits only visitors who could read the admin API at its own port. The subject, such as "the page", begins each refusal.

@@ -21,6 +21,12 @@ import (
 
 var allPaths = []string{"/", "/group?id=a", "/events", "/transactions", "/versions", "/records?group=a", "/page.js", "/page.css", "/icon.svg"}
 
+func serverTLS(t *testing.T, clientAuth string) *tls.Config {
+	settings := ssltest.NewCA(t, "ca").Settings(t, "server")
+	settings.ClientAuth = clientAuth
+	return ssltest.Open(t, settings).ServerConfig()
+}
+
 func newTokens(t *testing.T) (tokens *admin.Tokens, secret string, revoke func()) {
 	secret, line, err := admin.NewToken("read", "alice")
 	check(t, err)
@@ -66,12 +72,12 @@ func TestAccess(t *testing.T) {
 	}
 	var (
 		open       = admin.Access{}
-		onlyTLS    = admin.Access{TLS: &tls.Config{}}
+		onlyTLS    = admin.Access{TLS: serverTLS(t, ssl.ClientAuthNone)}
 		byKernel   = admin.Access{AsksKernel: true}
 		onlyTokens = admin.Access{Tokens: tokens}
-		tokensTLS  = admin.Access{TLS: &tls.Config{}, Tokens: tokens}
-		mutual     = admin.Access{TLS: &tls.Config{ClientAuth: tls.VerifyClientCertIfGiven}}
-		both       = admin.Access{TLS: &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}, Tokens: tokens}
+		tokensTLS  = admin.Access{TLS: serverTLS(t, ssl.ClientAuthNone), Tokens: tokens}
+		mutual     = admin.Access{TLS: serverTLS(t, ssl.ClientAuthRequested)}
+		both       = admin.Access{TLS: serverTLS(t, ssl.ClientAuthRequired), Tokens: tokens}
 	)
 	const loopback, everywhere = "127.0.0.1:9094", "[::]:9094"
 	for _, c := range []struct {
@@ -201,10 +207,10 @@ func TestHTTPSBesideHTTP(t *testing.T) {
 func TestCommandsReachThisKcoord(t *testing.T) {
 	tokens, secret, _ := newTokens(t)
 	for want, a := range map[string]httpaccess.Access{
-		"find-hanging Copy":                         onLoopback,
-		"find-hanging --admin '[::1]:7' Copy":       {Address: netip.MustParseAddrPort("[::1]:7"), Host: "::1"},
-		"find-hanging --admin kc.example:7 Copy":    {Access: admin.Access{Tokens: tokens}, Address: netip.MustParseAddrPort("[::]:7"), Host: "0.0.0.0"},
-		"find-hanging --admin localhost:9094 --tls": {Access: admin.Access{TLS: &tls.Config{}}, Address: onLoopback.Address, Host: "localhost"},
+		"find-hanging Copy":                                      onLoopback,
+		"find-hanging --admin '[::1]:7' Copy":                    {Address: netip.MustParseAddrPort("[::1]:7"), Host: "::1"},
+		"find-hanging --admin kc.example:7 Copy":                 {Access: admin.Access{Tokens: tokens}, Address: netip.MustParseAddrPort("[::]:7"), Host: "0.0.0.0"},
+		"find-hanging --admin localhost:9094 --tls-fingerprint ": {Access: admin.Access{TLS: serverTLS(t, ssl.ClientAuthNone)}, Address: onLoopback.Address, Host: "localhost"},
 	} {
 		r := request("/transactions")
 		r.SetBasicAuth("", secret)
@@ -213,4 +219,12 @@ func TestCommandsReachThisKcoord(t *testing.T) {
 		}
 		newHarness(t, a).serve(r).expect(200, want)
 	}
+}
+
+func TestCommandsWithMutualTLS(t *testing.T) {
+	a := onLoopback
+	a.TLS = serverTLS(t, ssl.ClientAuthRequired)
+	r := request("/transactions")
+	r.TLS = &tls.ConnectionState{HandshakeComplete: true, VerifiedChains: [][]*x509.Certificate{{{}}}}
+	newHarness(t, a).serve(r).expect(200, "KCOORD_TLS_CERT")
 }

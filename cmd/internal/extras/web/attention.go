@@ -60,7 +60,7 @@ func (n *nowView) problem(p *adminpb.Problem) finding {
 		f.Tone = "bad"
 	}
 	if strings.HasPrefix(f.Command, "kcoord ") && !health.IsCheck(f.Command) {
-		f.Command += n.adminFlags()
+		f.Command += n.adminFlags
 	}
 	return f
 }
@@ -78,10 +78,10 @@ func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	f := finding{
 		Key: fmt.Sprint("accident ", a.GetSinceMs()), Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
-		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags(),
+		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags,
 	}
 	if a.DismissCommand != nil {
-		f.DismissCommand = text(a.GetDismissCommand()) + n.adminFlags()
+		f.DismissCommand = text(a.GetDismissCommand()) + n.adminFlags
 	}
 	if f.isUndo() {
 		f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."

@@ -28,7 +28,17 @@ func (e event) origin() history.Origin {
 
 // IsUndoable reports whether the history has the offsets from before the event.
 func (e event) IsUndoable() bool {
-	return e.kind().Class() == history.OffsetChanges && e.kind() != history.SingleCommit
+	return e.kind().Class() == history.OffsetChanges && e.kind() != history.SingleCommit && !e.isUnmovedCure()
+}
+
+func (e event) isUnmovedCure() bool { return e.origin() == history.Cured && len(e.GetChanges()) == 0 }
+
+// repairs has the words for the changes that the API calls a reset, although they bring offsets back.
+var repairs = map[history.Origin]struct{ label, headline string }{
+	history.Undone:        {"undo", "A change of offsets was undone"},
+	history.GroupRestored: {"restore", "The group was restored"},
+	history.RestoredTo:    {"restore", "Earlier offsets were restored"},
+	history.Cured:         {"cure", "The group was cured"},
 }
 
 // IsWork reports whether the event may be the consumers' ordinary work: they may have read the records that it has passed. The page
@@ -37,8 +47,11 @@ func (e event) IsWork() bool { return e.GetSuspected() || e.origin() == history.
 
 // Tone returns the color of the event's label.
 func (e event) Tone() string {
-	if e.IsWork() {
+	switch {
+	case e.IsWork():
 		return "plain"
+	case e.origin().IsRepair():
+		return "info"
 	}
 	return tone(e.GetKind())
 }
@@ -48,21 +61,15 @@ func (e event) EndsGroup() bool { return strings.HasPrefix(e.GetKind(), "group-"
 
 // Label returns the kind in one or two words.
 func (e event) Label() string {
-	if e.origin() == history.Undone {
-		return "undo"
-	}
-	return strings.ReplaceAll(e.GetKind(), "-", " ")
+	return cmp.Or(repairs[e.origin()].label, strings.ReplaceAll(e.GetKind(), "-", " "))
 }
 
 // Headline returns the beginning of a sentence about an event that can be undone.
 func (e event) Headline() string {
-	if e.origin() == history.Undone {
-		return "A change of offsets was undone"
-	}
-	return map[string]string{
+	return cmp.Or(repairs[e.origin()].headline, map[string]string{
 		"reset": "Offsets were reset", "rewind": "Offsets were moved back", "jump": "Offsets jumped forward", "offsets-deleted": "Offsets were deleted",
 		"offsets-expired": "Offsets expired", "group-deleted": "The group was deleted", "group-expired": "The group expired",
-	}[e.GetKind()]
+	}[e.GetKind()])
 }
 
 // Who describes the client or operator behind the event. It returns "" if there is none. The broker's log names no senders.
@@ -130,6 +137,8 @@ func (e event) What() string {
 		add(r.GetReason() != "", "The client says: %s", cut(r.GetReason(), 200))
 	}
 	add(len(e.GetChanges()) > 0, "%s", e.effect())
+	add(e.isUnmovedCure(), "The group's refusals have ended. No offset has changed")
+	add(e.origin() == history.RestoredTo, "These are the offsets of %s", strings.TrimPrefix(e.GetDetail(), history.RestoredTo.Phrase()))
 	switch e.GetKind() {
 	case "gap":
 		add(true, "The broker compacted commits before kcoord read them")
@@ -138,7 +147,7 @@ func (e event) What() string {
 		add(e.GetDetail() != "", "%s", e.GetDetail())
 	default:
 		add(e.GetSuspected(), "%s", e.GetDetail())
-		add(!e.GetSuspected() && e.GetDetail() != "" && e.origin() != history.Undone, "Cause: %s", e.GetDetail())
+		add(!e.GetSuspected() && e.GetDetail() != "" && !e.origin().IsRepair(), "Cause: %s", e.GetDetail())
 	}
 	add(e.GetSource() == "poll" && e.GetKind() != "gap", "kcoord saw this in a poll, so it may have happened earlier")
 	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
@@ -156,7 +165,7 @@ func (e event) effect() string {
 	case e.origin() == history.Discarded:
 		return "The group stays at the broker, with the offsets that it has there"
 	}
-	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && e.origin() != history.Undone)
+	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && !e.origin().IsRepair())
 }
 
 // summarize says how far some offsets have moved. Only a reset is known to skip the records that it passes.

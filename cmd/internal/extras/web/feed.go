@@ -30,7 +30,7 @@ type entry struct {
 
 func loadFeed(ctx context.Context, v *view) any {
 	v.Title = "Events"
-	f := &feedView{view: v, Range: v.chosenRange(timeRange{"24h", day}), Search: v.Param("q")}
+	f := &feedView{view: v, Range: v.chosenRange(timeRange{"24h", day}), Search: v.typed("q")}
 	fetch(ctx, v, "the events", &f.List, v.api.ListEvents, &adminpb.ListEventsRequest{
 		SinceMs: v.Now.Add(-f.Range.Length).UnixMilli(), Pattern: f.pattern(), Limit: maxEntries, Follow: true,
 	})
@@ -72,7 +72,7 @@ func (f *feedView) Undo(s *adminpb.EventSeries) string {
 	if s.UndoCommand == nil {
 		return ""
 	}
-	return table.Plain(s.GetUndoCommand()) + f.adminFlags()
+	return table.Plain(s.GetUndoCommand()) + f.adminFlags
 }
 
 // Link returns the view of a group with the same range of time.

@@ -34,13 +34,13 @@ func (v *view) groupFinding(id string, f *adminpb.Finding) finding {
 		shown.Since, shown.Age = new(v.Time(f.GetSinceMs())), v.Ago(f.GetSinceMs())
 	}
 	if strings.HasPrefix(shown.Command, "kcoord ") {
-		shown.Command += v.adminFlags()
+		shown.Command += v.adminFlags
 	}
 	if f.SkipCommand != nil {
-		shown.SkipCommand = table.Plain(f.GetSkipCommand()) + v.adminFlags()
+		shown.SkipCommand = table.Plain(f.GetSkipCommand()) + v.adminFlags
 	}
 	if f.DismissCommand != nil {
-		shown.DismissCommand = table.Plain(f.GetDismissCommand()) + v.adminFlags()
+		shown.DismissCommand = table.Plain(f.GetDismissCommand()) + v.adminFlags
 	}
 	return shown
 }

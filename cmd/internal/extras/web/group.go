@@ -57,6 +57,7 @@ type groupView struct {
 	Members paged[*adminpb.Member]
 	Offsets *offsetTables
 	Charts  charts
+	refused *adminpb.ListMemberChecksResponse // of all groups
 
 	HistoryWarnings         []string // why the history may lack events
 	HistoryOff, IsTruncated bool
@@ -77,6 +78,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	// The call with offsets waits for the broker, which may be down.
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true})
 	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true, Findings: true})
+	fetchMemberChecks(ctx, v, &g.refused, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
 	fetch(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
 	// Each call for changes of offsets judges the group's whole history, so there is only one.
 	offsetKinds, memberKinds := history.KindNames(history.OffsetChanges, history.Moves, history.LostTimes), history.KindNames(history.MemberEvents)
@@ -105,7 +107,7 @@ func loadGroup(ctx context.Context, v *view) any {
 			samples = append(start, samples...)
 		}
 	}
-	if g.IsGone() && v.IsComplete() && len(g.Group.GetFindings())+len(g.HistoryWarnings)+len(change)+len(samples)+g.Events.Total == 0 {
+	if g.IsGone() && v.IsComplete() && len(g.Findings())+len(g.HistoryWarnings)+len(change)+len(samples)+g.Events.Total == 0 {
 		v.status = http.StatusNotFound
 	}
 	g.HasPast = len(samples)+g.Events.Total > 0 || !g.HistoryOff
@@ -159,5 +161,5 @@ func (g *groupView) Findings() (all []finding) {
 		}
 		all = append(all, shown)
 	}
-	return all
+	return append(all, g.refusal(all)...)
 }

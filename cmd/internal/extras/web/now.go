@@ -33,11 +33,11 @@ type nowView struct {
 
 func (p *Page) loadNow(ctx context.Context, v *view) any {
 	v.Title = "Now"
-	n := &nowView{view: v, Search: cut(v.Param("q"), 1000), Sort: "finding"}
+	n := &nowView{view: v, Search: cut(v.typed("q"), 1000), Sort: "finding"}
 	if sort := v.Param("sort"); sort == "name" || sort == "lag" || sort == "seconds" {
 		n.Sort = sort
 	}
-	n.State, n.Owner, n.Topic = oneOf(n.States(), v.Param("state")), oneOf(n.Owners(), v.Param("owner")), cut(strings.TrimSpace(v.Param("topic")), 1000)
+	n.State, n.Owner, n.Topic = oneOf(n.States(), v.Param("state")), oneOf(n.Owners(), v.Param("owner")), cut(v.typed("topic"), 1000)
 	survey := &adminpb.SurveyGroupsRequest{
 		Search: n.Search, State: n.State, Owner: n.Owner, Topic: n.Topic, JoinAccidents: !n.isNarrowed(),
 		Sort: n.Sort, Skip: int32((v.pageNumber("page") - 1) * rowsPerPage), Limit: rowsPerPage,
@@ -112,9 +112,9 @@ func (n *nowView) LacksLag() bool {
 	return n.LacksGroups() || s.GetLagPending() || s.GetTotals().GetUnjudgedGroups() > 0 || s.GetEndsUnknown()+s.GetOffsetsUnknown() != ""
 }
 
-// RefusedGroups returns the number in the status, which also counts groups with stale members. The status may arrive later.
+// RefusedGroups returns the number of groups with refusals in the view Transactions.
 func (n *nowView) RefusedGroups() int {
-	return max(int(n.Status.GetRefusedGroups()), len(n.Refused.GetChecks()))
+	return len(n.Refused.GetChecks()) + len(n.Refused.GetStaleMembers())
 }
 
 // CatchUp says when a group will have caught up.

@@ -184,9 +184,9 @@ func TestNowSaysThatTheBrokerIsDown(t *testing.T) {
 
 func TestNowCountsGroupsWithStaleMembersAsRefused(t *testing.T) {
 	inBubble(t, func(h *harness) {
-		stale := &pb.ListedGroup{Group: "g", Findings: []*pb.Finding{{Kind: "commits-refused"}}}
-		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Attention: attention(1, stale)})
+		h.answers["ListMemberChecks"] = with(&pb.ListMemberChecksResponse{StaleMembers: []*pb.MemberCheck{{Group: "g", Outcome: "stale member", Refusals: 1}}})
 		h.get("/").expect(200, "Refused groups 1 ")
+		h.get("/transactions").expect(200, "g stale member 1 refusal")
 	})
 }
 

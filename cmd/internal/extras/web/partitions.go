@@ -77,7 +77,7 @@ func (g *groupView) offsetTables() *offsetTables {
 		tables.Total.add(o, g.Group.GetEndsUnknown() != "")
 		tables.IsReadDenied = tables.IsReadDenied || o.GetReadDenied()
 	}
-	filter := strings.ToLower(strings.TrimSpace(g.Param("filter")))
+	filter := strings.ToLower(g.typed("filter"))
 	rows = slices.DeleteFunc(rows, func(p partition) bool { return !p.matches(filter) })
 	tables.Sort = g.partitionOrder(len(rows))
 	sortPartitions(rows, tables.Sort)
@@ -133,7 +133,7 @@ func (g *groupView) Unassigned() []cli.Unassigned {
 	all := cli.UnassignedOf(g.Group)
 	for i := range all {
 		if all[i].Command != "" {
-			all[i].Command += g.adminFlags()
+			all[i].Command += g.adminFlags
 		}
 	}
 	return all[:min(len(all), topicsPerPage)]

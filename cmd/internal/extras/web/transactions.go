@@ -52,6 +52,9 @@ func loadTransactions(ctx context.Context, v *view) any {
 		open   []*adminpb.DescribedTransaction
 		events []*adminpb.TransactionEvent
 	)
+	if id := v.typed("q"); id != "" { // links use the parameter id, which keeps its spaces
+		v.query.Set("id", id)
+	}
 	if id := v.Param("id"); id != "" {
 		v.Title = "Transactional id " + short(id)
 		open, events = t.loadOne(ctx, id)
@@ -66,7 +69,7 @@ func loadTransactions(ctx context.Context, v *view) any {
 		fetch(ctx, v, "fences", &fences, v.api.ListFences, &adminpb.ListFencesRequest{WithoutRestarts: v.Param("restarts") == ""})
 		fetchMemberChecks(ctx, v, &t.MemberChecks, &adminpb.ListMemberChecksRequest{})
 		v.calls.Wait()
-		checks := t.MemberChecks.GetChecks()
+		checks := slices.Concat(t.MemberChecks.GetChecks(), t.MemberChecks.GetStaleMembers())
 		slices.SortStableFunc(checks, func(a, b *adminpb.MemberCheck) int { return cmp.Compare(checkRank(a), checkRank(b)) })
 		t.Checks = pageOf(v, "checks", checks, rowsPerPage)
 		open, t.Total, t.BrokerUnknown = oldestFirst(listed), listed.GetTotal()+listed.GetBrokerTotal(), listed.GetBrokerUnknown()
@@ -81,24 +84,6 @@ func loadTransactions(ctx context.Context, v *view) any {
 	t.Open.Total = int(t.Total)
 	t.addWaiting(ctx)
 	return t
-}
-
-// fetchMemberChecks is like fetch. A watch sees no commits, so it has no response.
-func fetchMemberChecks(ctx context.Context, v *view, resp **adminpb.ListMemberChecksResponse, req *adminpb.ListMemberChecksRequest) {
-	if !v.Node.GetWatchesOnly() {
-		fetch(ctx, v, "refused groups", resp, v.api.ListMemberChecks, req)
-	}
-}
-
-// checkRank is lower for a group that needs attention sooner.
-func checkRank(c *adminpb.MemberCheck) int {
-	switch {
-	case c.GetRefusals() > 0:
-		return 0
-	case !c.GetExempt():
-		return 1
-	}
-	return 2
 }
 
 // loadOne returns the open transaction of an id, if it has one, and its events.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
@@ -41,7 +40,7 @@ func (s *versionsView) RollbackCommand() string {
 
 func (p *Page) loadVersions(ctx context.Context, v *view) any {
 	v.Title = "Versions"
-	s := &versionsView{view: v, To: strings.TrimSpace(v.Param("to"))}
+	s := &versionsView{view: v, To: v.typed("to")}
 	fetch(ctx, v, "the version", &s.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
 	v.calls.Wait()
 	current, err := metadataversion.Parse(s.Versions.GetMetadataVersion())

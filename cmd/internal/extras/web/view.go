@@ -26,20 +26,20 @@ import (
 
 // view is one request for a view. The data of each template embeds it.
 type view struct {
-	Name, Title string
-	Node        *adminpb.DescribeNodeResponse
-	Now         time.Time
-	Zone        *time.Location
-	Health      string // the result of Options.Health
-	NeedsToken  bool   // commands need KCOORD_TOKEN
+	Name, Title      string
+	Node             *adminpb.DescribeNodeResponse
+	Now              time.Time
+	Zone             *time.Location
+	Health           string // the result of Options.Health
+	NeedsToken       bool   // commands need KCOORD_TOKEN
+	NeedsCertificate bool   // commands need KCOORD_TLS_CERT
 
-	api      api
-	query    url.Values
-	isUpdate bool   // the script has sent the request
-	canWait  bool   // it is an update, or the visitor has chosen to wait
-	admin    string // the address of the admin API, for commands
-	hasTLS   bool
-	status   int // of the HTTP response
+	api        api
+	query      url.Values
+	isUpdate   bool   // the script has sent the request
+	canWait    bool   // it is an update, or the visitor has chosen to wait
+	adminFlags string // the end of a command for this kcoord, with a space in front
+	status     int    // of the HTTP response
 
 	calls    sync.WaitGroup // see fetch
 	mu       sync.Mutex
@@ -52,7 +52,7 @@ func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeR
 	return &view{
 		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil && !p.Access.AdmitsOperators(),
 		api: p.api, query: r.URL.Query(), isUpdate: isUpdate, canWait: isUpdate || r.URL.Query().Has("wait"),
-		admin: addressFor(p.Access, r), hasTLS: p.Access.TLS != nil, status: http.StatusOK, failures: map[string][]string{},
+		NeedsCertificate: p.Access.NeedsCertificates(), adminFlags: flagsFor(p.Access, r), status: http.StatusOK, failures: map[string][]string{},
 	}
 }
 
@@ -142,6 +142,9 @@ func (v *view) Failures() (sentences []string) {
 // Param returns a parameter of the URL. Protobuf refuses invalid UTF-8, so it is replaced, as in the names from clients.
 func (v *view) Param(name string) string { return strings.ToValidUTF8(v.query.Get(name), "\uFFFD") }
 
+// typed returns a parameter that comes from a text field. Pasted names often have spaces around them.
+func (v *view) typed(name string) string { return strings.TrimSpace(v.Param(name)) }
+
 // With returns a link to this view with other parameters, given as names and values. An empty value removes its
 // parameter.
 func (v *view) With(pairs ...any) string {
@@ -161,16 +164,17 @@ func (v *view) Ago(ms int64) string { return duration(max(v.Now.Sub(time.UnixMil
 
 // Command returns a command for this kcoord. The format and the values are those of shell.Command.
 func (v *view) Command(format string, values ...any) string {
-	return shell.Command(format, values...) + v.adminFlags()
+	return shell.Command(format, values...) + v.adminFlags
 }
 
-// adminFlags returns the end of a command for this kcoord, with a space in front.
-func (v *view) adminFlags() string {
-	switch {
-	case v.hasTLS:
-		return shell.Command(" --admin %s --tls", v.admin)
-	case v.admin != cli.DefaultAdmin:
-		return shell.Command(" --admin %s", v.admin)
+// flagsFor returns the value of view.adminFlags. With TLS it names the certificate, because the page cannot know where the visitor
+// keeps the file of its authority.
+func flagsFor(a httpaccess.Access, r *http.Request) string {
+	switch address := addressFor(a, r); {
+	case a.TLS != nil:
+		return shell.Command(" --admin %s --tls-fingerprint %s", address, cli.Fingerprint(a.Certificate()))
+	case address != cli.DefaultAdmin:
+		return shell.Command(" --admin %s", address)
 	}
 	return ""
 }

@@ -1,0 +1,65 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/shell"
+)
+
+// fetchMemberChecks is like fetch. A watch sees no commits, so it has no response.
+func fetchMemberChecks(ctx context.Context, v *view, resp **adminpb.ListMemberChecksResponse, req *adminpb.ListMemberChecksRequest) {
+	if !v.Node.GetWatchesOnly() {
+		fetch(ctx, v, "refused groups", resp, v.api.ListMemberChecks, req)
+	}
+}
+
+// checkRank is lower for a group that needs attention sooner.
+func checkRank(c *adminpb.MemberCheck) int {
+	switch {
+	case c.GetRefusals() > 0:
+		return 0
+	case !c.GetExempt():
+		return 1
+	}
+	return 2
+}
+
+// step is a thing to do. Its command may be empty.
+type step struct{ Text, Command string }
+
+// Steps says what to do about a group. Only known commands get a button, because a step may contain the group's name.
+func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
+	commands := []string{membercheck.CureCommand(c.GetGroup()), shell.Command("kcoord groups give-back %s", shell.Pattern(c.GetGroup()))}
+	for line := range strings.Lines(c.GetNextStep()) {
+		s := step{Text: strings.TrimSpace(line)}
+		for _, command := range commands {
+			if before, has := strings.CutSuffix(s.Text, " "+command); has {
+				s = step{strings.TrimSuffix(before, ":") + ":", command + t.adminFlags}
+			}
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+// refusal shows the group's refused commits without a member, unless a finding already offers the cure. The finding waits
+// until the refusals last, but the status reports the first one.
+func (g *groupView) refusal(shown []finding) []finding {
+	cure := membercheck.CureCommand(g.ID) + g.adminFlags
+	i := slices.IndexFunc(g.refused.GetChecks(), func(c *adminpb.MemberCheck) bool { return c.GetGroup() == g.ID })
+	if i < 0 || slices.ContainsFunc(shown, func(f finding) bool { return f.Command == cure }) {
+		return nil
+	}
+	c := g.refused.GetChecks()[i]
+	return []finding{{
+		Key: "refusal", Tone: "warn", Command: cure, Note: "Stop the application before you run this command. It shows its plan and asks first.",
+		Text: fmt.Sprintf("kcoord has refused %s without a member, the last one from %s, %s ago.",
+			count(c.GetRefusals(), "transactional commit"), cmp.Or(client("", c.GetClientId(), c.GetClientHost()), "a client"), g.Ago(c.GetLastSeenMs())),
+	}}
+}
