@@ -407,10 +407,12 @@ func TestPlanFollowsTheRecords(t *testing.T) {
 	b.see("#losses", "shipping")
 
 	d.admin("downgrade", "--to", "2.0", "--force")
-	b.see("#rewrite", `^The last downgrade, from \S+ to 2\.0\S*, has lost data\..* checkpoint.*kcoord downgrade restore /`)
+	b.see("#rewrite", `^The last downgrade, from \S+ to 2\.0\S*, has lost data\..* checkpoint.*kcoord upgrade --to .* also stops each broker .*kcoord downgrade restore /`)
 	b.see("#verdict", `^kcoord is already at 2\.0`)
 	b.expect(`$("main").textContent.includes("loses nothing")`, "false")
 	b.inspect("versions-forced")
+	d.paste(b.eval(`$("#rewrite .command code").textContent`))
+	b.await(`$$("#rewrite .command").length`, "^0$")
 }
 
 // TestFocusStaysWithItsCommand adds findings above the focused one, until that one is folded.

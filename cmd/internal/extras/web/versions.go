@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/internal/versionarg"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -77,10 +78,22 @@ func (s *versionsView) IsAtTarget() bool {
 	return plan.GetFrom() == plan.GetTo() && len(plan.GetLosses())+len(plan.GetFeatures()) == 0 && plan.GetRewritten()+plan.GetDeleted() == 0
 }
 
+// UpgradeCommand returns the cheapest undo of the last downgrade, or "" unless that has ended and still applies.
+func (s *versionsView) UpgradeCommand() string {
+	r := s.Versions.GetRewrite()
+	if r.GetUnderWay() || r.GetFrom() == r.GetTo() || r.GetTo() != s.Versions.GetMetadataVersion() {
+		return ""
+	}
+	return s.Command("kcoord upgrade --to %s", r.GetFrom())
+}
+
+// TiedBrokersWarning goes with the advice to stop kcoord.
+func (*versionsView) TiedBrokersWarning() string { return cli.TiedBrokersWarning }
+
 // RestoreCommand returns the command that brings back what the last downgrade has lost, or "" if it does not apply.
 func (s *versionsView) RestoreCommand() string {
 	r := s.Versions.GetRewrite()
-	if r.GetUnderWay() || len(r.GetLost()) == 0 || r.GetCheckpoint() == "" || r.GetFrom() == r.GetTo() || r.GetTo() != s.Versions.GetMetadataVersion() {
+	if s.UpgradeCommand() == "" || len(r.GetLost()) == 0 || r.GetCheckpoint() == "" {
 		return ""
 	}
 	return text(shell.Command("kcoord downgrade restore %s", r.GetCheckpoint()))
