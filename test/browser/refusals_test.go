@@ -74,3 +74,16 @@ func TestStaleMember(t *testing.T) {
 	b.see("#refusals tbody", `^billing stale member 1 refusal .* as billing-1$`)
 	b.inspect("transactions-stale")
 }
+
+func TestSuccessorOfZombie(t *testing.T) {
+	d := startDev(t)
+	zombie := d.join("billing", "billing-1")
+	member, generation := zombie.GroupMetadata()
+	zombie.Close()
+	d.join("billing", "billing-2")
+	d.refuse("billing-1", rig.Member{Group: "billing", ID: member, Generation: generation}, 1)
+	b := newTab(t, d.Node)
+	b.open("/transactions?id=billing-1")
+	b.see("#fences tbody", `offsets-refused billing-2 at \S+ has replaced billing-1 at .* is not a member\. That member left`)
+	b.inspect("transactions-zombie")
+}

@@ -87,11 +87,13 @@ func actor(a *adminpb.Actor) string {
 	return client(a.GetPrincipal(), cmp.Or(a.GetUser(), a.GetClientId()), a.GetClientHost())
 }
 
+func memberName(m *adminpb.Actor) string { return cmp.Or(actor(m), short(m.GetMemberId())) }
+
 // Context names the member and the transaction behind the event. It returns "" if there are none. The member of an event
 // at the broker is not known to be its author.
 func (e event) Context() string {
 	if m := e.GetMember(); m != nil && e.GetBy() == nil {
-		name := cmp.Or(actor(m), short(m.GetMemberId()))
+		name := memberName(m)
 		switch past := e.GetRebalance(); {
 		case past == nil:
 			return "while " + name + " had the partitions"
@@ -149,6 +151,7 @@ func (e event) What() string {
 		add(e.GetSuspected(), "%s", e.GetDetail())
 		add(!e.GetSuspected() && e.GetDetail() != "" && !e.origin().IsRepair(), "Cause: %s", e.GetDetail())
 	}
+	add(e.Successor != nil, "Its successor is %s", memberName(e.GetSuccessor()))
 	add(e.GetSource() == "poll" && e.GetKind() != "gap", "kcoord saw this in a poll, so it may have happened earlier")
 	add(e.GetCount() > 1, "This happened %s", count(e.GetCount(), "time"))
 	return strings.Join(parts, " ")

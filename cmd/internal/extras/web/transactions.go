@@ -200,6 +200,8 @@ func fenceHeadline(e *adminpb.TransactionEvent) string {
 	who := client(e.GetPrincipal(), cmp.Or(e.GetUser(), e.GetClientId()), e.GetClientHost())
 	other := client(e.GetOtherPrincipal(), e.GetOtherClientId(), e.GetOtherClientHost())
 	switch rule := e.GetRule(); {
+	case e.Successor != nil:
+		return memberName(e.GetSuccessor()) + " has replaced " + cmp.Or(who, "a client") + "."
 	case other == "":
 		return ""
 	case rule == "init" || rule == "init-aborts" || rule == "admin" || rule == "admin-commit":
