@@ -116,3 +116,41 @@ func (c *cluster) expectOutput(pattern string, args ...string) {
 		return nil
 	})
 }
+
+// TestStreamsRollbackAndRemoval leaves many unused transactional ids behind. It then follows kcoord's advice.
+func TestStreamsRollbackAndRemoval(t *testing.T) {
+	c := startCluster(t, "")
+	app := newMemoryApp(c)
+	downgrade := func(feature string) (string, error) {
+		return rig.Tool(t, "org.apache.kafka.tools.FeatureCommand", "--bootstrap-server", c.address, "downgrade", "--feature", feature)
+	}
+	for _, protocol := range []string{"classic", "classic", "classic", "streams", "streams", "classic"} {
+		app.start(protocol)
+		app.stop()
+	}
+	c.expectOutput(`(?s)(sum-\S+: Complete.*){6}`, "txns", "explain", "sum")
+	_, err := downgrade("transaction.version=1")
+	rig.Check(t, err)
+	out, err := downgrade("transaction.version=0")
+	if err == nil {
+		t.Fatalf("the downgrade has passed:\n%s", out)
+	}
+	rig.Expect(t, out+err.Error(), "kcoord txns retire PATTERN")
+	c.move("txns", "retire", "sum-.*")
+	for _, feature := range []string{"transaction.version=0", "streams.version=0"} {
+		_, err := downgrade(feature)
+		rig.Check(t, err)
+	}
+
+	c.kcoord.Stop()
+	c.kcoord.Settings["broker.groups"], c.kcoord.Settings["broker.transactional.ids"] = ".*", ".*"
+	c.kcoord.Start()
+	app.start("classic")
+	c.move("groups", "give-back", ".*")
+	c.move("txns", "give-back", ".*")
+	c.awaitEmptyList("groups", "kcoord")
+	c.awaitEmptyList("txns", "kcoord")
+	c.kcoord.Stop()
+	c.relayToBroker()
+	app.process()
+}
