@@ -83,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: "Broker {{ $labels.broker }} has no sidecar."
-          description: Its clients bypass kcoord, and nothing verifies their transactional writes. Give it a sidecar before it gets partitions. `kcoord status` gives the reason. See https://github.com/kcoord/kcoord/blob/main/docs/operate/troubleshoot.md
+          description: Its clients bypass kcoord, and nothing verifies their transactional writes. Give it a sidecar before it gets partitions. `kcoord status` gives the reason. See https://github.com/kcoord/kcoord/blob/main/docs/operate/brokers.md
 
       - alert: KcoordClusterFeatureTooLow
         expr: kcoord_cluster_feature_too_low > 0
