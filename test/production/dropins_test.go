@@ -24,8 +24,8 @@ func TestDropIns(t *testing.T) {
 		packaged := func(file string) string {
 			return strings.ReplaceAll(read(t, "../../packaging/"+file), "kafka.service", "broker.service")
 		}
-		u := units{t, &machine{name: "kafka1"}}
-		u.boot(t, network.AddHost(), map[string]string{
+		u := units{t, &machine{name: "kafka1", network: network.AddHost()}}
+		u.boot(t, map[string]string{
 			"etc/hosts":                                          "127.0.0.1 localhost kafka1\n",
 			"usr/local/bin/kcoord":                               read(t, rig.Executable(t)),
 			"etc/kcoord/kcoord.yaml":                             "upstream: 127.0.0.1:9092\nlisten: 127.0.0.1:9192\n",

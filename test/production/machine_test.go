@@ -17,6 +17,7 @@ import (
 // machine has its own systemd.
 type machine struct {
 	name, ip string
+	network  rig.Host
 	process  *rig.Process
 }
 
@@ -25,7 +26,7 @@ func (m *machine) host() string { return m.name + ".example.com" }
 func (m *machine) root() string { return fmt.Sprintf("/proc/%d/root", m.process.PID()) }
 
 // boot starts the machine with some more files than this computer has. All its users can read Kafka's jars.
-func (m *machine) boot(t *testing.T, h rig.Host, files map[string]string) {
+func (m *machine) boot(t *testing.T, files map[string]string) {
 	dir := t.TempDir()
 	for name, text := range files {
 		write(t, filepath.Join(dir, name), text)
@@ -33,7 +34,7 @@ func (m *machine) boot(t *testing.T, h rig.Host, files map[string]string) {
 	jars := filepath.Dir(filepath.Dir(rig.Jars(t, rig.KafkaVersion)))
 	script, err := filepath.Abs("testdata/boot.sh")
 	rig.Check(t, err)
-	line := slices.Concat([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, rig.NewCgroup(t)}, h.Wrapper(),
+	line := slices.Concat([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, rig.NewCgroup(t)}, m.network.Wrapper(),
 		[]string{"unshare", "--cgroup", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "sh", script, m.name, t.TempDir(), dir, jars})
 	m.process = rig.Background(t, m.name, exec.Command(line[0], line[1:]...))
 	// Before this socket exists, a command could still reach this computer's files.

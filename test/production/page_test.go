@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	page     = "../../docs/start/production.md"
-	examples = "../../examples/production/"
+	page        = "../../docs/start/production.md"
+	brokersPage = "../../docs/operate/brokers.md"
+	examples    = "../../examples/production/"
 )
 
 // These are indexes of the page's sections.
@@ -35,11 +36,13 @@ type command struct{ prompt, script, output string }
 var (
 	fenced   = regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```")
 	indented = regexp.MustCompile(`(?m)^ {4}.*\n(?:\n? {4}.*\n)*`)
-	prompt   = regexp.MustCompile(`^(laptop|kafka1|each)\$ (.*)`)
+	prompt   = regexp.MustCompile(`^(laptop|kafka1|kafka4|each)\$ (.*)`)
 )
 
-func readPage(t *testing.T) (sections []section) {
-	for _, text := range strings.Split(fenced.ReplaceAllString(read(t, page), ""), "\n## ")[1:] {
+func readPage(t *testing.T) []section { return readSections(t, page) }
+
+func readSections(t *testing.T, file string) (sections []section) {
+	for _, text := range strings.Split(fenced.ReplaceAllString(read(t, file), ""), "\n## ")[1:] {
 		s := section{}
 		s.title, _, _ = strings.Cut(text, "\n")
 		for _, lines := range indented.FindAllString(text, -1) {
@@ -143,16 +146,18 @@ func TestRollOutIsShort(t *testing.T) {
 }
 
 func TestEachPromptIsRun(t *testing.T) {
-	count := 0
-	for _, s := range readPage(t) {
-		for _, b := range s.blocks {
-			for _, commands := range b.byPrompt() {
-				count += len(commands)
+	for _, file := range []string{page, brokersPage} {
+		count := 0
+		for _, s := range readSections(t, file) {
+			for _, b := range s.blocks {
+				for _, commands := range b.byPrompt() {
+					count += len(commands)
+				}
 			}
 		}
-	}
-	if want := len(regexp.MustCompile(`(?m)^ *\w+\$ `).FindAllString(read(t, page), -1)); count != want || count == 0 {
-		t.Errorf("the test runs %d of %d commands", count, want)
+		if want := len(regexp.MustCompile(`(?m)^ *\w+\$ `).FindAllString(read(t, file), -1)); count != want || count == 0 {
+			t.Errorf("the test runs %d of the %d commands in %s", count, want, file)
+		}
 	}
 }
 

@@ -135,6 +135,8 @@ func (o *operator) machinesOf(prompt string) []*machine {
 		return []*machine{nil}
 	case "kafka1":
 		return all[:1]
+	case "kafka4":
+		return []*machine{o.site.spare}
 	}
 	slices.Reverse(all)
 	return all

@@ -4,6 +4,7 @@ package production
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,15 +23,16 @@ type site struct {
 	t        *testing.T
 	keys     string // the folder with the authority of the brokers, and with the certificates of brokers and clients
 	machines []*machine
-	laptop   string // the folder in which its commands run
-	programs string // the laptop's folder with scp
+	spare    *machine // kafka4, which is off at first
+	laptop   string   // the folder in which its commands run
+	programs string   // the laptop's folder with scp
 }
 
 // tools has the classes of the scripts in Kafka's folder bin.
 var tools = map[string]string{
 	"kafka-server-start.sh": "kafka.Kafka", "kafka-storage.sh": "kafka.tools.StorageTool", "kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand",
 	"kafka-acls.sh": "org.apache.kafka.tools.AclCommand", "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
-	"kafka-consumer-groups.sh": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+	"kafka-consumer-groups.sh": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", "kafka-cluster.sh": "org.apache.kafka.tools.ClusterTool",
 }
 
 // tool is such a script.
@@ -78,35 +80,53 @@ cp "${paths[@]}" && chown -R --reference="${paths[-1]}" "${paths[-1]}"
 func startSite(t *testing.T, network *rig.Network, c cluster) *site {
 	s := &site{cluster: c, t: t, keys: t.TempDir(), laptop: t.TempDir(), programs: t.TempDir()}
 	write(t, filepath.Join(s.programs, "scp"), scp)
-	hosts, names := map[*machine]rig.Host{}, "127.0.0.1 localhost\n"
+	names := "127.0.0.1 localhost\n"
 	keys := exec.Command("sh", "-ec", keyStores, "sh")
-	for number := 1; number <= 3; number++ {
+	for number := 1; number <= 4; number++ {
 		h := network.AddHost()
-		m := &machine{name: fmt.Sprint("kafka", number), ip: h.IP}
-		s.machines, hosts[m], keys.Args = append(s.machines, m), h, append(keys.Args, m.host())
+		m := &machine{name: fmt.Sprint("kafka", number), ip: h.IP, network: h}
+		s.machines, keys.Args = append(s.machines, m), append(keys.Args, m.host())
 		names += fmt.Sprintln(m.ip, m.host(), m.name)
 	}
-	keys.Dir = s.keys
+	s.machines, s.spare, keys.Dir = s.machines[:3], s.machines[3], s.keys
 	rig.Output(t, keys)
 	write(t, filepath.Join(keys.Dir, "hosts"), names)
 	rig.Output(t, exec.Command("mount", "--bind", filepath.Join(keys.Dir, "hosts"), "/etc/hosts")) // only in the test's namespace
 
 	for _, m := range s.machines {
-		m.boot(t, hosts[m], s.filesOf(m))
-		rig.Check(t, os.Symlink(m.root(), filepath.Join(s.programs, m.name)))
+		s.boot(m, s.filesOf(m))
 	}
 	rig.Retry(t, "the brokers", s.checkBrokers)
 	return s
 }
 
+func (s *site) boot(m *machine, files map[string]string) {
+	m.boot(s.t, files)
+	link := filepath.Join(s.programs, m.name)
+	rig.Check(s.t, errors.Join(os.RemoveAll(link), os.Symlink(m.root(), link)))
+}
+
+// bootEmpty boots a machine with new disks, and does not start its broker.
+func (s *site) bootEmpty(m *machine) {
+	files := s.filesOf(m)
+	delete(files, brokerStart)
+	if m == s.spare {
+		files["/etc/kafka/server.properties"] += "process.roles=broker\nlisteners=CLIENT://:9093,INTERNAL://:9091\n"
+	}
+	s.boot(m, files)
+}
+
+// brokerStart starts the broker with its machine.
+const brokerStart = "/etc/systemd/system/multi-user.target.d/broker.conf"
+
 // filesOf returns the files that a machine has before the page begins.
 func (s *site) filesOf(m *machine) map[string]string {
 	settings := s.adapt(read(s.t, "testdata/server.properties") + s.settings)
 	files := map[string]string{
-		s.adapt("/etc/kafka/server.properties"):               strings.ReplaceAll(settings, "NUMBER", strings.TrimPrefix(m.name, "kafka")),
-		s.adapt("/etc/systemd/system/kafka.service"):          s.adapt(brokerUnit),
-		"/etc/systemd/system/multi-user.target.d/broker.conf": s.adapt("[Unit]\nWants=kafka.service\n"),
-		"/home/operator/admin.properties":                     read(s.t, rig.WriteProperties(s.t, s.listeners[0].javaLogin("", "admin", "/home/operator"))),
+		s.adapt("/etc/kafka/server.properties"):      strings.ReplaceAll(settings, "NUMBER", strings.TrimPrefix(m.name, "kafka")),
+		s.adapt("/etc/systemd/system/kafka.service"): s.adapt(brokerUnit),
+		brokerStart:                       s.adapt("[Unit]\nWants=kafka.service\n"),
+		"/home/operator/admin.properties": read(s.t, rig.WriteProperties(s.t, s.listeners[0].javaLogin("", "admin", "/home/operator"))),
 	}
 	for name, source := range map[string]string{
 		"/etc/hosts": "hosts", "/etc/kafka/ca.crt": "ca.crt", "/etc/kafka/broker.p12": m.host() + ".p12",
