@@ -63,7 +63,7 @@ func (h *HangingSearch) search(api cli.API) {
 	defer cancel()
 	began := time.Now()
 	var resp *adminpb.FindHangingResponse
-	_ = panics.Try(func() (err error) { // other parts of the status report a broker that does not answer
+	err := panics.Try(func() (err error) { // other parts of the status report a broker that does not answer
 		resp, err = api.FindHanging(ctx, &adminpb.FindHangingRequest{})
 		return err
 	})
@@ -74,13 +74,16 @@ func (h *HangingSearch) search(api cli.API) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(h.done)
-	h.done, h.next, h.found = nil, time.Now().Add(pause), resp.GetHanging()
+	h.done, h.next = nil, time.Now().Add(pause)
+	if err == nil {
+		h.found = resp.GetHanging()
+	}
 }
 
 // hangingProblems is silent after a restore, because transactions in doubt hang too, and need a decision instead of an abort.
 func hangingProblems(a *answers) []*adminpb.Problem {
 	doubts := a.inDoubt.resp
-	if len(a.hanging) == 0 || len(doubts.GetTransactions()) > 0 || doubts.GetIncomplete() != "" {
+	if len(a.hanging) == 0 || a.inDoubt.err != nil || len(doubts.GetTransactions()) > 0 || doubts.GetIncomplete() != "" {
 		return nil
 	}
 	first := a.hanging[0]
