@@ -157,7 +157,7 @@ func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass tx
 	var refused error
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) {
 		if refused = check(); refused != nil {
-			return nil, nil // an error would count as a write that may still arrive
+			return nil, nil //nolint:nilerr // an error would count as a write that may still arrive
 		}
 		if k.BrokerVersion() == k.Version {
 			return forwardUnchanged(k, req)
