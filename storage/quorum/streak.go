@@ -40,7 +40,7 @@ func (r *Replica) endStreakIfCalm(l *leadership) {
 	}
 }
 
-// isPaused reports whether the leader stays in spite of a defect. A write that hangs ends the pause, because such a leader serves nobody.
+// isPaused reports whether the leader stays in spite of a defect. A write that hangs ends the pause, because such a leader serves no client.
 func (r *Replica) isPaused(l *leadership, d *defect) bool {
 	s, voters := r.election.streak, uint64(len(r.members.Voters))
 	if !s.has(d) || s.handovers < voters || r.busyTime() > calmTime {
