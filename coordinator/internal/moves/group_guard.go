@@ -30,9 +30,9 @@ func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) 
 	return errOnlyGuard
 }
 
-// checkCured fails if a take would drop the way back of a guarded group.
+// checkCured fails if a take would drop the way back of a guarded group. It also works during the take, when no group counts as guarded.
 func (m *Groups) checkCured(id string, status ownership.Status) error {
-	if len(membercheck.Decode(membercheck.Stored(status)).WithoutEnded(m.TopicIDs).Topics) > 0 {
+	if len(membercheck.Decode(status.Records[ownership.Guard]).WithoutEnded(m.TopicIDs).Topics) > 0 {
 		return fmt.Errorf("%s: stop the refused producer first, and then run `%s`", refusedRisk, membercheck.CureCommand(id))
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -62,6 +63,30 @@ func TestGuardedGroups(t *testing.T) {
 		cure(w, 1)
 		w.expect(giveBack, "no longer checks")
 		w.expectCheck(2, nil)
+	})
+	inWorld(t, "a take keeps a way back from after its plan", func(w *world) {
+		handOver(w)
+		w.failWith(func(r kmsg.Request) error {
+			if r.Key() == kmsg.OffsetFetch.Int16() {
+				w.failWith(nil)
+				w.expectCheck(0, kerr.UnknownMemberID)
+			}
+			return nil
+		})
+		w.expect(take, "kcoord groups cure g")
+		cure(w, 1)
+	})
+	inWorld(t, "only an accepted commit shows that a producer names a member now", func(w *world) {
+		handOver(w)
+		setPolicy(w, group.AllowLegacy)
+		w.expectCheck(0, nil)
+		for rows, outcome := range []history.Outcome{history.NotAccepted, history.Accepted} {
+			passage := &history.Passage{Outcome: outcome, By: history.Actor{TransactionalID: "x", MemberID: "m", Generation: 1}}
+			w.kcoord.Owners(w.t.Context(), []ownership.Question{{Name: entity.Name{ID: "g"}, Passage: passage}})
+			if report, err := w.kcoord.MemberChecks(); err != nil || len(report.Groups) != 1-rows {
+				w.t.Errorf("after the outcome %d: %+v, %v", outcome, report, err)
+			}
+		}
 	})
 	inWorld(t, "an exemption applies once the refused producer has started again", func(w *world) {
 		handOver(w)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -238,6 +239,31 @@ func TestTake(t *testing.T) {
 		})
 		w.expect(take, "moved")
 		w.expectOwner(w.kcoord, 2)
+	})
+	inWorld(t, "lets a producer end the transaction that it has interrupted", func(w *world) {
+		w.must(outsider("g").commit(w.broker, 1))
+		var isOpen atomic.Bool
+		var interrupted int64
+		isHeld := func() bool { moves := w.kcoord.Moves(); return len(moves) > 0 && moves[0].Serves == ownership.Nobody }
+		w.failWith(func(kmsg.Request) error {
+			if interrupted == 4 || !isHeld() || isOpen.Swap(true) {
+				return nil
+			}
+			interrupted++
+			commitInTxn(w.broker, "g", 1+interrupted)
+			go func() { // the producer lacks the response, and repeats its request after a pause
+				for free := 0; free < 20; free++ {
+					if <-time.After(10 * time.Millisecond); isHeld() {
+						free = 0
+					}
+				}
+				isOpen.Store(false)
+				endTxn(w.broker, true)
+			}()
+			return nil
+		})
+		w.expect(take, "moved")
+		w.expectOwner(w.kcoord, 5)
 	})
 	for want, fault := range map[string]func(w *world){
 		"has pending offsets": func(w *world) { commitInTxn(w.broker, "g", 2) },

@@ -30,8 +30,9 @@ const (
 	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
 	// A move waits maxFirstRead for the watcher before it begins, and maxWatch while requests wait.
 	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
-	// maxAttempts limits how often one command makes the requests of a group wait.
-	maxAttempts = 3
+	// maxAttempts limits how often one command makes the requests of a group wait. An attempt fails if it begins while a
+	// TxnOffsetCommit is in flight: the producer gets no response, so its offsets stay pending.
+	maxAttempts = 5
 	// maxRelease limits the attempts to remove the members at the broker. By then most sessions have ended anyway.
 	maxRelease = time.Minute
 )
@@ -133,6 +134,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 				attempts[id]++
 				if err := t.take(ctx, rep, !isLast && attempts[id] < maxAttempts); errors.Is(err, errRepeat) {
 					waiting = append(waiting, id)
+					position = t.source.reader.Next() // an interrupted transaction must end before the next attempt
 					continue
 				} else if err != nil {
 					return err
@@ -224,6 +226,9 @@ func (t *taking) store(ctx context.Context, id string) error {
 		}
 	}
 	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err == nil {
+		err = m.checkCured(id, status)
+	}
 	if err != nil {
 		return err
 	}
