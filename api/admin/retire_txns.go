@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -72,6 +73,10 @@ func (t *transactions) addUses(ctx context.Context, notes map[string]txn.MoveNot
 	if err != nil {
 		return err
 	}
+	uses := txn.Uses{}
+	for _, ofShard := range shards {
+		maps.Copy(uses, ofShard.(txn.Uses))
+	}
 	var ids []string
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		if x.Owner == OwnerBroker {
@@ -88,10 +93,7 @@ func (t *transactions) addUses(ctx context.Context, notes map[string]txn.MoveNot
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		n := notes[x.TransactionalId]
 		if x.Owner != OwnerBroker {
-			x.Retired = n.Retired != nil
-			for _, uses := range shards {
-				x.LastUsedMs = cmp.Or(x.LastUsedMs, millis(uses.(txn.Uses)[x.TransactionalId]))
-			}
+			x.Retired, x.LastUsedMs = n.Retired != nil, millis(uses[x.TransactionalId])
 		} else if d, has := atBroker[x.TransactionalId]; has && d.Err == nil {
 			var began time.Time
 			if d.StartTimestamp > 0 {

@@ -12,7 +12,7 @@ import (
 // GuardedCommit checks a commit that names no current member, before the broker gets it. The response is a TxnCommitted.
 type GuardedCommit struct {
 	TxnCommit
-	// Committed has the group's offsets at the broker. While it is nil, the result LegacyDenied is not stored.
+	// Committed has the group's offsets at the broker. If it is nil, a denial is only reported. The caller then fetches the offsets, and asks again.
 	Committed map[entity.TopicPartition]int64
 }
 

@@ -158,7 +158,7 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
 }
 
-// successor returns another member that has a partition of a refused commit now. It is zero if there is none, as during a rebalance.
+// successor returns the member that now has a partition of a former member's commit. It is zero if there is none, as during a rebalance.
 func (m *Machine) successor(r TxnCommit) history.Actor {
 	e := m.dir.Find(r.Group)
 	if r.MemberID == "" || e.members == nil || e.members.Empty() {
@@ -171,9 +171,12 @@ func (m *Machine) successor(r TxnCommit) history.Actor {
 		}
 	}
 	observed := e.members.Observe()
+	if slices.ContainsFunc(observed.Members, func(mb kmsg.DescribeGroupsResponseGroupMember) bool { return mb.MemberID == r.MemberID }) {
+		return history.Actor{}
+	}
 	for _, mb := range observed.Members {
 		var assigned kmsg.ConsumerMemberAssignment
-		if mb.MemberID == r.MemberID || assigned.ReadFrom(mb.MemberAssignment) != nil {
+		if assigned.ReadFrom(mb.MemberAssignment) != nil {
 			continue
 		}
 		for _, t := range assigned.Topics {

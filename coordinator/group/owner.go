@@ -62,10 +62,10 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 		switch {
 		case r.Claim && r.Guard && resp.(ownership.Answer).Owner == ownership.Broker:
 			m.setGuard(e, membercheck.Guard{IsOn: true}, out)
-		case r.Passage == nil:
+		case r.Passage == nil || r.Passage.Outcome != history.Accepted:
 		case e.isGuarded():
 			m.noteGuardedPassage(e, r.Passage)
-		case r.Passage.Outcome == history.Accepted:
+		default:
 			m.notePassage(e)
 		}
 	case ownership.Learn:

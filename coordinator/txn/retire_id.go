@@ -22,6 +22,10 @@ type RetireID struct {
 	LastUsed time.Time
 }
 
+// RetiredTimeout is the transaction timeout in the broker's record of a retired id. No producer could work with it. So it
+// tells a retirement from a use at the broker, even after a restore has lost kcoord's note.
+const RetiredTimeout = time.Millisecond
+
 // ListUses returns when each readable id was last used, without loading it. The response is a Uses.
 type ListUses struct{}
 

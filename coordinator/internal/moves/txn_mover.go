@@ -222,7 +222,10 @@ func (v *txnMove) cost() string {
 	if v.isRetired {
 		cost = costOfRetired
 	} else if v.To == ownership.Broker {
-		cost += costForGroups + costForFlink
+		cost += costForGroups
+	}
+	if v.To == ownership.Broker {
+		cost += costForFlink
 	}
 	if owed := v.OwedMarkers(v.id); len(owed) > 0 && v.To == ownership.Broker {
 		cost += fmt.Sprintf(costOfMarkers, strings.Join(owed, ", "))

@@ -139,7 +139,7 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 	if err := m.checkWrite(ctx, r.ID); err != nil || isDryRun {
 		return state.NoProducer, err
 	}
-	timeout := min(f.timeout, initTimeout) // after a crash, the broker soon ends the empty transaction
+	timeout := min(max(f.timeout, time.Second), initTimeout) // after a crash, the broker soon ends the empty transaction
 	own, err := m.initAtBroker(ctx, r.ID, state.NoProducer, timeout)
 	if err != nil {
 		return own, err
@@ -148,7 +148,7 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 		return own, fmt.Errorf("its producers are fenced, but the broker has not reset its transaction version, so run the command again: %w", err)
 	}
 	// The broker would take an abort of the fenced epoch for a retry of kcoord's, and would tell its sender the current epoch.
-	return m.initAtBroker(ctx, r.ID, state.NoProducer, timeout)
+	return m.initAtBroker(ctx, r.ID, state.NoProducer, txn.RetiredTimeout)
 }
 
 // abortEmptyTxn begins and aborts a transaction of the older protocol. It has no partitions, so it needs no right on a topic.

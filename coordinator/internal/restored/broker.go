@@ -13,30 +13,41 @@ import (
 	"github.com/kcoord/kcoord/internal/entity"
 )
 
+// use tells whether clients use a group at the broker.
+type use int
+
+const (
+	unused use = iota
+	inUse
+	onlyThere // only the broker serves streams groups and share groups
+)
+
 // groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
 // known bypass do not count as a use.
-func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []cluster.Offset, isInUse bool, err error) {
+func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []cluster.Offset, _ use, err error) {
 	broker, err := c.coordinatorOf(ctx, name, c.mayBeMirrored(ctx, own))
 	if broker == nil {
-		return nil, false, err
+		return nil, unused, err
 	}
 	// Ask for the members first. If one leaves between the two requests, the offsets then include its last commit.
 	p, err := cluster.PresenceOf(ctx, broker, name.ID, cluster.Query{Depth: cluster.ConsumerMembers})
 	if err != nil {
-		return nil, false, err
+		return nil, unused, err
 	}
 	stability := cluster.RequireStable
 	switch {
 	case mirror.WasBypassed(own.Record):
 		stability = cluster.IgnorePending
-	case p.HasClients(), p.Type == cluster.OtherGroup: // only the broker serves streams groups and share groups
-		return nil, true, nil
+	case p.Type == cluster.OtherGroup:
+		return nil, onlyThere, nil
+	case p.HasClients():
+		return nil, inUse, nil
 	}
 	there, err = offsetsAtBroker(ctx, broker, name.ID, own.offsets, stability)
 	if errors.Is(err, kerr.UnstableOffsetCommit) {
-		return nil, true, nil
+		return nil, inUse, nil
 	}
-	return there, false, err
+	return there, unused, err
 }
 
 // mayBeMirrored reports whether the brokers may have a copy of a group although they list no __consumer_offsets, as after

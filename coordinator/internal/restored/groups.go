@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 )
 
@@ -30,7 +31,7 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 	if err != nil || p.wasMoving && !own.Exists {
 		return ownership.Broker, err
 	}
-	there, isInUse, err := c.groupAtBroker(ctx, name, own)
+	there, use, err := c.groupAtBroker(ctx, name, own)
 	switch {
 	case errors.Is(err, kerr.InvalidGroupID):
 		return ownership.Kcoord, nil
@@ -39,8 +40,12 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 		return c.uncompared(name, err), nil
 	case err != nil:
 		return ownership.Nobody, err
-	case isInUse:
-		if _, err := c.Group(group.Discard{Group: name.ID, Detail: detailInUse}); err != nil {
+	case use != unused:
+		_, err := c.Group(group.Discard{Group: name.ID, Detail: detailInUse})
+		if err == nil && use == onlyThere {
+			_, err = c.Group(membercheck.Guard{Group: name.ID, IsOn: true})
+		}
+		if err != nil {
 			return ownership.Nobody, err
 		}
 		c.audit(zerolog.InfoLevel, name).Msg("a restored group is in use at the broker, and stays there")

@@ -188,6 +188,10 @@ func TestWhichGroupsAreInUse(t *testing.T) {
 			})
 			w.expectEnd()
 			w.expectOwner(g, c.want)
+			isOnlyThere := c.there.Type == cluster.StreamsGroup || c.there.Type == cluster.ShareGroup
+			if status, err := w.Inspect(w.t.Context(), g); err != nil || status.IsGuarded != isOnlyThere {
+				w.t.Errorf("%+v, %v", status, err)
+			}
 		})
 	}
 }
@@ -375,6 +379,7 @@ func TestTransactionalIDs(t *testing.T) {
 		"given back":                            {there: &there{ProducerID: 900, State: "Empty"}, want: ownership.Broker},
 		"taken":                                 {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Empty"}, want: ownership.Kcoord},
 		"taken, and given back":                 {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 6, State: "Empty"}, want: ownership.Broker},
+		"taken, and retired":                    {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 7, State: "Empty", TimeoutMillis: 1}, want: ownership.Kcoord},
 		"taken with a response":                 {wasTaken: true, waited: true, there: &there{ProducerID: 900, ProducerEpoch: 4, State: "CompleteCommit"}, want: ownership.Kcoord},
 		"taken with a response, and given back": {wasTaken: true, waited: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Empty"}, want: ownership.Broker},
 		"taken, and used":                       {wasTaken: true, there: &there{ProducerID: 900, ProducerEpoch: 5, State: "Ongoing"}, want: ownership.Broker},

@@ -83,11 +83,13 @@ func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere b
 
 // isLeftOver reports whether the broker's id is as kcoord's take or a retirement has left it. A give-back raises its epoch.
 func isLeftOver(there *brokersTxn, handover []byte) bool {
+	if there.State == state.Empty.String() && int64(there.TimeoutMillis) == txn.RetiredTimeout.Milliseconds() {
+		return true
+	}
 	var h struct {
-		Formers    []txn.Former  `json:"formers"`
-		IsAtBroker bool          `json:"atBroker"`
-		IsTold     bool          `json:"isTold"` // the take has waited for a response, and needed no fence
-		Retired    *txn.Producer `json:"retired"`
+		Formers    []txn.Former `json:"formers"`
+		IsAtBroker bool         `json:"atBroker"`
+		IsTold     bool         `json:"isTold"` // the take has waited for a response, and needed no fence
 	}
 	if json.Unmarshal(handover, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
 		return false
@@ -96,5 +98,5 @@ func isLeftOver(there *brokersTxn, handover []byte) bool {
 	is := func(epoch txn.Epoch, status state.Status) bool {
 		return there.ProducerID == int64(taken.Producer.ID) && there.ProducerEpoch == int16(epoch) && there.State == status.String()
 	}
-	return h.Retired != nil && is(h.Retired.Epoch, state.Empty) || is(taken.Producer.Epoch, taken.Status) || !h.IsTold && is(taken.Producer.Epoch+1, state.Empty)
+	return is(taken.Producer.Epoch, taken.Status) || !h.IsTold && is(taken.Producer.Epoch+1, state.Empty)
 }
