@@ -78,6 +78,10 @@ func observersOf(d quorum.Description) []quorum.Progress {
 	return slices.DeleteFunc(slices.Clone(d.Observers), quorum.Progress.HasLeft)
 }
 
+func hasRemovedDisk(d quorum.Description, node int32) bool {
+	return slices.ContainsFunc(d.Observers, func(p quorum.Progress) bool { return p.Node == node && p.HasLeft() })
+}
+
 func (q *quorumService) members(members []quorum.Progress, highWatermark int64) (all []*adminpb.QuorumMember) {
 	for _, p := range members {
 		m := &adminpb.QuorumMember{NodeId: p.Node, DirectoryId: directoryID(p.Member), LogEnd: p.End, Lag: -1, SilentMs: -1, Gone: p.IsGone}
@@ -156,6 +160,9 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 			voters--
 		case resp != nil && (!resp.GetWasObserver() || !isObserver):
 			return errUnconfirmed
+		case isObserver && req.GetDirectoryId() == "" && !observer.IsGone && hasRemovedDisk(d, observer.Node):
+			return status.Errorf(codes.FailedPrecondition, "the old disk of node %d is already removed: to remove the new one too, add --directory-id %s",
+				observer.Node, directoryID(observer))
 		case isObserver:
 			m = observer
 		default:

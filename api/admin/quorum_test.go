@@ -32,7 +32,7 @@ func (*brokenDisk) Describe(context.Context) (quorum.Description, error) {
 	const heartbeat = 70 * time.Millisecond
 	return quorum.Description{
 		Leader: 1, Voters: []quorum.Progress{node(1, 1, 0), node(2, 2, heartbeat), node(3, 3, time.Minute)},
-		Observers: []quorum.Progress{node(4, 5, heartbeat), node(4, 4, time.Minute), gone(5, false), gone(6, true)},
+		Observers: []quorum.Progress{node(4, 5, heartbeat), node(4, 4, time.Minute), gone(5, false), gone(6, true), gone(7, true), node(7, 7, heartbeat)},
 	}, nil
 }
 
@@ -68,6 +68,7 @@ func TestChangeVoters(t *testing.T) {
 		"remove the wrong voter":      {remove: true, node: 2, wantError: "FailedPrecondition"},
 		"remove an observer":          {remove: true, node: 4, busy: 1, wantDisk: 5},
 		"remove a node that has left": {remove: true, node: 6, wantError: "node 6 is not a voter or an observer"},
+		"remove an old disk again":    {remove: true, node: 7, wantError: "to remove the new one too, add --directory-id"},
 		"add a node that is gone":     {node: 5, wantError: "check that it is running"},
 		"remove another disk":         {remove: true, node: 3, directory: "other", wantError: "is not a voter"},
 	} {
@@ -89,7 +90,7 @@ func TestChangeVoters(t *testing.T) {
 func TestDescribeNamesGoneNodeAndBroker(t *testing.T) {
 	service := &quorumService{replica: &brokenDisk{}, brokerOf: func(m quorum.Member) int32 { return m.Node - 5 }}
 	resp, err := service.DescribeQuorum(t.Context(), &adminpb.DescribeQuorumRequest{})
-	if all := resp.GetObservers(); err != nil || len(all) != 3 || all[0].GetGone() || all[0].BrokerId != nil || !all[2].GetGone() || all[2].BrokerId == nil {
+	if all := resp.GetObservers(); err != nil || len(all) != 4 || all[0].GetGone() || all[0].BrokerId != nil || !all[2].GetGone() || all[2].BrokerId == nil {
 		t.Errorf("got %v, %v", all, err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 const (
 	// GoneAfter is the silence after which a member counts as gone.
 	GoneAfter = 5 * time.Second
-	// removalGrace is the time in which a removed node may stop. One that runs on was only meant to lose its vote.
+	// removalGrace is the time in which a removed node may stop. If it stops later, it is reported like any observer.
 	removalGrace = time.Hour
 )
 

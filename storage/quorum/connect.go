@@ -51,8 +51,9 @@ type hello struct {
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
 	Floors   map[uint64]uint64 `json:"floors"`
-	// VoterNodes is only in the reply to an inquiry.
-	VoterNodes []int32 `json:"voterNodes,omitempty"`
+	// These fields are only in the reply to an inquiry.
+	VoterNodes []int32           `json:"voterNodes,omitempty"`
+	Inherited  map[string]string `json:"inherited,omitempty"`
 }
 
 func (h *hello) hasLog() bool { return h.Last > 0 || len(h.Founders) > 0 }

@@ -45,10 +45,18 @@ func Discover(ctx context.Context, o Options, waiting func(error)) ([]Member, er
 	return nil, context.Cause(ctx)
 }
 
-// Answer is a node's description of itself, with the node ids of the voters in its roster.
+// Answer is a node's reply to Inquire.
 type Answer struct {
-	Member Member
-	Voters []int32
+	Node      int32
+	Voters    []int32           // node ids
+	Inherited map[string]string // from Options.Inherited; nil in older releases
+}
+
+// ClusterIDError means that a node belongs to a quorum with another id.
+type ClusterIDError struct{ Found, Wanted string }
+
+func (e ClusterIDError) Error() string {
+	return fmt.Sprintf("it has the cluster id %s, and not %s", e.Found, e.Wanted)
 }
 
 // Inquire asks a node about its quorum, and leaves no trace there. It fails if the node has no log. It uses only Options.ClusterID,
@@ -61,13 +69,16 @@ func Inquire(ctx context.Context, o Options, address string) (Answer, error) {
 	} else if !h.hasLog() {
 		return Answer{}, errors.New("that node has not joined a quorum yet")
 	}
-	return Answer{h.Member, h.VoterNodes}, nil
+	return Answer{h.Member.Node, h.VoterNodes, h.Inherited}, nil
 }
 
 func (r *Replica) serveInquiry(c net.Conn) {
 	h := r.hello()
 	for _, v := range r.Status().Voters {
 		h.VoterNodes = append(h.VoterNodes, v.Node)
+	}
+	if r.o.Inherited != nil {
+		h.Inherited = r.o.Inherited()
 	}
 	_ = link.WriteJSON(c, h) // the other side reports a missing reply
 }
@@ -80,7 +91,7 @@ func (o *Options) probe(ctx context.Context, address string, own *hello) (*hello
 	}
 	c.Close()
 	if reply.ClusterID != o.ClusterID {
-		return nil, fmt.Errorf("it has the cluster id %s, and not %s", reply.ClusterID, o.ClusterID)
+		return nil, ClusterIDError{reply.ClusterID, o.ClusterID}
 	}
 	return reply, nil
 }

@@ -49,8 +49,8 @@ type fitness struct {
 
 // defect is a reason to prefer another node.
 type defect struct {
-	// bit names the defect in messages, so it never changes.
-	bit    uint64
+	// index is the defect's place in a streak. Messages carry streaks, so it never changes.
+	index  int
 	reason string
 	// patience is how long the other node must be fitter before a leader hands over.
 	patience time.Duration
@@ -59,15 +59,15 @@ type defect struct {
 }
 
 var (
-	fullDisk          = &defect{bit: 1 << 0, reason: "its disk is full"}
-	stalledDisk       = &defect{bit: 1 << 1, reason: "its disk is stalled"}
-	wrongClock        = &defect{bit: 1 << 2, reason: "its clock differs from the majority's"}
-	stoppingBroker    = &defect{bit: 1 << 3, reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
-	noBroker          = &defect{bit: 1 << 4, reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
-	lostAddress       = &defect{bit: 1 << 5, reason: "clients cannot find it", patience: 2 * time.Second, mayFinishWrites: true}
-	missedBrokers     = &defect{bit: 1 << 6, reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
-	unverifiedAddress = &defect{bit: 1 << 7, reason: "it cannot connect to its own advertised address", patience: maxPatience, mayFinishWrites: true}
-	slowDisk          = &defect{bit: 1 << 8, reason: "its disk is slow", patience: maxPatience}
+	fullDisk          = &defect{index: 0, reason: "its disk is full"}
+	stalledDisk       = &defect{index: 1, reason: "its disk is stalled"}
+	wrongClock        = &defect{index: 2, reason: "its clock differs from the majority's"}
+	stoppingBroker    = &defect{index: 3, reason: "its broker stops, or that broker's replicas lag", mayFinishWrites: true}
+	noBroker          = &defect{index: 4, reason: "its broker does not respond", patience: 2 * time.Second, mayFinishWrites: true}
+	lostAddress       = &defect{index: 5, reason: "clients cannot find it", patience: 2 * time.Second, mayFinishWrites: true}
+	missedBrokers     = &defect{index: 6, reason: "it reaches fewer brokers than another voter", patience: maxPatience, mayFinishWrites: true}
+	unverifiedAddress = &defect{index: 7, reason: "it cannot connect to its own advertised address", patience: maxPatience, mayFinishWrites: true}
+	slowDisk          = &defect{index: 8, reason: "its disk is slow", patience: maxPatience}
 )
 
 // defectBeside returns why a node is less fit to lead than another one, or nil. The gravest difference decides, so no
@@ -180,7 +180,7 @@ func (r *Replica) compareWith(l *leadership, id uint64) {
 	}
 	a.comparedAt = now
 	if a.defect != nil && r.canTakeOver(l, id) {
-		l.unfitAt = now
+		l.unfitAt[a.defect.index] = now
 	}
 }
 

@@ -185,7 +185,8 @@ func TestLeadershipDoesNotCircle(t *testing.T) {
 	const round = 20 * time.Second
 	for name, phases := range map[string][]phase{
 		"the pause grows":             {{lost, firstPause + round, 1}, {lost, firstPause + round, 0}},
-		"another defect has no pause": {{Reach{}, round, 1}},
+		"another defect has no pause": {{Reach{}, round, 3}},
+		"each defect has its count":   {{Reach{}, round, 3}, {lost, calmTime + round, 0}, {Reach{}, round, 3}},
 		"calm ends the pause":         {{missing(), calmTime + round, 0}, {lost, round, 3}},
 		"a broker that stops":         {{missing(), calmTime + round, 0}, {stopping, round, 3}},
 	} {
@@ -207,7 +208,9 @@ func TestLeadershipDoesNotCircle(t *testing.T) {
 func TestHangingWriteEndsThePause(t *testing.T) {
 	withFitness(t, func(c *cluster, l, _, _ *node) {
 		l.mu.Lock()
-		l.setStreak(streak{handovers: 9, defects: stalledDisk.bit})
+		for range 9 {
+			l.extendStreak(stalledDisk)
+		}
 		l.mu.Unlock()
 		l.syncDelay.Store(int64(time.Hour))
 		go l.registers.Load().swap(0, "a")

@@ -30,8 +30,8 @@ type leadership struct {
 	// majoritySilentAt is when the leader resigns, unless more responses arrive.
 	majoritySilentAt instant
 
-	unfitAt       instant // when a voter was last fitter
-	yieldsFor     *defect // the reason for the handover that the leader has begun by itself, or nil
+	unfitAt       [maxDefects]instant // when a voter was last fitter, by defect.index
+	yieldsFor     *defect             // the reason for the handover that the leader has begun by itself, or nil
 	isHandingOver bool
 	held          [][]byte // proposals that wait during a handover
 
@@ -182,7 +182,7 @@ func (r *Replica) cut(l *leadership) uint64 {
 
 func (r *Replica) tickLeader(l *leadership) {
 	r.o.Space.SetQuorum(r.majoritySpace(l))
-	r.endStreakIfCalm(l)
+	r.forgetCalmDefects(l)
 	r.raft.Tick()
 	r.remeasureDisks(l)
 	r.advance()

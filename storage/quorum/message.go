@@ -47,10 +47,10 @@ const (
 	flagsUnreliable = flagRetired | flagRecovering | flagStalled
 )
 
-func (n *note) fields() [16]*uint64 {
+func (n *note) fields() [15]*uint64 {
 	return [...]*uint64{
 		&n.flags, &n.stamp, &n.promise, &n.match, &n.matchTerm, &n.committed, &n.last, &n.cut, &n.term, &n.applied, &n.appliedTerm, &n.clock, &n.space, &n.writeTime,
-		&n.streak.handovers, &n.streak.defects,
+		(*uint64)(&n.streak),
 	}
 }
 

@@ -46,6 +46,8 @@ type Options struct {
 	// SettingsOf reads from Member.Info the settings that should be equal on all nodes. Differences cause only warnings,
 	// so that the nodes can change a setting one at a time. The function is optional.
 	SettingsOf func(Member) map[string]string
+	// Inherited returns the settings that a new node copies from this one: see Inquire. The function is optional.
+	Inherited func() map[string]string
 	// Lead is called when this node leads and has applied all entries of earlier terms. The backend fails with
 	// storage.ErrDeposed when the term ends, even if Lead has not returned yet. Then stop is called. The calls of Lead
 	// and stop never overlap. If Lead returns an error, this node gives up the leadership.

@@ -6,52 +6,56 @@ import (
 )
 
 // Some defects follow the leadership, because the clients cause them. Each handover then makes all clients reconnect, and
-// cures nothing. So the quorum counts its handovers. After as many as it has voters, a leader bears their defects for a pause.
+// cures nothing. So the quorum counts its handovers for each defect. After as many as it has voters, a leader stays for a pause.
 
 const (
-	// calmTime is how long a leader must be without a defect to end a streak.
+	// calmTime is how long a leader must be without a defect to reset its count.
 	calmTime = time.Minute
 	// firstPause doubles with each further handover, up to maxDoublings times.
 	firstPause   = 3 * time.Minute
 	maxDoublings = 5
+
+	countBits  = 4
+	maxCount   = 1<<countBits - 1
+	maxDefects = 64 / countBits
 )
 
-// streak describes the handovers since a leader was last calm, including the failed ones. Heartbeats carry it to the next leader.
-type streak struct {
-	handovers uint64
-	defects   uint64 // a set of defect.bit
-}
+// streak counts the recent handovers, including the failed ones. Each defect has countBits of it. Heartbeats carry it to the next leader.
+type streak uint64
 
-func (s streak) has(d *defect) bool { return s.defects&d.bit != 0 }
+func (s streak) count(d *defect) int { return int(s >> (countBits * d.index) & maxCount) }
 
 func (r *Replica) extendStreak(d *defect) {
 	e := &r.election
-	e.streak, e.hasYielded = streak{e.streak.handovers + 1, e.streak.defects | d.bit}, true
+	if e.streak.count(d) < maxCount {
+		e.streak += 1 << (countBits * d.index)
+	}
+	e.hasYielded = true
 }
 
 func (r *Replica) setStreak(s streak) {
 	e := &r.election
-	e.streak, e.hasYielded = s, e.hasYielded && s.handovers > 0
+	e.streak, e.hasYielded = s, e.hasYielded && s != 0
 }
 
-func (r *Replica) endStreakIfCalm(l *leadership) {
-	if r.now()-max(l.electedAt, l.unfitAt) > calmTime {
-		r.setStreak(streak{})
+// forgetCalmDefects resets each count by itself. Otherwise a lasting defect would make the leader stay with a later, graver one.
+func (r *Replica) forgetCalmDefects(l *leadership) {
+	for index, unfitAt := range l.unfitAt {
+		if r.now()-max(l.electedAt, unfitAt) > calmTime {
+			r.setStreak(r.election.streak &^ (maxCount << (countBits * index)))
+		}
 	}
 }
 
 // isPaused reports whether the leader stays in spite of a defect. A write that hangs ends the pause, because such a leader serves no client.
 func (r *Replica) isPaused(l *leadership, d *defect) bool {
-	s, voters := r.election.streak, uint64(len(r.members.Voters))
-	if !s.has(d) || s.handovers < voters || r.busyTime() > calmTime {
-		return false
-	}
-	return r.now()-l.electedAt < firstPause<<min(s.handovers-voters, maxDoublings)
+	further := r.election.streak.count(d) - min(len(r.members.Voters), maxCount-maxDoublings)
+	return further >= 0 && r.busyTime() <= calmTime && r.now()-l.electedAt < firstPause<<min(further, maxDoublings)
 }
 
 // hasUntriedRival reports whether a follower has had its turn in this streak, and another one that is as fit has not.
 func (r *Replica) hasUntriedRival(l *leadership, id uint64, d *defect) bool {
-	if !r.election.streak.has(d) || l.followers[id].flags&flagHasYielded == 0 {
+	if r.election.streak.count(d) == 0 || l.followers[id].flags&flagHasYielded == 0 {
 		return false
 	}
 	return slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {

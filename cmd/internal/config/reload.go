@@ -91,6 +91,15 @@ func (c Config) setting(key string) Setting { return effective(c.settings, key) 
 // IsDefault reports whether a key was not set, so that its default applies.
 func (c Config) IsDefault(key string) bool { return c.setting(key).Source == "" }
 
+// ChangedValue returns the value of a known key, or "" if that equals the default. It does not hide a secret.
+func (c Config) ChangedValue(key string) string {
+	k := byName[key]
+	if value := k.canonical(c.setting(key).Value); value != k.Default {
+		return value
+	}
+	return ""
+}
+
 // Explanation describes a key and its effective setting.
 type Explanation struct {
 	Name, Default, Allowed, Doc string

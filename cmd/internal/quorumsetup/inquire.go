@@ -2,7 +2,6 @@ package quorumsetup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/shell"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
@@ -24,28 +24,19 @@ import (
 // node needs those of the others.
 var inheritedKeys = []string{"broker.groups", "broker.transactional.ids", "transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups"}
 
-// Info is the part of quorum.Member.Info that a new node reads.
-type Info struct {
-	// Inherited has the values of inheritedKeys, with "" for a default. It is nil in older releases.
-	Inherited map[string]string `json:"inherited,omitempty"`
-}
-
-// InfoOf returns the Info of a node with these settings.
-func InfoOf(c config.Config) Info {
-	i := Info{Inherited: map[string]string{}}
+// Inherited returns the values of inheritedKeys, with "" for a default.
+func Inherited(c config.Config) map[string]string {
+	values := map[string]string{}
 	for _, key := range inheritedKeys {
-		i.Inherited[key] = ""
-		if x, err := c.Explain(key); err == nil && x.Value != x.Default {
-			i.Inherited[key] = x.Value
-		}
+		values[key] = c.ChangedValue(key)
 	}
-	return i
+	return values
 }
 
 // Running describes a quorum that a machine can join.
 type Running struct {
-	Info
-	Voters []int32 // node ids
+	Inherited map[string]string
+	Voters    []int32 // node ids
 }
 
 // ErrNoQuorum means that no node with a log has answered.
@@ -73,21 +64,22 @@ func agree(addresses []string, answers []quorum.Answer, errs []error) (found *Ru
 	var failures []string
 	var first int32
 	for i, a := range answers {
-		var own Info
-		switch {
+		switch other, isOther := errors.AsType[quorum.ClusterIDError](errs[i]); {
+		case isOther:
+			return nil, fmt.Errorf("%s belongs to a quorum with another id: to join it, add %s", addresses[i], shell.Command("--cluster-id %s", other.Found))
 		case errs[i] != nil:
 			failures = append(failures, fmt.Sprintf("%s: %v", addresses[i], errs[i]))
 			continue
-		case json.Unmarshal(a.Member.Info, &own) != nil || own.Inherited == nil:
-			return nil, fmt.Errorf("node %d runs an older release of kcoord: upgrade it first", a.Member.Node)
+		case a.Inherited == nil:
+			return nil, fmt.Errorf("node %d runs an older release of kcoord: upgrade it first", a.Node)
 		case found == nil:
-			found, first = &Running{Info: own, Voters: a.Voters}, a.Member.Node
+			found, first = &Running{Inherited: a.Inherited, Voters: a.Voters}, a.Node
 		}
 		for _, key := range slices.Sorted(maps.Keys(found.Inherited)) {
 			if !slices.Contains(inheritedKeys, key) {
 				return nil, fmt.Errorf("node %d runs a newer release of kcoord: install that release here", first)
-			} else if own.Inherited[key] != found.Inherited[key] {
-				return nil, fmt.Errorf("the nodes %d and %d differ in %s: give them the same value, and run kcoord config reload", first, a.Member.Node, key)
+			} else if a.Inherited[key] != found.Inherited[key] {
+				return nil, fmt.Errorf("the nodes %d and %d differ in %s: give them the same value, and run kcoord config reload", first, a.Node, key)
 			}
 		}
 	}

@@ -92,6 +92,10 @@ func (q *quorumNode) join() error {
 	}
 	o.Self.Info = q.sharedInfo().encode()
 	o.SettingsOf = settingsOf
+	o.Inherited = func() map[string]string {
+		c, _ := s.configAndBrokers()
+		return quorumsetup.Inherited(c)
+	}
 	o.ServeService = func(service byte, c net.Conn) error { return q.port.Deliver(controller.Service(service), c) }
 	o.Self.Versions = quorum.Range{Min: int16(metadataversion.Lowest), Max: int16(metadataversion.Latest)}
 	o.Log, o.Space, o.Lead, o.Fatal, o.Logger = q.store, s.space, q.lead, q.fail, s.log

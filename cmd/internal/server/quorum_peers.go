@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
+	"hash/crc32"
 	"maps"
 	"net"
 	"reflect"
@@ -25,8 +27,6 @@ import (
 
 // info is what a node tells the others in quorum.Member.Info. Other releases read it, so fields can only be added.
 type info struct {
-	quorumsetup.Info
-
 	Host      string `json:"host"` // the address of the first client listener
 	Port      int    `json:"port"`
 	Broker    int32  `json:"broker"`    // the broker behind a sidecar, or -1
@@ -35,6 +35,8 @@ type info struct {
 
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
 	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
+	// Inherited has the settings of quorumsetup.Inherited, in the form of briefSettings.
+	Inherited map[string]string `json:"inherited,omitempty"`
 	// EarlierBroker is the broker of a sidecar that has restarted, and has not identified its broker again.
 	EarlierBroker *int32 `json:"earlierBroker,omitempty"`
 	// Level is always 2, and only 0.7.0 reads it. Without it, a leader of that release could claim the broker's groups.
@@ -85,10 +87,21 @@ func infoOf(m quorum.Member) (i info) {
 func settingsOf(m quorum.Member) map[string]string {
 	i, all := infoOf(m), map[string]string{}
 	maps.Copy(all, i.Retention)
-	for key, value := range i.Inherited {
-		all[key] = cmp.Or(value, "the default")
-	}
+	maps.Copy(all, i.Inherited)
 	return all
+}
+
+// briefSettings replaces long values with checksums. Each hello and each roster carries them, and a list can have a megabyte.
+func briefSettings(values map[string]string) map[string]string {
+	const maxLength = 200
+	brief := map[string]string{}
+	for key, value := range values {
+		if len(value) > maxLength {
+			value = fmt.Sprintf("a long value with the checksum %08x", crc32.ChecksumIEEE([]byte(value)))
+		}
+		brief[key] = cmp.Or(value, "the default")
+	}
+	return brief
 }
 
 // latestBrokerOf returns the last broker that a sidecar has identified, or -1.
@@ -158,7 +171,7 @@ func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i.Ports, i.IsLeaving = q.ownPorts(), q.isLeaving.Load()
 	i.Claims = q.claims(i.Ports)
 	c, brokers := q.s.configAndBrokers()
-	i.Info = quorumsetup.InfoOf(c)
+	i.Inherited = briefSettings(quorumsetup.Inherited(c))
 	i.Retention = map[string]string{
 		"offsets.retention.minutes":                                  in(c.Group.Retention, time.Minute),
 		"offsets.retention.check.interval.ms":                        in(c.Group.RetentionCheckInterval, time.Millisecond),

@@ -83,3 +83,14 @@ func TestGoneNodesNameTheirLatestBroker(t *testing.T) {
 		t.Errorf("the gone nodes have the brokers %v", got)
 	}
 }
+
+func TestLongSettingsAreComparedByChecksum(t *testing.T) {
+	published := func(last string) quorum.Member {
+		exemptions := strings.Repeat("a-group-with-a-name-of-usual-length=allow,", 20_000) + last
+		return quorum.Member{Info: info{Inherited: briefSettings(map[string]string{"exempt": exemptions})}.encode()}
+	}
+	a, b := published("a=allow"), published("b=allow")
+	if len(a.Info) > 1000 || settingsOf(a)["exempt"] == settingsOf(b)["exempt"] {
+		t.Errorf("the nodes publish %.1000s and %.1000s", a.Info, b.Info)
+	}
+}

@@ -38,6 +38,7 @@ func TestMachineJoinsRunningQuorum(t *testing.T) {
 		"a replaced voter":         {join: true, voters: []int32{1, 2, 3}, wantsVote: true},
 		"a voter is missing":       {join: true, voters: []int32{2, 3}, wantsVote: true},
 		"the brokers coordinate":   {join: true, voters: []int32{2, 3, 4}, brokerGroups: "connect-.*"},
+		"a name like a secret":     {join: true, voters: []int32{2, 3, 4}, brokerGroups: "token=.*"},
 		"the first command, again": {voters: []int32{1, 2, 3}, wantsVote: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -46,7 +47,7 @@ func TestMachineJoinsRunningQuorum(t *testing.T) {
 			s.runQuorum(tc.brokerGroups, tc.voters...)
 			s.mustInit()
 			c := s.load()
-			if got := quorumsetup.InfoOf(c).Inherited["broker.groups"]; got != tc.brokerGroups || c.BrokerTxns != nil || c.Quorum.AutoJoin != tc.wantsVote {
+			if got := quorumsetup.Inherited(c)["broker.groups"]; got != tc.brokerGroups || c.BrokerTxns != nil || c.Quorum.AutoJoin != tc.wantsVote {
 				t.Errorf("broker.groups is %q, broker.transactional.ids %v, and auto-join %v", got, c.BrokerTxns, c.Quorum.AutoJoin)
 			}
 			if !strings.Contains(fmt.Sprint(s.calls), "--no-initial-controllers") || !s.isRunning || fmt.Sprint(s.asked) != "[kafka2.example.com:9096 kafka3.example.com:9096]" {
