@@ -56,7 +56,7 @@ type answers struct {
 	skipsLists      bool
 	node            *adminpb.DescribeNodeResponse
 	others          []*otherNode
-	hanging         []*adminpb.HangingTransaction
+	hanging         hanging
 	quorum          answer[adminpb.DescribeQuorumResponse]
 	versions        answer[adminpb.DescribeVersionsResponse]
 	survey          answer[adminpb.SurveyGroupsResponse]

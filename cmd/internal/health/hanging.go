@@ -2,8 +2,13 @@ package health
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -20,14 +25,21 @@ const (
 // HangingSearch shares the search for hanging transactions between readings. It covers only the partitions that kcoord's
 // account may ask, because the set-up does not require that right.
 type HangingSearch struct {
-	mu    sync.Mutex
-	done  chan struct{} // of the running search; nil: none runs
-	next  time.Time
-	found []*adminpb.HangingTransaction
+	mu     sync.Mutex
+	done   chan struct{} // of the running search; nil: none runs
+	next   time.Time
+	latest hanging
+	at     time.Time // when latest was complete
+}
+
+// hanging is the result of a search.
+type hanging struct {
+	found   []*adminpb.HangingTransaction
+	failure string // why there may be others
 }
 
 // get starts a search if one is due, and may wait briefly for it. It asks again about earlier finds, which the operator may have ended.
-func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) []*adminpb.HangingTransaction {
+func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) hanging {
 	h.mu.Lock()
 	if h.done == nil && !time.Now().Before(h.next) {
 		h.done = make(chan struct{})
@@ -41,53 +53,70 @@ func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) []*a
 		case <-time.After(freshPatience):
 		}
 	}
-	req := &adminpb.FindHangingRequest{}
 	h.mu.Lock()
-	for _, t := range h.found {
-		req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: t.GetTopic(), Partitions: []int32{t.GetPartition()}})
+	result := h.latest
+	if mayWait && h.done != nil && time.Since(h.at) > maxSearchPause+searchTimeout {
+		result.failure = "the search still runs"
 	}
-	found := h.found
 	h.mu.Unlock()
-	if len(found) == 0 {
-		return nil
+	result.found = stillHanging(ctx, api, result.found)
+	return result
+}
+
+// stillHanging asks the partitions of earlier finds. It keeps the finds of a topic that does not answer.
+func stillHanging(ctx context.Context, api cli.API, found []*adminpb.HangingTransaction) (still []*adminpb.HangingTransaction) {
+	byTopic := map[string][]*adminpb.HangingTransaction{}
+	for _, t := range found {
+		byTopic[t.GetTopic()] = append(byTopic[t.GetTopic()], t)
 	}
-	resp, err := api.FindHanging(ctx, req)
-	if err != nil {
-		return found
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
+		asked := &adminpb.TopicPartitions{Topic: topic}
+		for _, t := range byTopic[topic] {
+			asked.Partitions = append(asked.Partitions, t.GetPartition())
+		}
+		switch resp, err := api.FindHanging(ctx, &adminpb.FindHangingRequest{Partitions: []*adminpb.TopicPartitions{asked}}); {
+		case grpcstatus.Code(err) == codes.NotFound: // the topic was deleted
+		case err != nil, len(resp.GetNotAsked()) > 0:
+			still = append(still, byTopic[topic]...)
+		default:
+			still = append(still, resp.GetHanging()...)
+		}
 	}
-	return resp.GetHanging()
+	return still
 }
 
 func (h *HangingSearch) search(api cli.API) {
 	ctx, cancel := context.WithTimeout(context.Background(), searchTimeout)
 	defer cancel()
 	began := time.Now()
-	var resp *adminpb.FindHangingResponse
-	err := panics.Try(func() (err error) { // other parts of the status report a broker that does not answer
-		resp, err = api.FindHanging(ctx, &adminpb.FindHangingRequest{})
+	var a answer[adminpb.FindHangingResponse]
+	a.err = panics.Try(func() (err error) {
+		a.resp, err = api.FindHanging(ctx, &adminpb.FindHangingRequest{})
 		return err
 	})
 	pause := min(max(searchFactor*time.Since(began), minSearchPause), maxSearchPause)
-	if len(resp.GetNotAsked()) > 0 { // the brokers log each denial
+	if a.err != nil { // it has probably waited for a broker or a leader
+		pause = minSearchPause
+	} else if len(a.resp.GetNotAsked()) > 0 { // the brokers log each denial
 		pause = maxSearchPause
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(h.done)
-	h.done, h.next = nil, time.Now().Add(pause)
-	if err == nil {
-		h.found = resp.GetHanging()
+	h.done, h.next, h.latest.failure = nil, time.Now().Add(pause), a.failure()
+	if a.err == nil {
+		h.latest.found, h.at = a.resp.GetHanging(), time.Now()
 	}
 }
 
 // hangingProblems is silent after a restore, because transactions in doubt hang too, and need a decision instead of an abort.
 func hangingProblems(a *answers) []*adminpb.Problem {
 	doubts := a.inDoubt.resp
-	if len(a.hanging) == 0 || a.inDoubt.err != nil || len(doubts.GetTransactions()) > 0 || doubts.GetIncomplete() != "" {
+	if len(a.hanging.found) == 0 || a.inDoubt.err != nil || len(doubts.GetTransactions()) > 0 || doubts.GetIncomplete() != "" {
 		return nil
 	}
-	first := a.hanging[0]
+	first := a.hanging.found[0]
 	return []*adminpb.Problem{severe(newProblem("hanging-transaction", "kcoord txns find-hanging",
 		"No coordinator will end %s, such as that of producer %d in partition %d of %s. Consumers with read_committed cannot read past it",
-		count(len(a.hanging), "hanging transaction"), first.GetProducerId(), first.GetPartition(), ShortName(first.GetTopic())))}
+		count(len(a.hanging.found), "hanging transaction"), first.GetProducerId(), first.GetPartition(), ShortName(first.GetTopic())))}
 }

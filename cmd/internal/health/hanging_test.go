@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -17,15 +19,17 @@ type partitions struct {
 	grpc.ClientConnInterface
 	hanging  []*adminpb.HangingTransaction
 	searches int
+	err      error
+	delay    time.Duration
 }
 
 func (p *partitions) Invoke(_ context.Context, _ string, req, resp any, _ ...grpc.CallOption) error {
 	if len(req.(*adminpb.FindHangingRequest).GetPartitions()) == 0 {
 		p.searches++
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(500*time.Millisecond + p.delay)
 	}
 	resp.(*adminpb.FindHangingResponse).Hanging = p.hanging
-	return nil
+	return p.err
 }
 
 func TestHangingTransactionIsReportedUntilItEnds(t *testing.T) {
@@ -43,5 +47,25 @@ func TestHangingTransactionIsReportedUntilItEnds(t *testing.T) {
 				t.Errorf("step %d: %v after %d searches", i, got, p.searches)
 			}
 		}
+	})
+}
+
+func TestSlowOrFailedSearchIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, search := &partitions{hanging: []*adminpb.HangingTransaction{{Topic: "orders"}}, delay: 2 * time.Second}, &HangingSearch{}
+		expect := func(found int, failure string) {
+			t.Helper()
+			if got := search.get(t.Context(), cli.NewAPI(p), true); len(got.found) != found || got.failure != failure {
+				t.Errorf("got %v, want %d and %q", got, found, failure)
+			}
+		}
+		expect(0, "the search still runs")
+		time.Sleep(time.Minute)
+		expect(1, "")
+		p.err = grpcstatus.Error(codes.NotFound, "the topic was deleted")
+		expect(0, "")
+		time.Sleep(maxSearchPause)
+		p.err, p.delay = grpcstatus.Error(codes.Unavailable, "no broker"), 0
+		expect(1, "no broker")
 	})
 }

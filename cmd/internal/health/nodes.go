@@ -29,7 +29,7 @@ func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember
 	return node.GetSilentMs() >= longSilent.Milliseconds()
 }
 
-// Silence says, after the word node, that a node does not respond, and names its broker.
+// Silence returns a text such as "4 does not respond to the leader". The caller puts "node" before it.
 func Silence(node *adminpb.QuorumMember) string {
 	text := fmt.Sprintf("%d does not respond to the leader", node.GetNodeId())
 	if node.BrokerId != nil {

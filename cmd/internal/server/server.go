@@ -29,6 +29,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/clientpath"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/guard/featureguard"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/internal/brokersettings"
 	"github.com/kcoord/kcoord/internal/diskspace"
@@ -57,6 +58,7 @@ type server struct {
 	isolation   *sidecars.Isolation
 	clientPath  clientpath.Watch
 	lags        lag.Cache
+	hanging     health.HangingSearch
 	space       *diskspace.Disk
 	backend     *pebblelog.Backend // nil in a quorum
 	quorum      *quorumNode        // nil if kcoord runs alone

@@ -17,7 +17,7 @@ import (
 
 // statusReader returns the reader of all that needs attention, on this node and on the others.
 func (s *server) statusReader(a *admin.Server) health.Reader {
-	r := health.Reader{API: cli.NewAPI(a.Reader()), Hanging: &health.HangingSearch{}}
+	r := health.Reader{API: cli.NewAPI(a.Reader()), Hanging: &s.hanging}
 	if s.quorum != nil {
 		r.AskNode = s.quorum.askNode
 	}
