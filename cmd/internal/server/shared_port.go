@@ -148,7 +148,10 @@ func (s *server) clearPort(l *clientListener) error {
 		return p.limitMistake
 	}
 	file, err := s.config.ReadBrokersFile()
-	if err == nil {
+	if err != nil && l.TLS != nil { // the file may now demand certificates
+		p.cleared.Store(nil)
+		return fmt.Errorf("listener %s cannot read the broker's TLS settings, so its port stays closed: %w", l.Name, err)
+	} else if err == nil {
 		err = s.followTLS(l, file)
 	}
 	switch stricter := l.config.CheckClientAuth(l.Name, file.Values); {

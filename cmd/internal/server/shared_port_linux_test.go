@@ -147,6 +147,13 @@ func TestPortFollowsTheBrokersFile(t *testing.T) {
 	expectFailure(t, n, "/readyz", "so it keeps its old settings")
 	expectTLS(renewed, tls.VersionTLS12) // it admits no one whom the broker would refuse
 
+	broker.Close()
+	if err := os.Remove(filepath.Join(folder, "server.properties")); err != nil {
+		t.Fatal(err)
+	}
+	broker = m.startBroker(t, m.loopback, false)
+	expectFailure(t, n, "/readyz", "cannot read the broker's TLS settings, so its port stays closed")
+
 	write("kcoord.yaml", "half: [edited") // must not hide the next mistake
 	restartWith("ssl.client.auth=required\nssl.keystore.location=" + renewed.Keystore)
 	expectFailure(t, n, "/readyz", "the broker has ssl.client.auth=required for listener SSL, but kcoord does not")
