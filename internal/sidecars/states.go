@@ -60,9 +60,11 @@ func (f Facts) States() map[int32]State {
 }
 
 func (f Facts) stateWithNode(broker int32) State {
-	switch keepsPort := f.keepsPort(broker); {
-	case keepsPort && slices.Contains(f.Live, broker):
+	switch keepsPort, isLive := f.keepsPort(broker), slices.Contains(f.Live, broker); {
+	case isLive && keepsPort:
 		return Unmoved
+	case isLive && len(f.unadvertised(broker)) > 0: // even if its node has gone, it serves clients
+		return Unadvertised
 	case f.Gone[broker]:
 		return Gone
 	case keepsPort: // a sidecar also releases the port of a broker that is down

@@ -37,6 +37,9 @@ func TestStates(t *testing.T) {
 		"a broker has its port":         {beside(), func(f *Facts) { f.Settings[2][listenersKey] = "CLIENT://:9093" }, "map[1:present 2:unmoved] [2]"},
 		"a broker was never seen":       {beside(), func(f *Facts) { f.Live = []int32{1}; delete(f.Settings, 2) }, "map[1:present 2:unknown] []"},
 		"a node has gone":               {beside(), func(f *Facts) { f.Gone[2] = true }, "map[1:present 2:gone] []"},
+		"a node has gone, and is not advertised": {beside(), func(f *Facts) {
+			f.Gone[2], f.Settings[2][advertisedKey] = true, "CLIENT://k2:9092"
+		}, "map[1:present 2:unadvertised] [2]"},
 		"a machine has gone": {beside(), func(f *Facts) {
 			f.Live, f.Replicas[OffsetsTopic], f.Gone[2] = []int32{1}, []int32{1}, true
 		}, "map[1:present 2:gone] []"},

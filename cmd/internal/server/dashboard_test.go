@@ -150,7 +150,7 @@ func (known metricLabels) check(t *testing.T, name, query string) {
 				if !exists {
 					t.Errorf("%s: kcoord has no metric %s", name, metric)
 				}
-				labels = append(append(labels, of...), "instance", "le")
+				labels = append(append(labels, of...), "instance", "pod", "le")
 				for _, f := range filters[1:] {
 					used = append(used, f.Label)
 				}

@@ -290,7 +290,7 @@ groups:
           description: Start the voters that are down, and check the network between their quorum ports.
 
       - alert: KcoordQuorumNodeGone
-        expr: max without (instance) (kcoord_quorum_node_gone) == 1
+        expr: max without (instance, pod) (kcoord_quorum_node_gone) == 1
         for: 2m
         labels:
           severity: warning
