@@ -147,7 +147,6 @@ func (q quorum) misdirectClient() {
 
 // shrink goes from five pods to three, with the steps of docs/operate/kubernetes.md.
 func (q quorum) shrink() {
-	q.upgrade("replicas=5", `settings.quorum\.auto\.join\.enable=false`)
 	for _, node := range []string{"4", "3"} {
 		q.retry("the removal of voter "+node, func() error {
 			_, err := q.pods[0].exec("/kcoord quorum remove " + node)
