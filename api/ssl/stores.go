@@ -194,7 +194,7 @@ func (s *Stores) ClientConfig(addr string) *tls.Config {
 		// Go checks the chain and the name together, or not at all.
 		cfg.InsecureSkipVerify = true
 		cfg.VerifyConnection = func(state tls.ConnectionState) error {
-			if err := verifyChain(state.PeerCertificates, cfg.RootCAs); err != nil {
+			if err := VerifyChain(state.PeerCertificates, cfg.RootCAs); err != nil {
 				return err
 			}
 			return c.checkSuite(state)
@@ -216,8 +216,8 @@ func (c *content) config() *tls.Config {
 	return cfg
 }
 
-// verifyChain checks a server's certificates, but not its name. crypto/tls refuses empty chains earlier.
-func verifyChain(chain []*x509.Certificate, trusted *x509.CertPool) error {
+// VerifyChain checks a server's certificates, but not its name. crypto/tls refuses empty chains earlier.
+func VerifyChain(chain []*x509.Certificate, trusted *x509.CertPool) error {
 	if _, err := chain[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: newPool(chain[1:])}); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}

@@ -43,7 +43,7 @@ func TestChangingBrokers(t *testing.T) {
 		healthy(4, 1)
 
 		t.Log("Its sidecar dies")
-		o.run(fourth, command{script: "sudo systemctl stop kcoord"})
+		o.run(fourth, command{script: "sudo systemctl kill --signal KILL kcoord; sudo systemctl stop kcoord"}) // systemd must not start it again
 		p.await("KcoordQuorumNodeGone firing 4")
 		o.awaitStatus(second, "…- Node 4…broker 4…")
 		o.run(fourth, command{script: "sudo systemctl start kafka; kcoord wait", output: "…Ready…"})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -115,11 +114,7 @@ func trustFingerprint(c *tls.Config, value string) error {
 		if Fingerprint(chain[0].Raw) == fingerprint {
 			return nil
 		}
-		options := x509.VerifyOptions{DNSName: c.ServerName, Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, issuer := range chain[1:] {
-			options.Intermediates.AddCert(issuer)
-		}
-		if _, err := chain[0].Verify(options); err != nil {
+		if err := cmp.Or(ssl.VerifyChain(chain, c.RootCAs), chain[0].VerifyHostname(c.ServerName)); err != nil {
 			return fmt.Errorf("%w, and its fingerprint is not that of --tls-fingerprint", err)
 		}
 		return nil

@@ -19,7 +19,7 @@ import (
 
 type explainCommand struct {
 	ID    string `arg:"" optional:"" help:"Transactional id. If there is no such id: a group, or else a regular expression (RE2) for whole ids."`
-	Group string `help:"Explain the ids of this group that kcoord knows: those with an open transaction, those in its history, and those of Kafka Streams."`
+	Group string `help:"Explain this group's transactional ids. kcoord finds them in open transactions, in the group's history, and by the names that Kafka Streams uses."`
 }
 
 // Run prints transactional ids and the events of their producers.
@@ -61,11 +61,12 @@ func isUnknownID(err error) bool {
 }
 
 func listIDs(ctx context.Context, api cli.API, pattern string) (ids []string, _ error) {
-	resp, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{Pattern: pattern})
-	for _, x := range resp.GetTransactions() {
+	resp, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{Pattern: pattern, Broker: true})
+	for _, x := range slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions()) {
 		ids = append(ids, x.GetTransactionalId())
 	}
-	return ids, err
+	slices.Sort(ids)
+	return slices.Compact(ids), err
 }
 
 // idsOfGroup may lack ids, because an ordinary commit does not store its transactional id.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"net"
@@ -52,7 +53,8 @@ func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeR
 	return &view{
 		Name: name, Node: node, Now: time.Now(), Zone: zoneOf(r), Health: p.Health(), NeedsToken: p.Access.Tokens != nil && !p.Access.AdmitsOperators(),
 		api: p.api, query: r.URL.Query(), isUpdate: isUpdate, canWait: isUpdate || r.URL.Query().Has("wait"),
-		NeedsCertificate: p.Access.NeedsCertificates(), adminFlags: flagsFor(p.Access, r), status: http.StatusOK, failures: map[string][]string{},
+		NeedsCertificate: p.Access.NeedsCertificates() && (p.Access.Tokens == nil || p.Access.TLS.ClientAuth == tls.RequireAndVerifyClientCert),
+		adminFlags:       flagsFor(p.Access, r), status: http.StatusOK, failures: map[string][]string{},
 	}
 }
 

@@ -109,7 +109,7 @@ func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 		return p.result, err
 	}
 	if n := repeatedRecords(p.result.Plan.Changes, r.Reverses.Changes); n > 0 {
-		p.warn("consumers will read up to %s again, which the group has committed since the change", table.Count(n, "record"))
+		p.warn("the group has committed up to %s since the change, and consumers will read them again", table.Count(n, "record"))
 	}
 	return p.result, nil
 }

@@ -118,8 +118,8 @@ func TestUndoCountsRepeatedRecords(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		_, rest, _ := strings.Cut(strings.Join(plan.Warnings, "; "), "will read up to ")
-		if got, _, _ := strings.Cut(rest, " records again"); got != c.want {
+		_, rest, _ := strings.Cut(strings.Join(plan.Warnings, "; "), "has committed up to ")
+		if got, _, _ := strings.Cut(rest, " records since the change"); got != c.want {
 			t.Errorf("%s: got %q records, want %q: %q", c.name, got, c.want, plan.Warnings)
 		}
 	}
