@@ -65,10 +65,20 @@ func (m *Machine) followGuarded(e *entry, r membercheck.Follow, out *output) Don
 	return Done{}
 }
 
-// noteGuardedPassage forgets the commits without a member of a producer that now names one.
-func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage) {
-	if p.By.TransactionalID != "" && p.By.IsMember() {
+// noteGuardedPassage notes a commit that the broker has accepted. kcoord may not see the end of its transaction.
+func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage, out *output) {
+	if p.By.TransactionalID == "" {
+		return
+	}
+	if p.By.IsMember() {
 		m.checked.NoteMember(e.id, p.By.TransactionalID)
+	}
+	if !e.hasRefused() {
+		return
+	}
+	if refused := e.readRefused(); refused.Resumed == 0 {
+		refused.CommitInTxn(m.now, nil) // Follow brings the offsets
+		m.writeRefused(e, refused, out)
 	}
 }
 

@@ -64,7 +64,7 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 			m.setGuard(e, membercheck.Guard{IsOn: true}, out)
 		case r.Passage == nil || r.Passage.Outcome != history.Accepted:
 		case e.isGuarded():
-			m.noteGuardedPassage(e, r.Passage)
+			m.noteGuardedPassage(e, r.Passage, out)
 		default:
 			m.notePassage(e)
 		}

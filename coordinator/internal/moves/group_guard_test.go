@@ -88,6 +88,19 @@ func TestGuardedGroups(t *testing.T) {
 			}
 		}
 	})
+	inWorld(t, "the group has resumed once the broker accepts a transactional commit", func(w *world) {
+		handOver(w)
+		w.expectCheck(0, kerr.UnknownMemberID)
+		for _, txnID := range []string{"", "x"} {
+			passage := &history.Passage{Outcome: history.Accepted, By: history.Actor{TransactionalID: txnID, MemberID: "m", Generation: 1}}
+			w.kcoord.Owners(w.t.Context(), []ownership.Question{{Name: entity.Name{ID: "g"}, Passage: passage}})
+			status, err := w.kcoord.Inspect(w.t.Context(), entity.Name{ID: "g"})
+			w.must(err)
+			if r := membercheck.Decode(membercheck.Stored(status)); (r.Resumed != 0) != (txnID != "") || len(r.Topics) != 1 {
+				w.t.Errorf("after a commit of %q: %+v", txnID, r)
+			}
+		}
+	})
 	inWorld(t, "an exemption applies once the refused producer has started again", func(w *world) {
 		handOver(w)
 		w.expectCheck(0, kerr.UnknownMemberID)
