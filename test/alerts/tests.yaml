@@ -168,7 +168,7 @@ tests:
   # An accident names its group, and ends with its undo. Many groups share one alert.
   - interval: 1m
     input_series:
-      - {series: 'kcoord_lag_complete{instance="a"}', values: 1x10}
+      - {series: 'kcoord_lag_complete{instance="a"}', values: 1x4 stale} # then another node leads
       - {series: 'kcoord_group_accidents_total{instance="a",kind="reset"}', values: 0 1x9}
       - {series: 'kcoord_group_findings{instance="a",consumergroup="g",kind="reset"}', values: _ 1x4 stale}
       - {series: 'kcoord_group_findings{instance="a",consumergroup="1",kind="deleted"}', values: 1x10}

@@ -161,7 +161,7 @@ groups:
         expr: >-
           count without (consumergroup) (kcoord_group_findings{kind=~"reset|deleted|expired|went-past-.*"}) > 10
           or ignoring (consumergroup) kcoord_group_findings{kind=~"reset|deleted|expired|went-past-.*"}
-          or increase(kcoord_group_accidents_total[15m]) > 0 unless ignoring (kind) kcoord_lag_complete
+          or increase(kcoord_group_accidents_total[15m]) > 0 unless ignoring (kind) count_over_time(kcoord_lag_complete[20m])
         for: 1m
         labels:
           severity: warning
