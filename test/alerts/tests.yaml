@@ -51,7 +51,7 @@ tests:
       - {series: 'kafka_server_socketserver_connections_refused_total{instance="ConnectionsRefused"}', values: 0+1x60}
       - {series: 'kcoord_quorum_has_leader{instance="QuorumNoLeader"}', values: 0+0x60}
       - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: 0+0x60}
-      - {series: 'kcoord_quorum_voter_up{instance="QuorumNodeGone",node="3"}', values: 0+0x60}
+      - {series: 'kcoord_quorum_voter_up{instance="QuorumNodeGone",pod="a",node="3"}', values: 0+0x60}
       - {series: 'kcoord_quorum_node_gone{instance="QuorumNodeGone",pod="a",node="3",broker="3"}', values: 1+0x60}
       - {series: 'kcoord_quorum_node_gone{instance="QuorumNodeGoneFollower",pod="b",node="3",broker="3"}', values: 1+0x60}
       - {series: 'kcoord_quorum_voter_lag_entries{instance="QuorumVoterLags",node="2"}', values: 20000+0x60}

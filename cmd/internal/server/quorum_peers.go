@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"net"
 	"reflect"
@@ -97,7 +97,7 @@ func briefSettings(values map[string]string) map[string]string {
 	brief := map[string]string{}
 	for key, value := range values {
 		if len(value) > maxLength {
-			value = fmt.Sprintf("a long value with the checksum %08x", crc32.ChecksumIEEE([]byte(value)))
+			value = fmt.Sprintf("a long value with the checksum %.4x", sha256.Sum256([]byte(value)))
 		}
 		brief[key] = cmp.Or(value, "the default")
 	}

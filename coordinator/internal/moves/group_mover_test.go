@@ -253,7 +253,8 @@ func TestTake(t *testing.T) {
 			commitInTxn(w.broker, "g", 1+interrupted)
 			go func() { // the producer lacks the response, and repeats its request after a pause
 				for free := 0; free < 20; free++ {
-					if <-time.After(10 * time.Millisecond); isHeld() {
+					<-time.After(10 * time.Millisecond)
+					if isHeld() {
 						free = 0
 					}
 				}
