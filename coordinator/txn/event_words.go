@@ -52,9 +52,9 @@ func (ev Event) String() string {
 		return fmt.Sprintf("the id expired, because its producer %v did not use it within transactional.id.expiration.ms", ev.Before)
 	case RuleRetired:
 		if partitions > 0 {
-			return fmt.Sprintf("producer id %d was retired, and its transaction is in doubt: run `kcoord txns in-doubt`", ev.Before.ID)
+			return fmt.Sprintf("producer id %d was fenced, and its transaction is in doubt: run `kcoord txns in-doubt`", ev.Before.ID)
 		}
-		return fmt.Sprintf("producer id %d was retired, because the log lacks some of its transactions: it was restored from a backup, or records were written late", ev.Before.ID)
+		return fmt.Sprintf("producer id %d was fenced, because the log lacks some of its transactions: it was restored from a backup, or records were written late", ev.Before.ID)
 	}
 	return fmt.Sprintf("%d partitions were deleted before they got the markers of %v", partitions, ev.Before)
 }

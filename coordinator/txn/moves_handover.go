@@ -44,6 +44,8 @@ type handover struct {
 	Doubts   []Doubt         `json:"doubts,omitempty"`
 	// Retired is RetireID.AtBroker, if an operator has retired the id. A producer may have started since: see entry.retired.
 	Retired *Producer `json:"retired,omitempty"`
+	// RetiredID is kcoord's producer id at that time. The next producer gets another one, which a restore can fence too.
+	RetiredID ProducerID `json:"retiredID,omitempty"`
 	// LastUsed is the latest use before the id was given back or retired.
 	LastUsed time.Time `json:"lastUsed,omitzero"`
 }

@@ -57,6 +57,9 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 	}
 	h := cmp.Or(e.handover(), &handover{Next: state.NoProducer})
 	h.Retired, h.LastUsed, h.At = &r.AtBroker, r.LastUsed, m.now
+	if t != nil {
+		h.RetiredID = t.Producer.ID
+	}
 	h.IsUsed = h.IsAtBroker // no former producer may get h.Next any more
 	writeHandover(e, h, out)
 	if t == nil {
@@ -77,7 +80,7 @@ func (e *entry) retired(h *handover) *Producer {
 		return nil
 	case !e.Stored:
 		return h.Retired
-	case e.protocol() == protocolNone:
+	case e.producer.ID == h.RetiredID && e.protocol() == protocolNone:
 		return new(e.producer)
 	}
 	return nil
