@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
-// runningProblems returns the problems for which the running kcoord sends operators to this check. They are warnings, because the
-// exit code is about the planned settings. It ignores a kcoord with another upstream, unless that refuses the caller.
+// runningProblems returns the problems for which the running kcoord sends operators to this check, and its silent nodes. They are
+// warnings, because the exit code is about the planned settings. It ignores a kcoord with another upstream, unless that refuses the caller.
 func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
 	var status *adminpb.DescribeStatusResponse
 	var refusal *grpcstatus.Status
@@ -32,7 +32,7 @@ func runningProblems(ctx context.Context, planned config.Config) (found []check.
 		return nil
 	}
 	for _, p := range status.GetAttention() {
-		if health.IsCheck(p.GetCommand()) {
+		if health.IsCheck(p.GetCommand()) || health.IsSilentNode(p) {
 			found = append(found, check.Finding{Level: check.Warn, Text: "The running kcoord reports this. " + p.GetText()})
 		}
 	}

@@ -46,6 +46,7 @@ func TestChangingBrokers(t *testing.T) {
 		o.run(fourth, command{script: "sudo systemctl kill --signal KILL kcoord; sudo systemctl stop kcoord"}) // systemd must not start it again
 		p.await("KcoordQuorumNodeGone firing 4")
 		o.awaitStatus(second, "…- Node 4…broker 4…")
+		o.run(second, command{script: "sudo kcoord check --config /etc/kcoord/kcoord.yaml || true", output: "…Node 4 does not respond…"})
 		o.run(fourth, command{script: "sudo systemctl start kafka; kcoord wait", output: "…Ready…"})
 		healthy(4, 1)
 

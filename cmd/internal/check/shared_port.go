@@ -66,7 +66,7 @@ func (c *checker) movedBrokers(ctx context.Context, s *survey) {
 		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // the roll-out has ended
 			level = Fail
 		}
-		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. When kcoord runs on their machines, move these brokers to loopback, one at a time.", unmoved)
+		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. Run kcoord init on their machines if they have no sidecar yet. Then move these brokers to loopback, one at a time.", unmoved)
 		return
 	}
 	for _, f := range c.fronts {

@@ -15,6 +15,14 @@ import (
 // longSilent is the time without a response from which a node of the quorum needs attention.
 const longSilent = 5 * time.Second
 
+// The kinds of problems for a node that does not respond.
+const silentVoter, silentObserver = "silent-voter", "silent-observer"
+
+// IsSilentNode reports whether a problem is about a node that does not respond.
+func IsSilentNode(p *adminpb.Problem) bool {
+	return p.GetKind() == silentVoter || p.GetKind() == silentObserver
+}
+
 // IsSilent reports whether a quorum has a leader to which another node does not respond.
 func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember) bool {
 	if leader := quorum.GetLeaderId(); leader < 0 || leader == node.GetNodeId() {
@@ -131,12 +139,12 @@ func quorumProblems(quorum *adminpb.DescribeQuorumResponse) (all []*adminpb.Prob
 	}
 	for _, node := range quorum.GetVoters() {
 		if IsSilent(quorum, node) {
-			all = append(all, severe(newProblem("silent-voter", command, "Node %s", Silence(node))))
+			all = append(all, severe(newProblem(silentVoter, command, "Node %s", Silence(node))))
 		}
 	}
 	for _, node := range quorum.GetObservers() {
 		if IsSilent(quorum, node) {
-			all = append(all, newProblem("silent-observer", command, "Node %s", SilentObserver(node)))
+			all = append(all, newProblem(silentObserver, command, "Node %s", SilentObserver(node)))
 		}
 	}
 	for _, node := range slices.Concat(quorum.GetVoters(), quorum.GetObservers()) {
