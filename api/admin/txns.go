@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -68,12 +69,15 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 		return nil, err
 	}
 	resp := &adminpb.ListTransactionsResponse{Transactions: t.listedTxns(listed, false)}
+	var brokerErr error
 	if req.GetBroker() {
-		atBroker, err := t.inspector.TxnsAtBroker(ctx, l, listed)
-		resp.BrokerTransactions = t.listedTxns(atBroker, true)
-		resp.BrokerUnknown = errorText(err)
+		var atBroker []inspect.ListedTxn
+		atBroker, brokerErr = t.inspector.TxnsAtBroker(ctx, l, listed)
+		resp.BrokerTransactions, resp.BrokerUnknown = t.listedTxns(atBroker, true), errorText(brokerErr)
 	}
-	if req.GetBypasses() {
+	if req.GetBypasses() && len(listed) > 0 && brokerErr != nil && !errors.Is(brokerErr, inspect.ErrHiddenTxns) {
+		resp.BypassUnknown = resp.BrokerUnknown // the same request would wait for the same broker again
+	} else if req.GetBypasses() {
 		found, err := t.inspector.BypassedAmong(ctx, listed)
 		for _, x := range resp.Transactions {
 			x.Bypass = found[x.TransactionalId]
@@ -212,6 +216,7 @@ func (t *transactions) addWaitingMove(d *adminpb.DescribedTransaction, owner str
 		return inspect.Status(err)
 	}
 	d.WaitingFor, d.MoveProblem = waitingMove(notes[d.TransactionalId], owner)
+	d.Retired = owner == OwnerKcoord && notes[d.TransactionalId].Retired != nil
 	return nil
 }
 

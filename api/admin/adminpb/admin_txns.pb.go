@@ -777,6 +777,8 @@ type DescribedTransaction struct {
 	// As in ListedTransaction, and why the broker could not be asked. Only DescribeTransactions sets them.
 	Bypass        string `protobuf:"bytes,23,opt,name=bypass,proto3" json:"bypass,omitempty"`
 	BypassUnknown string `protobuf:"bytes,24,opt,name=bypass_unknown,json=bypassUnknown,proto3" json:"bypass_unknown,omitempty"`
+	// As in ListedTransaction. It is not set with "at_broker".
+	Retired       bool `protobuf:"varint,25,opt,name=retired,proto3" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -977,6 +979,13 @@ func (x *DescribedTransaction) GetBypassUnknown() string {
 		return x.BypassUnknown
 	}
 	return ""
+}
+
+func (x *DescribedTransaction) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
 }
 
 type PlanAbortRequest struct {
@@ -2732,7 +2741,7 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
-	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xbe\a\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xd8\a\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12 \n" +
@@ -2767,7 +2776,8 @@ const file_admin_txns_proto_rawDesc = "" +
 	"waitingFor\x12!\n" +
 	"\fmove_problem\x18\x16 \x01(\tR\vmoveProblem\x12\x16\n" +
 	"\x06bypass\x18\x17 \x01(\tR\x06bypass\x12%\n" +
-	"\x0ebypass_unknown\x18\x18 \x01(\tR\rbypassUnknownB\x12\n" +
+	"\x0ebypass_unknown\x18\x18 \x01(\tR\rbypassUnknown\x12\x18\n" +
+	"\aretired\x18\x19 \x01(\bR\aretiredB\x12\n" +
 	"\x10_owner_client_idB\r\n" +
 	"\v_owner_hostB\v\n" +
 	"\t_heard_msB\r\n" +

@@ -102,10 +102,12 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 	if !x.GetQuarantined() {
 		line("producer", formatProducer(x.GetProducerId(), x.GetProducerEpoch()))
 	}
-	if x.OwnerClientId != nil {
+	if x.GetRetired() {
+		line("used by", "nobody: it is retired")
+	} else if x.OwnerClientId != nil {
 		line("used by", fmt.Sprintf("client %s at %s, last request %s", x.GetOwnerClientId(), x.GetOwnerHost(), cli.FormatTime(x.GetHeardMs())))
 	} else {
-		line("used by", "no request since kcoord started")
+		line("used by", "no request since kcoord's last start or failover")
 	}
 	if x.StartedMs != nil {
 		line("since", cli.FormatTime(x.GetStartedMs()))

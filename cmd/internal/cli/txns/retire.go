@@ -51,7 +51,7 @@ func (c *retireCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		refused, planned := idsWith(plan, coordinator.MoveRefused), idsWith(plan, coordinator.MovePlanned)
 		if len(planned) == 0 {
-			return refuseRetirement(refused)
+			return cli.JoinErrors([]error{a.PrintNote("Nothing was retired."), refuseRetirement(refused)})
 		}
 		if err := a.PrintNote(retireCost); err != nil {
 			return err
