@@ -70,6 +70,8 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 			delete(running, r.Name)
 			if r.Status == coordinator.MoveDone {
 				kind.Done(m.log, by, r.Name)
+			} else if r.HasChangedGuard {
+				kind.GuardChanged(m.log, by, r.Name)
 			} else if r.Status == coordinator.MoveWaiting {
 				kind.Waiting(m.log, by, r.Name)
 			} else if r.Status == coordinator.MoveRunning && !dryRun {

@@ -60,7 +60,7 @@ func (a *refusedApp) run(steps string) {
 		"early":    func() { a.commit("g", 0, a.positions[0]+1) },
 		"cure": func() {
 			s, _ := a.node.Inspect(a.t.Context(), entity.Name{Kind: entity.Group, ID: "g"})
-			ask[bool](a.t, a.node, membercheck.End{Group: "g", Refusals: membercheck.Decode(s.Records[membercheck.Label]).Count})
+			ask[bool](a.t, a.node, group.EndRefusals{Group: "g", Refusals: membercheck.Decode(s.Records[membercheck.Label]).Count})
 		},
 		"half":   func() { a.commit("g", 0, 10) },
 		"broker": func() { a.producer = -1 },

@@ -29,6 +29,15 @@ func (m Move) Done(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moved to " + m.target())
 }
 
+// GuardChanged logs a take or give-back of a streams group, which changes only its member check.
+func (m Move) GuardChanged(log zerolog.Logger, by Caller, name string) {
+	text := "turned the member check on for a group of the broker"
+	if m.ToBroker {
+		text = "turned the member check off for a group of the broker"
+	}
+	m.line(log, by, name).Msg(text)
+}
+
 // Waiting logs a move that kcoord makes later.
 func (m Move) Waiting(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moves to " + m.target() + " as soon as its producer can follow")

@@ -85,14 +85,6 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	}
 }
 
-// rememberUnmovedCure writes an event for a cure that changes no offset, which is the usual one. rememberChanges writes the others.
-func (m *Machine) rememberUnmovedCure(e *entry, r SetOffsets, out *output) {
-	ev := history.Event{Kind: history.Reset, By: r.By, Detail: r.Detail}
-	if m.cfg.History && ev.Origin() == history.Cured && len(changesOf(m.hard.Group(e.id), out.Records)) == 0 {
-		m.writeEvent(e.id, ev, m.journal.Add, out)
-	}
-}
-
 func withMember(by history.Actor, id string, generation int32) history.Actor {
 	if id != "" {
 		by.MemberID, by.Generation = id, generation

@@ -333,15 +333,30 @@ func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done 
 	return Done{}
 }
 
-func (m *Machine) endRefused(e *entry, r membercheck.End, out *output) (isEnded bool) {
+// EndRefusals deletes the membercheck.Record of a group for a cure, if it still has this number of refusals. The response says whether it has.
+type EndRefusals struct {
+	Group    string
+	Refusals int64
+	By       history.Actor
+	// IsUnmoved is true for the usual cure, which changes no offset. The history then has no other event for it.
+	IsUnmoved bool
+}
+
+// Entity implements Request.
+func (r EndRefusals) Entity() (string, bool) { return r.Group, true }
+
+func (m *Machine) endRefused(e *entry, r EndRefusals, out *output) (isEnded bool) {
 	if e.readRefused().Count != r.Refusals {
 		return false
 	}
 	e.dropRefused(out)
+	if m.cfg.History && r.IsUnmoved {
+		m.writeEvent(e.id, history.Event{Kind: history.Reset, By: r.By, Detail: history.Cured.Phrase()}, m.journal.Add, out)
+	}
 	return true
 }
 
-func refuseEndRefused(membercheck.End, int16) bool { return false }
+func refuseEndRefused(EndRefusals, int16) bool { return false }
 
 func (m *Machine) expireRefused(e *entry, _ membercheck.Expire, out *output) Done {
 	if !e.hasRefused() || e.exists() && m.heldBy(e) != nil { // a hold lasts as long as its offsets

@@ -69,7 +69,7 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).followGuarded, ignore)
 	case membercheck.Begin:
 		answer(o, r, (*Machine).beginRefused, ignore)
-	case membercheck.End:
+	case EndRefusals:
 		answer(o, r, (*Machine).endRefused, refuseEndRefused)
 	case membercheck.Expire:
 		answer(o, r, (*Machine).expireRefused, ignore)

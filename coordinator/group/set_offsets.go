@@ -83,7 +83,6 @@ func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
 	if len(set.Differing) == 0 && !r.DryRun {
 		m.writeOffsets(e, hard, r.Changes, out)
 		m.noteReset(e, out.Records, out)
-		m.rememberUnmovedCure(e, r, out)
 	}
 	return set
 }

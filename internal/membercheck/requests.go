@@ -28,20 +28,11 @@ func (r Guard) Entity() (string, bool) { return r.Group, true }
 // Entity implements group.Request.
 func (r Follow) Entity() (string, bool) { return r.Group, true }
 
-// End deletes the Record of a group for a cure, if it still has this number of refusals. The response says whether it has.
-type End struct {
-	Group    string
-	Refusals int64
-}
-
 // Expire deletes the Record of a group if its retention time is over. The response is a group.Done.
 type Expire struct{ Group string }
 
 // Entity implements group.Request.
 func (r Begin) Entity() (string, bool) { return r.Group, true }
-
-// Entity implements group.Request.
-func (r End) Entity() (string, bool) { return r.Group, true }
 
 // Entity implements group.Request.
 func (r Expire) Entity() (string, bool) { return r.Group, true }

@@ -42,11 +42,15 @@ func TestStreamsGroupKeepsTheMemberCheck(t *testing.T) {
 	c.expectOutput(`(?m)^sum +refused (?s:.*)kcoord groups cure sum`, "groups", "member-check")
 	c.expectOutput(`(?m)^sum .*went-past-refused`, "groups", "list", "-o", "wide")
 	c.expectOutput(`Cured group`, "groups", "cure", "sum", "--keep", "--yes")
+	c.expectOutput(`cure of refused commits`, "groups", "history", "sum")
 
 	c.expectOutput(`no longer checks`, "groups", "give-back", "sum", "--yes")
 	commit("stray", rig.Member{}, nil)
 	c.expectOutput(`now checks`, "groups", "take", "sum", "--force", "--yes")
 	app.process()
+	if !regexp.MustCompile(`"audit".*turned the member check off(?s:.*)"audit".*turned the member check on`).MatchString(c.kcoord.Log()) {
+		t.Error("the log lacks the audit lines of the give-back and the take")
+	}
 
 	// The cure sets the offsets at the broker.
 	app.stop()

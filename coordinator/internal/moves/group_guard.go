@@ -50,7 +50,7 @@ func (m *Groups) changeGuard(rep Report, isOn, dryRun bool, r *reporter) {
 	} else if _, err := m.Ask(membercheck.Guard{Group: rep.Name, IsOn: isOn}); err != nil {
 		r.refuse(rep, err)
 	} else {
-		m.Log.Info().Str("group", rep.Name).Msg("the group stays at the broker, and " + effect)
+		rep.HasChangedGuard = true
 		r.send(rep, Unchanged, effect)
 	}
 }

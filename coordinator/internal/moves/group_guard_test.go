@@ -39,7 +39,7 @@ func TestGuardedGroups(t *testing.T) {
 		w.must(err)
 	}
 	cure := func(w *world, refusals int64) {
-		if !do[bool](w.kcoord, membercheck.End{Group: "g", Refusals: refusals}) {
+		if !do[bool](w.kcoord, group.EndRefusals{Group: "g", Refusals: refusals}) {
 			w.t.Errorf("the group does not have %d refusals", refusals)
 		}
 	}

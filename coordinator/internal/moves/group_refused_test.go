@@ -34,7 +34,7 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 			w.t.Errorf("%+v", report)
 		}
 	})
-	cure := func(w *world) { do[bool](w.kcoord, membercheck.End{Group: "g", Refusals: 1}) }
+	cure := func(w *world) { do[bool](w.kcoord, group.EndRefusals{Group: "g", Refusals: 1}) }
 	inWorld(t, "the members leave, and the group is cured", func(w *world) {
 		m := join(w.kcoord, "g", false)
 		refuse(w)

@@ -25,6 +25,8 @@ type Report struct {
 	Offsets int
 	// Stays means that the group stays at the broker, and that the command at most turns its member check on or off.
 	Stays bool
+	// HasChangedGuard means that the command has done so.
+	HasChangedGuard bool
 }
 
 // Status says how far a move is. All but Running end the reports about a name.

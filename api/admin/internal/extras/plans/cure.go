@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/entity"
@@ -278,7 +279,7 @@ func warnOfAbsentTopics(stored *membercheck.Record, inputs []string) []string {
 func cureWarnings(req *Cure, refused *membercheck.Record, changes []Change, inputs []string) (all []string) {
 	var unread []string
 	for _, c := range changes {
-		if p := refused.Find(entity.PartitionOf(c.Topic, c.Partition)); p != nil && (*c.New > p.WayBack || p.IsPassed) && *c.New >= p.Refused {
+		if p := refused.Find(entity.PartitionOf(c.Topic, c.Partition)); p != nil && (*c.New > p.WayBack || p.IsPassed) && *c.New >= max(p.Refused, 1) {
 			unread = append(unread, fmt.Sprintf("%s-%d", c.Topic, c.Partition))
 		}
 	}
@@ -345,7 +346,9 @@ func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Act
 		return a, err
 	}
 	a.Applied = applied
-	isEnded, err := inspect.AskGroup[bool](context.WithoutCancel(ctx), pl.Inspector.Coordinator, membercheck.End{Group: plan.Group, Refusals: plan.Refusals})
+	end := group.EndRefusals{Group: plan.Group, Refusals: plan.Refusals, By: by}
+	end.IsUnmoved = !slices.ContainsFunc(applied.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected })
+	isEnded, err := inspect.AskGroup[bool](context.WithoutCancel(ctx), pl.Inspector.Coordinator, end)
 	if err == nil && !isEnded {
 		err = stillRuns
 	}
