@@ -156,7 +156,7 @@ func writeJSON(b *bytes.Buffer, n *yaml.Node) {
 			if i > 0 {
 				b.WriteByte(',')
 			}
-			writeJSON(b, n.Content[i])
+			writeString(b, n.Content[i].Value) // even a number
 			b.WriteByte(':')
 			writeJSON(b, n.Content[i+1])
 		}
