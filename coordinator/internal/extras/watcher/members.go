@@ -214,7 +214,7 @@ func (t *turnover) event(g *group) history.Event {
 		times[m.id]++ // twice if the group has changed its kind
 	}
 	ids := func(members []*member, cause classic.Cause) (ids []string) {
-		members = slices.DeleteFunc(members, func(m *member) bool { return times[m.id] > 1 })
+		members = slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return times[m.id] > 1 })
 		if len(members) > 0 {
 			r.Cause, e.Presumed = string(cause), members[0].actor(g.generation)
 		}
