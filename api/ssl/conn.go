@@ -1,16 +1,17 @@
 package ssl
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"os"
+	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/nowait"
+	"github.com/kcoord/kcoord/internal/bulk"
 )
 
 // These limits bound the memory that clients can take before they have authenticated.
@@ -32,7 +33,8 @@ var (
 // Conn is a TLS connection after its handshake.
 type Conn struct {
 	*tls.Conn
-	socket *socket
+	socket  *socket
+	writing sync.Mutex // held by Write, so that its records are sent when it returns
 }
 
 // Accept runs a listener's handshake, until ctx ends. If that fails, it closes nc.
@@ -48,7 +50,7 @@ func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 		sock.limit = maxHandshakeBytes // certificates may follow
 		return configFor(hello)
 	}
-	c, err := s.handshake(ctx, &Conn{tls.Server(sock, cfg), sock})
+	c, err := s.handshake(ctx, &Conn{Conn: tls.Server(sock, cfg), socket: sock})
 	if err != nil && errors.Is(context.Cause(ctx), errEvicted) {
 		return nil, errEvicted
 	}
@@ -75,7 +77,7 @@ func (s *Stores) ConnectAs(ctx context.Context, nc net.Conn, addr string, cert *
 
 func (s *Stores) connect(ctx context.Context, nc net.Conn, cfg *tls.Config) (net.Conn, error) {
 	sock := &socket{Conn: nc}
-	c, err := s.handshake(ctx, &Conn{tls.Client(sock, cfg), sock})
+	c, err := s.handshake(ctx, &Conn{Conn: tls.Client(sock, cfg), socket: sock})
 	if err != nil {
 		return nil, err
 	}
@@ -138,30 +140,23 @@ func (c *Conn) ReadArrived(b []byte) (n int) {
 	return n
 }
 
-// socket is the connection below TLS.
-type socket struct {
-	net.Conn
-	arrived   nowait.Socket
-	isPolling bool // Read does not wait
-	received  int  // bytes since the latest plain text
-	limit     int  // for received; 0: none
-}
-
-func (s *socket) Read(b []byte) (int, error) {
-	if s.limit > 0 && s.received >= s.limit {
-		return 0, errOversized
+// Write sends plain text. If a buffer is free, one system call sends many of its records. After an error, the peer may have
+// got any part of b, and all later writes fail.
+func (c *Conn) Write(b []byte) (int, error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if len(b) <= maxPlainText {
+		return c.Conn.Write(b)
 	}
-	n, err := s.read(b)
-	s.received += n
-	return n, err
-}
-
-func (s *socket) read(b []byte) (int, error) {
-	if !s.isPolling {
-		return s.Conn.Read(b)
+	buf := bulk.Take()
+	if buf == nil {
+		return c.Conn.Write(b)
 	}
-	if n := s.arrived.Read(s.Conn, b); n > 0 {
-		return n, nil
+	defer buf.Release()
+	c.socket.gatherIn(buf[:])
+	_, err := c.Conn.Write(b)
+	if err = cmp.Or(err, c.socket.flush()); err != nil {
+		return 0, err
 	}
-	return 0, os.ErrDeadlineExceeded // after a timeout, crypto/tls keeps a partial record for the next read
+	return len(b), nil
 }

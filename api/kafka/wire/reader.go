@@ -1,20 +1,16 @@
 package wire
 
 import (
-	"bufio"
+	"cmp"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/kcoord/kcoord/internal/shortio"
-	"github.com/kcoord/kcoord/internal/splice"
 )
 
 // Sizes of a connection's read buffer.
@@ -22,7 +18,6 @@ const (
 	smallBuffer = 256      // used until the connection has sent a longer request
 	usedBuffer  = 4 << 10  // the first buffer for longer requests
 	largeBuffer = 64 << 10 // larger buffers are released after the request
-	maxCopy     = 1 << 20  // how much StreamTo copies at a time without the buffer
 )
 
 // Reader reads frames, which start with their length. The bytes that it returns are valid until the next call.
@@ -67,16 +62,19 @@ func (r *Reader) fill(n int) error {
 			return err
 		}
 	}
-	got, err := r.in.Read(r.source(), r.buf[r.end:])
+	got, err := r.read(r.buf[r.end:])
 	r.end += got
-	if got > 0 {
-		r.Activity.Add(1)
-		return nil
-	}
-	if err == nil {
-		err = io.ErrNoProgress
-	}
 	return err
+}
+
+// read waits for the source. It returns either bytes or an error.
+func (r *Reader) read(b []byte) (int, error) {
+	got, err := r.in.Read(r.source(), b)
+	if got == 0 {
+		return 0, cmp.Or(err, io.ErrNoProgress)
+	}
+	r.Activity.Add(1)
+	return got, nil
 }
 
 // source returns Src, or its bare socket.
@@ -176,39 +174,6 @@ func tooLarge(b []byte) error {
 	return ErrTooLarge
 }
 
-// WriteError is an error of the destination that StreamTo writes to. If it is unknown whether the source or the
-// destination has failed, the error is a WriteError, too.
-type WriteError struct{ Err error }
-
-func (e *WriteError) Error() string { return e.Err.Error() }
-func (e *WriteError) Unwrap() error { return e.Err }
-
-// StreamTo writes the bytes in prefix and then the next n bytes of the source to dst. Long frames do not go through the
-// buffer.
-func (r *Reader) StreamTo(dst io.Writer, prefix []byte, n int) error {
-	for n > 0 || len(prefix) > 0 {
-		if !r.HasBuffered() && len(prefix) == 0 {
-			if n > largeBuffer {
-				got, err := r.copyTo(dst, n)
-				n -= got
-				if err != nil {
-					return err
-				}
-				continue
-			}
-			if err := r.fill(n); err != nil {
-				return err
-			}
-		}
-		got, err := r.writeArrived(dst, prefix, n)
-		if err != nil {
-			return &WriteError{Err: err}
-		}
-		n, prefix = n-got, nil
-	}
-	return nil
-}
-
 // bareSocket returns the socket of a plaintext connection, or nil.
 func bareSocket(conn any) *net.TCPConn {
 	switch conn := conn.(type) {
@@ -219,79 +184,3 @@ func bareSocket(conn any) *net.TCPConn {
 	}
 	return nil
 }
-
-// copyTo copies up to n bytes from the source to dst. Between two sockets it splices them, if a pipe is free.
-func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
-	defer r.Activity.Add(1)
-	from, isSocket := r.source().(*net.TCPConn)
-	if to := bareSocket(dst); isSocket && to != nil {
-		pipe, err := splice.From(from, n)
-		if err != nil {
-			return 0, err
-		}
-		if pipe != nil {
-			if n, err = pipe.To(to); err != nil {
-				err = &WriteError{Err: err}
-			}
-			return n, err
-		}
-	}
-	// The struct hides the socket from package net, which would splice with pipes beyond the limit.
-	got, err := io.CopyN(dst, struct{ io.Reader }{r.Src}, int64(min(n, maxCopy)))
-	if err != nil && !errors.Is(err, io.EOF) {
-		err = &WriteError{Err: err}
-	}
-	return int(got), err
-}
-
-// gatherSize leaves room for a prefix before the longest frame that is not spliced.
-const gatherSize = largeBuffer + usedBuffer
-
-// gatherBuffers contains buffers that join a prefix, the buffered start of a frame, and its end.
-var gatherBuffers = sync.Pool{New: func() any { return new([gatherSize]byte) }}
-
-// writeArrived writes prefix, and as many of the next n bytes as have already arrived. It uses a single write, so that
-// the receiver wakes up once for a frame and not once for each buffer.
-func (r *Reader) writeArrived(dst io.Writer, prefix []byte, n int) (int, error) {
-	b := r.buf[r.start:r.end]
-	if len(b) > n {
-		b = b[:n]
-	}
-	r.Discard(len(b))
-	if len(prefix)+len(b) > gatherSize {
-		return len(b), writeAll(dst, prefix, b)
-	}
-	buf := gatherBuffers.Get().(*[gatherSize]byte)
-	defer gatherBuffers.Put(buf)
-	end := len(append(append(buf[:0], prefix...), b...))
-	if rest := n - len(b); rest > 0 && rest <= largeBuffer {
-		end += r.readArrived(buf[end:min(end+rest, gatherSize)])
-	}
-	if socket := bareSocket(dst); socket != nil {
-		dst = socket
-	}
-	_, err := r.out.Write(dst, buf[:end])
-	return end - len(prefix), err
-}
-
-// writeAll writes several buffers, with as few system calls as possible.
-func writeAll(dst io.Writer, all ...[]byte) error {
-	bufs := slices.DeleteFunc(net.Buffers(all), func(b []byte) bool { return len(b) == 0 })
-	if len(bufs) == 1 {
-		_, err := dst.Write(bufs[0])
-		return err
-	}
-	if _, isSocket := dst.(syscall.Conn); isSocket { // a *net.TCPConn, or a type that embeds one
-		_, err := bufs.WriteTo(dst)
-		return err
-	}
-	w := recordWriters.Get().(*bufio.Writer)
-	defer recordWriters.Put(w)
-	defer w.Reset(nil)
-	w.Reset(dst)
-	_, _ = bufs.WriteTo(w) // Flush returns the error
-	return w.Flush()
-}
-
-// recordWriters gather short buffers into one TLS record.
-var recordWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}

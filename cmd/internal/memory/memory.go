@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/kcoord/kcoord/internal/bulk"
 )
 
 // Limits are the limits of the process in bytes. 0 means that there is none, or that it is not known.
@@ -44,6 +46,9 @@ func known(limit uint64, err error) int64 {
 // Idle returns the default of idle.memory.max.bytes: a quarter of the lowest limit. The rest is for the list of all
 // stored entities, members, connections, pebble and garbage.
 func (l Limits) Idle() int64 { return l.lowest() / 4 }
+
+// Bulk returns the limit for package bulk: a sixteenth of the lowest limit, and at most that package's default.
+func (l Limits) Bulk() int64 { return min(l.lowest()/16, bulk.MaxBytes) }
 
 func (l Limits) lowest() int64 {
 	const unknown = 1 << 30

@@ -23,6 +23,14 @@ func TestIdle(t *testing.T) {
 	}
 }
 
+func TestBulk(t *testing.T) {
+	for limits, want := range map[Limits]int64{{Machine: 8192 * mib}: 64 * mib, {Machine: 8192 * mib, Cgroup: 256 * mib}: 16 * mib} {
+		if got := limits.Bulk(); got != want {
+			t.Errorf("%+v: %d bytes, want %d", limits, got, want)
+		}
+	}
+}
+
 func TestSoftLimit(t *testing.T) {
 	for _, cgroup := range []int64{64 * mib, 512 * mib, 65536 * mib} {
 		if got := (Limits{Cgroup: cgroup}).softLimit(); got < cgroup/2 || got > cgroup-cgroup/10 {

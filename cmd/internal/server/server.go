@@ -32,6 +32,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/memory"
 	"github.com/kcoord/kcoord/internal/brokersettings"
+	"github.com/kcoord/kcoord/internal/bulk"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/sidecars"
@@ -125,6 +126,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		checkCommand:  o.CheckCommand,
 	}
 	splice.Limit(s.fileLimits.pipes)
+	bulk.Limit(memory.Setup().Bulk())
 	s.brokerSettings = brokersettings.New(s.log, slices.Concat(config.SharedKeys(), sidecars.Keys, []string{config.BatchBytesKey})...)
 	s.brokers.IsPending = !s.isEmbedded
 	s.current = c.Follow(s.brokers)
