@@ -43,9 +43,13 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"groups", "heartbeats and rebalances, beside Kafka", (*bench).membership, true},
 	{"transactions", "transactions with records through a gateway, beside Kafka", (*bench).transactions, false},
 	{"forwarding", "Produce and Fetch through kcoord and plain proxies, without and with TLS", (*bench).forwarding, false},
+	{"sidecar", "Produce and Fetch with SASL_SSL: a sidecar and its broker together, beside the broker alone", (*bench).sidecar, false},
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"age", "age of the mirror while all groups are busy", (*bench).mirrorAge, false},
 	{"watch", "the first read, CPU time and memory of kcoord watch, and its views", (*bench).watch, false},
+	{"commands", "take, give-back, import, reset and undo for ten times -groups, beside a commit for each group; also with -against", (*bench).commands, false},
+	{"refusals", "a refused commit in a small and in a large group", (*bench).refusals, false},
+	{"history", "CPU for the history of -groups, beside that of a tenth of them", (*bench).history, false},
 	{"scrape", "time and CPU of /metrics by number of groups; also with -against", (*bench).scrapes, false},
 })
 
@@ -129,7 +133,7 @@ func parseOptions(args []string) (options, error) {
 	flags.IntVar(&o.failovers, "failovers", 20, "failovers with each signal")
 	flags.DurationVar(&o.turn, "turn", time.Second, "duration of the load on one server in a round; 75 % longer in the modes node and quorum")
 	flags.DurationVar(&o.warmup, "warmup", time.Minute, "shortest warm-up of Kafka with each load; kcoord gets a twentieth")
-	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\", and joins the mode forwarding")
+	flags.StringVar(&o.against, "against", "", "another kcoord `executable` that replaces Kafka in the modes that say \"beside\", and joins the modes forwarding and sidecar")
 	flags.Func("set", "a setting for all kcoords, as `KEY=VALUE`; can be repeated", func(pair string) error {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {

@@ -36,12 +36,7 @@ func (b *bench) watch() {
 	results.add("Size of `__consumer_offsets` (MB)", 0, b.offsetsLogMB(broker))
 	began := time.Now()
 	n.Start()
-	for !strings.Contains(n.Log(), "has read __consumer_offsets") {
-		time.Sleep(20 * time.Millisecond)
-		if !n.Runs() || time.Since(began) > 10*time.Minute {
-			b.t.Fatalf("the first read has not ended")
-		}
-	}
+	b.awaitFirstRead(n)
 	results.add("First read (s)", 0, time.Since(began).Seconds())
 
 	own, brokers := b.cpuTime(watch), b.cpuTime(kafka)
@@ -63,6 +58,14 @@ func (b *bench) watch() {
 	}
 	b.openViews(n, clients)
 	results.add("Peak memory with the list and the page (MiB)", 0, watch.peakMiB())
+}
+
+func (b *bench) awaitFirstRead(n *rig.Node) {
+	for began := time.Now(); !strings.Contains(n.Log(), "has read __consumer_offsets"); time.Sleep(20 * time.Millisecond) {
+		if !n.Runs() || time.Since(began) > 10*time.Minute {
+			b.t.Fatalf("the first read has not ended")
+		}
+	}
 }
 
 // openViews measures the views of the page.
