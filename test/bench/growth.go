@@ -60,7 +60,7 @@ func refusedCommit(conn *rawclient.Conn, g *group, partitions int) error {
 }
 
 // nothingToUndo matches the result of a complete search. The groups have only committed.
-var nothingToUndo = regexp.MustCompile("the history has no change|kcoord knows no command")
+var nothingToUndo = regexp.MustCompile("the history has no change|choose one row")
 
 // history reads the history of all groups from a new watch, and again with ten times as many groups. The watch has one
 // shard, which stands for 50 times as many groups.
@@ -68,11 +68,9 @@ func (b *bench) history() {
 	broker := b.startKafka(b.t, 1)[0]
 	kafka := kafkaServer(broker)
 	few := max(b.groups/10, 1)
-	clients := b.newOffsetClients(kafka, 1, few, b.partitions[0])
 	results := &table{columns: []string{formatCount(few) + " groups", formatCount(10*few) + " groups"}, hasRatios: true}
-	for column, groups := range []int{few, 10 * few} {
-		clients.grow(groups)
-		b.checkServer(kafka, clients.fill())
+	for column, added := range []int{few, 9 * few} {
+		b.checkServer(kafka, b.newOffsetClients(kafka, min(b.connections, added), added, b.partitions[0]).fill())
 		n := rig.NewWatch(broker, rig.Merge(rig.Settings{"offsets.topic.num.partitions": "1"}, b.settings))
 		n.Start()
 		b.awaitFirstRead(n)
