@@ -27,7 +27,9 @@
 //
 // Load and Entities read only the key table. They fold first if the tail has records that they need. Options.FoldBytes
 // and Options.DeferredBytes limit the tail, and so the time to open a shard after a crash. A read of orphans takes them from
-// the tail itself, because a fold up to a recent orphan would also write the rows of all busy groups.
+// the tail itself, because a fold up to a recent orphan would also write the rows of all busy groups. But each such read
+// decompresses a whole batch, which may have the orphans of thousands of names. So a read folds the tail once these reads have cost
+// as much as a fold. A cache of batches would have to be as large as all tails, because callers visit the shards in any order.
 //
 // Most records are superseded soon, because groups commit their partitions over and over. A record names the one that it
 // replaces (storage.Record.Replaces), and the tail index marks that one. A fold skips a marked record once its replacement

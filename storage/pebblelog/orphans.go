@@ -70,9 +70,13 @@ func (l *Log) loadOrphans(keys orphanKeys, visit func(storage.Offset, storage.Re
 func (s *shard) snapshotWithTail(keys orphanKeys) (*pebble.Iterator, []tailOrphan, error) {
 	s.mu.Lock()
 	isInTail := s.tail.endOfOrphans(keys) > 0
+	isFoldCheaper := isInTail && s.tail.needsFoldAfterReads()
 	s.mu.Unlock()
-	if !isInTail {
+	switch {
+	case !isInTail:
 		return nil, nil, nil
+	case isFoldCheaper:
+		return nil, nil, s.fold()
 	}
 	s.folding.Lock() // a fold could delete the batches before the snapshot
 	defer s.folding.Unlock()
@@ -105,6 +109,9 @@ func (s *shard) readFromTail(iter *pebble.Iterator, wanted []tailOrphan) (record
 			if batch, scratch, err = uncompressedBatch(iter, scratch); err != nil {
 				return nil, fmt.Errorf("read shard %d: %w", s.id, err)
 			}
+			s.mu.Lock()
+			s.tail.noteRead(len(batch.Bytes()))
+			s.mu.Unlock()
 			if err := s.readBatch(&batch, next.lastOffset, collect); err != nil {
 				return nil, err
 			}

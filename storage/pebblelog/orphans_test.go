@@ -64,6 +64,32 @@ func TestOrphansAreReadWithoutAFold(t *testing.T) {
 	})
 }
 
+func TestReadsOfALargeBatchEndWithAFold(t *testing.T) {
+	b := mustOpen(t, "data", noFoldOptions(vfs.NewMem()))
+	defer b.Close()
+	log, durable := openShard(t, b, 0)
+	step := make([]storage.Record, 1000)
+	for i := range step {
+		step[i] = storage.Record{Key: logtest.Key(storage.Orphan, "", fmt.Sprintf("%04d", i)), Value: fmt.Appendf(nil, "%100d", i)}
+	}
+	durable.Append(t, log, step)
+	durable.Wait(t, log.End())
+	fromTail := 0
+	for _, want := range step {
+		var got []byte
+		err := b.shard(0).log.LoadOrphans([][]byte{want.Key}, func(_ storage.Offset, r storage.Record) error { got = append(got, r.Value...); return nil })
+		if err != nil || !bytes.Equal(got, want.Value) {
+			t.Fatalf("got %q and the error %v, want %q", got, err, want.Value)
+		}
+		if b.counts.folds.count.Load() == 0 {
+			fromTail++
+		}
+	}
+	if fromTail < readsPerFold || fromTail > readsPerFold+1 {
+		t.Errorf("the batch was decompressed for %d reads, want about %d", fromTail, readsPerFold)
+	}
+}
+
 func TestOrphansThatNeedAFold(t *testing.T) {
 	plain := storage.Record{Key: []byte("k")}
 	for name, c := range map[string]struct {

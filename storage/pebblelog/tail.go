@@ -17,6 +17,8 @@ type tailIndex struct {
 	folded   storage.Offset // the argument of the latest dropFolded
 	entities tailEntities
 	orphans  *orphanTree
+	// readBytes is the uncompressed size of the large batches from which reads have taken orphans. See needsFoldAfterReads.
+	readBytes int64
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control  storage.Offset
 	batches  []tailBatch // in log order, including those that are not committed yet

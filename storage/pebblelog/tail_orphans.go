@@ -42,6 +42,9 @@ func (x *tailIndex) dropOrphansBelow(folded storage.Offset) {
 	for _, key := range keys {
 		x.orphans.Delete(key)
 	}
+	if x.orphans.Len() == 0 {
+		x.readBytes = 0
+	}
 }
 
 // orphansIn returns the orphans that a read selects.
@@ -73,7 +76,27 @@ const (
 	maxTailRead = 4 << 20
 	// minTailRead is the least that one orphan counts, because each may need a seek.
 	minTailRead = 1 << 10
+	// readsPerFold is about how often a tail can be decompressed for the cost of one fold.
+	readsPerFold = 16
+	// cheapBatch is the uncompressed size up to which a batch costs little more than the rest of a read.
+	cheapBatch = 16 << 10
 )
+
+// noteRead counts a batch from which a read has taken orphans.
+func (x *tailIndex) noteRead(size int) {
+	if size > cheapBatch {
+		x.readBytes += int64(size)
+	}
+}
+
+// needsFoldAfterReads reports whether the reads of orphans have cost as much as a fold of the whole tail. If so, it starts a new count.
+func (x *tailIndex) needsFoldAfterReads() bool {
+	if x.readBytes <= readsPerFold*(x.weight.due+x.weight.deferred) {
+		return false
+	}
+	x.readBytes = 0
+	return true
+}
 
 // durableOrphans returns the latest durable record of each selected key, unless the read needs a fold.
 func (x *tailIndex) durableOrphans(keys orphanKeys, durable storage.Offset) (found []tailOrphan, needsFold bool) {
