@@ -7,6 +7,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/shard/directory"
 	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/membercheck"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/internal/timerheap"
 	"github.com/kcoord/kcoord/storage"
@@ -43,7 +44,8 @@ type resident struct {
 	members     members // nil if the group does not exist, is in quarantine or is not supported
 	memberBytes int     // the group's part of Machine.MemberBytes
 	own         ownership.State
-	resets      int // state.Group.Resets at the latest report
+	refusals    *membercheck.Cache // nil for most groups
+	resets      int                // state.Group.Resets at the latest report
 
 	committer history.Committer // of the latest commit for which a habit has asked for an event
 }
@@ -134,7 +136,7 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 func (m *Machine) resize(e *entry, g *state.Group) {
 	// Eviction does not free the entry of a stored group. It frees the empty classic or consumer group.
 	const inMemory, unstored, emptyGroup = 160, 160, 370
-	size := inMemory + len(e.id) + e.own.Size()
+	size := inMemory + len(e.id) + e.own.Size() + e.refusals.Size()
 	if g != nil {
 		size += g.Size()
 	} else {

@@ -42,7 +42,28 @@ func (e *entry) storedRefusals() []byte {
 
 func (e *entry) hasRefused() bool { return e.storedRefusals() != nil }
 
-func (e *entry) readRefused() *membercheck.Record { return membercheck.Decode(e.storedRefusals()) }
+func (e *entry) readRefused() *membercheck.Record {
+	if r := e.decodeRefused(e.storedRefusals()); r != nil {
+		return r
+	}
+	return membercheck.Decode(nil)
+}
+
+// decodeRefused returns nil for a missing value.
+func (e *entry) decodeRefused(value []byte) *membercheck.Record {
+	if value == nil {
+		e.refusals = nil
+		return nil
+	}
+	return e.refusalCache().Decode(value)
+}
+
+func (e *entry) refusalCache() *membercheck.Cache {
+	if e.refusals == nil {
+		e.refusals = new(membercheck.Cache)
+	}
+	return e.refusals
+}
 
 func (m *Machine) writeRefused(e *entry, r *membercheck.Record, out *output) {
 	label := membercheck.Label
@@ -51,7 +72,7 @@ func (m *Machine) writeRefused(e *entry, r *membercheck.Record, out *output) {
 		label = ownership.Guard
 	}
 	r.UpdateHold(func() []string { return m.memberIDs(e) })
-	if value := r.Encode(); !bytes.Equal(value, e.own.Record(label)) {
+	if value := e.refusalCache().Encode(r); !bytes.Equal(value, e.own.Record(label)) {
 		out.Record(private(ownership.Key(e.id, label), value))
 	}
 }
@@ -319,6 +340,10 @@ func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs 
 }
 
 func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done {
+	refused := e.readRefused()
+	if !refused.AwaitsBegin(r.TransactionalID) {
+		return Done{}
+	}
 	lastPlain := r.LastCommit
 	if g := m.hard.Group(e.id); g != nil {
 		g.EachOffset(func(_ string, _ int32, o state.Offset) { // an auto-commit also covers the partitions that were only polled
@@ -327,7 +352,6 @@ func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done 
 			}
 		})
 	}
-	refused := e.readRefused()
 	refused.Begin(r.TransactionalID, r.At, lastPlain)
 	m.writeRefused(e, refused, out)
 	return Done{}

@@ -143,10 +143,10 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	e := m.residentEntry(id)
 	wasIdle := e.idle()
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
-	if label == membercheck.Label && m.checked.NoteRecord(id, rec.Value) {
+	if label == membercheck.Label && m.checked.NoteRecord(id, e.decodeRefused(rec.Value)) {
 		m.report(e, m.hard.Group(id), wentBack) // the mirror copies the way back of a held group
 	} else if label == ownership.Guard && e.own.Record(membercheck.Label) == nil {
-		m.checked.NoteRecord(id, e.guardedRefusals())
+		m.checked.NoteRecord(id, e.decodeRefused(e.guardedRefusals()))
 	}
 	m.dir.Applied(e, offset)
 	m.resize(e, m.hard.Group(id))

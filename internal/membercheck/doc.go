@@ -39,4 +39,8 @@
 // Releases before 0.6.0 ignore it. It ends with a cure, with the deletion or the give-back of its group, or offsets.retention.minutes
 // after the latest refusal. A hold extends that time while the group exists. A topic counts only while the brokers list it with the
 // same id, so a topic that returns keeps its way back.
+//
+// Each change stores the whole Record, because 0.7.0 reads no other. As the leader of a quorum, that release needs each partition for
+// its way back, each producer's epoch to refuse and fence it, and the time of the latest refusal for the expiry. A [Cache] saves
+// the work of decoding and encoding the topics that have not changed.
 package membercheck

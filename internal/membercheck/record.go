@@ -19,7 +19,7 @@ const MaxProducers = 256
 
 // Record describes the commits of a group that were refused because they named no member. Its times are in Unix milliseconds.
 type Record struct {
-	Topics map[string]Topic `json:"topics"`
+	Topics map[string]Topic `json:"topics,omitempty"`
 	Count  int64            `json:"count"` // of all refusals
 
 	// These fields describe the latest refusal.
@@ -62,7 +62,15 @@ func Stored(s ownership.Status) []byte {
 type Topic struct {
 	ID         [16]byte   `json:"id"`
 	Partitions partitions `json:"partitions"`
+
+	// encoded is the stored form, with the name. While it is set, other records may share the partitions: see Record.edit.
+	encoded []byte
 }
+
+// partitions is sorted by number.
+type partitions []Partition
+
+func compareNumbers(a, b Partition) int { return cmp.Compare(a.number, b.number) }
 
 // Partition has the way back of a partition.
 type Partition struct {
@@ -74,6 +82,8 @@ type Partition struct {
 	First, Since int64
 	// IsPassed means that the committed offset may be beyond unprocessed records.
 	IsPassed bool
+
+	number int32
 }
 
 // Producer is a refused producer.
@@ -106,21 +116,33 @@ type Offset struct {
 	MayBePlain bool
 }
 
-// All visits the partitions in order.
+// All visits the partitions in order. The caller must not change them.
 func (r *Record) All(visit func(entity.TopicPartition, *Partition) bool) {
 	for _, topic := range slices.Sorted(maps.Keys(r.Topics)) {
-		partitions := r.Topics[topic].Partitions
-		for _, number := range slices.Sorted(maps.Keys(partitions)) {
-			if !visit(entity.PartitionOf(topic, number), partitions[number]) {
+		all := r.Topics[topic].Partitions
+		for i := range all {
+			if !visit(entity.PartitionOf(topic, all[i].number), &all[i]) {
 				return
 			}
 		}
 	}
 }
 
-// Find returns nil if the record lacks the partition.
+// Find returns nil if the record lacks the partition. The caller must not change the result.
 func (r *Record) Find(tp entity.TopicPartition) *Partition {
-	return r.Topics[tp.Topic].Partitions[tp.Number]
+	all := r.Topics[tp.Topic].Partitions
+	if i, has := slices.BinarySearchFunc(all, Partition{number: tp.Number}, compareNumbers); has {
+		return &all[i]
+	}
+	return nil
+}
+
+// edit is like Find, but the caller may change the result.
+func (r *Record) edit(tp entity.TopicPartition) *Partition {
+	if t := r.Topics[tp.Topic]; t.encoded != nil {
+		r.Topics[tp.Topic] = Topic{ID: t.ID, Partitions: slices.Clone(t.Partitions)}
+	}
+	return r.Find(tp)
 }
 
 // TopicIDs returns the current id of a topic, or zero if that is unknown. It returns false if the topic does not exist.
@@ -152,20 +174,21 @@ func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []O
 	}
 	r.Producers = append(r.Producers[max(len(r.Producers)+1-MaxProducers, 0):], producer)
 
+	r.enter(now, offsets, r.Count)
+
 	// If none of the offsets is new, an auto-commit may have stored them already. It is not enough that some are old,
 	// because many applications send their positions in all partitions.
-	hasNewRecords := false
-	for _, o := range offsets {
-		p := r.enter(now, o, r.Count)
-		hasNewRecords = hasNewRecords || o.Offset > p.WayBack
+	isNew := func(o Offset) bool {
+		p := r.Find(o.TopicPartition)
+		return p == nil || o.Offset > p.WayBack
 	}
-	if hasNewRecords {
+	if slices.ContainsFunc(offsets, isNew) {
 		return
 	}
 	for _, o := range offsets {
-		if p := r.Find(o.TopicPartition); p.First == r.Count && o.MayBePlain {
+		if r.Find(o.TopicPartition).First == r.Count && o.MayBePlain {
 			r.IsPreceded = true
-			r.pass(now, p)
+			r.pass(now, o.TopicPartition)
 		}
 	}
 }
@@ -174,19 +197,28 @@ func (r *Record) indexOf(name Fingerprint) int {
 	return slices.IndexFunc(r.Producers, func(p Producer) bool { return p.Name == name })
 }
 
-// enter returns a partition, which it adds if necessary.
-func (r *Record) enter(now time.Time, o Offset, first int64) *Partition {
-	if t, has := r.Topics[o.Topic]; !has || isOtherTopic(t.ID, o.TopicID) {
-		r.Topics[o.Topic] = Topic{ID: o.TopicID, Partitions: partitions{}}
+// enter adds the partitions that the record lacks. If a commit names one twice, the first offset counts.
+func (r *Record) enter(now time.Time, offsets []Offset, first int64) {
+	added := map[string]partitions{}
+	for _, o := range offsets {
+		if t, has := r.Topics[o.Topic]; !has || isOtherTopic(t.ID, o.TopicID) {
+			r.Topics[o.Topic] = Topic{ID: o.TopicID}
+			delete(added, o.Topic)
+		}
+		if r.Find(o.TopicPartition) == nil {
+			added[o.Topic] = append(added[o.Topic], Partition{WayBack: o.Committed, Refused: o.Offset, First: first, Since: now.UnixMilli(), number: o.Number})
+		}
 	}
-	if r.Find(o.TopicPartition) == nil {
-		r.Topics[o.Topic].Partitions[o.Number] = &Partition{WayBack: o.Committed, Refused: o.Offset, First: first, Since: now.UnixMilli()}
+	for name, more := range added {
+		all := slices.Concat(r.Topics[name].Partitions, more)
+		slices.SortStableFunc(all, compareNumbers)
+		all = slices.CompactFunc(all, func(a, b Partition) bool { return a.number == b.number })
+		r.Topics[name] = Topic{ID: r.Topics[name].ID, Partitions: all}
 	}
-	return r.Find(o.TopicPartition)
 }
 
-func (r *Record) pass(now time.Time, p *Partition) {
-	p.IsPassed = true
+func (r *Record) pass(now time.Time, tp entity.TopicPartition) {
+	r.edit(tp).IsPassed = true
 	if r.Passed == 0 {
 		r.Passed = now.UnixMilli()
 	}
@@ -198,14 +230,19 @@ func (r *Record) pass(now time.Time, p *Partition) {
 //
 // Only the first refusal of a transactional id counts, because CommitPlain has followed the later commits.
 func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
-	i := r.indexOf(FingerprintOf(transactionalID))
-	if i < 0 || r.Producers[i].HasBegun {
+	if !r.AwaitsBegin(transactionalID) {
 		return
 	}
 	at := max(began.UnixMilli(), 1)
-	r.Producers[i].HasBegun = true
+	r.Producers[r.indexOf(FingerprintOf(transactionalID))].HasBegun = true
 	r.IsPreceded = r.IsPreceded || at <= r.firstRefusal() && at < lastPlain.UnixMilli()
 	r.Began = min(cmp.Or(r.Began, at), at)
+}
+
+// AwaitsBegin reports whether Begin would change the record.
+func (r *Record) AwaitsBegin(transactionalID string) bool {
+	i := r.indexOf(FingerprintOf(transactionalID))
+	return i >= 0 && !r.Producers[i].HasBegun
 }
 
 // firstRefusal returns the time at which the first partition has entered the record.
@@ -234,12 +271,9 @@ func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.T
 // CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that the
 // application has polled, but has not sent to kcoord yet. So these get a way back too.
 func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
-	for _, o := range offsets {
-		if o.Offset > o.Committed {
-			r.HasPlainCommit = true
-			r.enter(now, o, 0)
-		}
-	}
+	advanced := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return o.Offset <= o.Committed })
+	r.HasPlainCommit = r.HasPlainCommit || len(advanced) > 0
+	r.enter(now, advanced, 0)
 	return r.Commit(now, offsets)
 }
 
@@ -248,7 +282,7 @@ func (r *Record) Commit(now time.Time, offsets []Offset) (passed []entity.TopicP
 	for _, o := range offsets {
 		p := r.Find(o.TopicPartition)
 		if p != nil && !p.IsPassed && o.Offset > p.WayBack && !isOtherTopic(r.Topics[o.Topic].ID, o.TopicID) {
-			r.pass(now, p)
+			r.pass(now, o.TopicPartition)
 			passed = append(passed, o.TopicPartition)
 		}
 	}
@@ -260,8 +294,9 @@ func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 	switch p := r.Find(tp); {
 	case p == nil:
 	case p.WayBack >= 0 && offset > p.WayBack:
-		r.pass(now, p)
+		r.pass(now, tp)
 	default:
+		p = r.edit(tp)
 		p.WayBack, p.IsPassed = offset, false
 	}
 }

@@ -30,6 +30,7 @@ type application struct {
 	plainAt   [2]time.Time // zero if the offset is from a transaction
 	events    []history.Event
 	stored    []byte
+	cache     Cache
 	isExempt  bool
 
 	hasResumed bool // a transaction has committed since the first refusal
@@ -42,9 +43,14 @@ func (a *application) is(name string) bool { return rapid.Bool().Draw(a.t, name)
 // change calls f with the stored record, a second later.
 func (a *application) change(f func(*Record)) {
 	a.now = a.now.Add(time.Second)
-	r := Decode(a.stored)
+	r := a.cache.Decode(a.stored)
+	if cached, want := storedForm(r), storedForm(Decode(a.stored)); cached != want {
+		a.t.Fatalf("the cache has %s, want %s", cached, want)
+	}
 	f(r)
-	a.stored = r.Encode()
+	if a.stored = a.cache.Encode(r); string(a.stored) != storedForm(r) {
+		a.t.Fatalf("the cache has written %s, want %s", a.stored, storedForm(r))
+	}
 }
 
 // instanceOf returns the instance that reads a partition, and all its partitions.
@@ -227,7 +233,7 @@ func TestCureSkipsNoRecord(t *testing.T) {
 func TestRecordOf060Opens(t *testing.T) {
 	const stored = `{"topics":{"t":{"id":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1],"partitions":"BgYUAiYjAgo="}},"count":2,"at":6,` +
 		`"by":{"id":"c","host":"h","txn":"x"},"members":[12638187200555641996],"txnAtBroker":true,"resumed":9,"producers":[{"name":12638187200555641996,"id":7,"epoch":1}]}`
-	want := Partition{WayBack: 10, Refused: 11, First: 1, Since: 5, IsPassed: true}
+	want := Partition{WayBack: 10, Refused: 11, First: 1, Since: 5, IsPassed: true, number: 3}
 	for _, r := range []*Record{Decode([]byte(stored)), Decode(Decode([]byte(stored)).Encode())} {
 		if got := *r.Find(entity.PartitionOf("t", 3)); got != want || !r.IsRefused("a", 7, 1) || r.IsRefused("a", 7, 2) {
 			t.Errorf("got %+v from %s", got, r.Encode())

@@ -2,7 +2,6 @@ package membercheck
 
 import (
 	"cmp"
-	"maps"
 	"strings"
 	"time"
 
@@ -69,26 +68,29 @@ func (r *Record) Refusals() (all Refusals) {
 	return all
 }
 
-// shrink removes the parts that Refusals does not need, because a Table outlasts the eviction of its groups.
-func (r *Record) shrink() {
-	type kind struct {
-		topic                string
-		isPassed, hasWayBack bool
+// shrunk returns a copy without the parts that Refusals does not need, because a Table outlasts the eviction of its groups.
+func (r *Record) shrunk() *Record {
+	small := *r
+	small.Topics, small.Producers, small.Inputs, small.Hold = make(map[string]Topic, len(r.Topics)), nil, nil, nil
+	for name, t := range r.Topics {
+		small.Topics[name] = Topic{ID: t.ID, Partitions: t.Partitions.firstOfEachKind()}
 	}
-	kinds := map[kind]*Partition{}
-	for tp, p := range r.All {
-		k := kind{tp.Topic, p.IsPassed, p.WayBack >= 0}
-		if kept := kinds[k]; kept != nil {
-			kept.Since = min(kept.Since, p.Since)
-			delete(r.Topics[tp.Topic].Partitions, tp.Number)
-		} else {
-			kinds[k] = p
+	return &small
+}
+
+// firstOfEachKind returns at most four partitions. Each has the earliest time of those that it stands for.
+func (all partitions) firstOfEachKind() (kept partitions) {
+	for i := range all {
+		p, k := &all[i], 0
+		for k < len(kept) && (kept[k].IsPassed != p.IsPassed || (kept[k].WayBack < 0) != (p.WayBack < 0)) {
+			k++
 		}
+		if k == len(kept) {
+			kept = append(kept, *p)
+		}
+		kept[k].Since = min(kept[k].Since, p.Since)
 	}
-	for name, t := range r.Topics { // a map keeps the memory of its deleted entries
-		r.Topics[name] = Topic{ID: t.ID, Partitions: maps.Collect(maps.All(t.Partitions))}
-	}
-	r.Producers, r.Inputs, r.Hold = nil, nil, nil
+	return kept
 }
 
 // Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".

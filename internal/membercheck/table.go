@@ -48,7 +48,7 @@ type Table struct {
 
 type row struct {
 	Group
-	refused  *Record // nil: none; see Record.shrink
+	refused  *Record // nil: none; see Record.shrunk
 	stale    Refusals
 	warnedAt time.Time
 	unlogged int
@@ -107,22 +107,21 @@ func (t *Table) NoteMember(id, transactionalID string) {
 	}
 }
 
-// NoteRecord notes the stored form of a group's Record, which may be nil. It reports whether a hold has begun or ended, or
+// NoteRecord notes a group's stored Record, which may be nil. It reports whether a hold has begun or ended, or
 // now has an earlier way back.
-func (t *Table) NoteRecord(id string, value []byte) (hasHoldChanged bool) {
+func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
 	isNew := !t.Has(id)
-	if value == nil && isNew {
+	if stored == nil && isNew {
 		return false
 	}
 	r := t.row(id)
 	before := r.hold()
-	if value == nil {
+	if stored == nil {
 		r.refused = nil
 		t.dropIfEmpty(r)
 		return r.hold() != before
 	}
-	r.refused = Decode(value)
-	r.refused.shrink()
+	r.refused = stored.shrunk()
 	if isNew {
 		r.By, r.Seen = r.refused.By, time.UnixMilli(r.refused.At)
 	}

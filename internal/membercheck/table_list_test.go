@@ -29,7 +29,7 @@ func TestListAfterARefusal(t *testing.T) {
 		record := Decode(nil)
 		record.Refuse(at, by, Producer{}, []Offset{{TopicPartition: partition, TopicID: [16]byte{1}, Offset: 5}})
 		table.NoteWithoutMember("g", by, at, false)
-		table.NoteRecord("g", record.Encode())
+		table.NoteRecord("g", record)
 		c.then(&table)
 		var report Report
 		table.AddTo(&report, func(string) ([16]byte, bool) { return [16]byte{c.topicID}, !c.isDeleted }, func(string) bool { return true })
