@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kcoord/kcoord/coordinator/internal/namefilter"
 	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/ownership"
 	"github.com/kcoord/kcoord/storage"
@@ -41,7 +42,7 @@ func TestScanOfNamesSkipsTheHistory(t *testing.T) {
 	move, _ := ownership.Move{}.Record("moving")
 	log := keyLog{event: 0, string(move): 0, string(ownership.Key("noted", "note")): 0}
 	var names privateNames
-	for range scanAfter {
+	for range namefilter.ScanAfter {
 		names.mayHave(log, "new")
 	}
 	for id, want := range map[string]bool{"moving": true, "noted": true, "new": false} {

@@ -52,7 +52,8 @@ var rules = []rule{
 	{of: []string{"coordinator/txn/..."}, never: []string{"coordinator/group/..."}, why: "groups and transactions are independent"},
 	{of: []string{"coordinator/machine"}, only: []string{"storage"}, std: true, why: "the contract is a leaf"},
 	{of: []string{"coordinator/shard/directory"}, only: []string{"storage"}, std: true, why: "state machines contain it"},
-	{of: []string{"coordinator/shard"}, only: []string{"coordinator/machine", "storage", "internal/ownership", "internal/panics"}, why: "the runner depends only on the interfaces"},
+	{of: []string{"coordinator/internal/namefilter"}, only: []string{}, std: true, why: "the runner contains it"},
+	{of: []string{"coordinator/shard"}, only: []string{"coordinator/machine", "coordinator/internal/namefilter", "storage", "internal/ownership", "internal/panics"}, why: "the runner depends only on the interfaces"},
 	{
 		of: []string{"coordinator/upgrade"}, only: []string{"coordinator/machine", "metadataversion", "storage", "internal/features", "internal/ownership", "internal/shell", "internal/table", "internal/wait"},
 		why: "a version change sees shards through upgrade.Shard, whatever they store",

@@ -3,6 +3,7 @@ package historystore
 import (
 	"context"
 
+	"github.com/kcoord/kcoord/coordinator/internal/namefilter"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
@@ -16,6 +17,8 @@ type store struct {
 	// lock is held from a read until the writes that depend on it are durable. It is a channel, so that waiting can end
 	// with a context.
 	lock chan struct{}
+	// vanished has the groups with a deletion that the broker's log lacks. No state machine writes such events, so putAll sees all new ones.
+	vanished namefilter.Filter
 }
 
 func newStore[Req, Rec, Resp, Eff any](s shards.Shard[Req, Rec, Resp, Eff]) *store {
@@ -49,6 +52,9 @@ func awaitDurable(ctx context.Context, stores ...*store) error { return putAll(c
 func putAll(ctx context.Context, stores []*store, records []history.Record) error {
 	replies := make(chan error, len(stores))
 	for _, s := range stores {
+		for _, r := range records {
+			s.noteVanished(r.Key, r.Value)
+		}
 		s.send(history.Put{Records: records}, func(err error) { replies <- err })
 	}
 	for range stores {

@@ -1,6 +1,7 @@
 package historystore
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -22,9 +23,38 @@ func (k *Keeper) LastEnd(shard int, id string) (history.Event, error) {
 	return k.lastDeletion(shard, id, func(e history.Event) bool { return e.Source == history.Coordinated })
 }
 
-// LastDeletion is like LastEnd, but includes the group's ends at the broker.
-func (k *Keeper) LastDeletion(shard int, id string) (history.Event, error) {
-	return k.lastDeletion(shard, id, func(history.Event) bool { return true })
+// HasVanished reports whether a group's latest end was at the broker, whose log has no record of it. Each new group causes this
+// question, so most answers need no read.
+func (k *Keeper) HasVanished(shard int, id string) (bool, error) {
+	if s := k.stores[shard]; !s.vanished.MayHave(id, s.scanVanished) {
+		return false, nil
+	}
+	last, err := k.lastDeletion(shard, id, func(history.Event) bool { return true })
+	return isVanishing(last), err
+}
+
+func isVanishing(deletion history.Event) bool {
+	return deletion.Source == history.BrokerLog && history.OriginOf(deletion.Kind, false, deletion.Detail) == history.NotInLog
+}
+
+var deletionsPrefix = history.Deletions.Prefix()
+
+func (s *store) scanVanished() error {
+	return s.scan(deletionsPrefix, deletionsPrefix, func(key, value []byte) error {
+		s.noteVanished(key, value)
+		return nil
+	})
+}
+
+// noteVanished ignores other records.
+func (s *store) noteVanished(key, value []byte) {
+	if !bytes.HasPrefix(key, deletionsPrefix) {
+		return
+	}
+	k, isKey := history.ParseKey(key)
+	if e, isEvent := history.DecodeEvent(value); isKey && isEvent && isVanishing(e) {
+		s.vanished.Add([]byte(k.ID))
+	}
 }
 
 func (k *Keeper) lastDeletion(shard int, id string, counts func(history.Event) bool) (last history.Event, _ error) {

@@ -3,8 +3,6 @@ package watcher
 import (
 	"context"
 	"errors"
-
-	"github.com/kcoord/kcoord/internal/extras/history"
 )
 
 // maxFailures is the number of failed sessions after which new groups no longer wait for the watcher.
@@ -28,8 +26,7 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string) (bool, error) {
 	if w.copyHasOffsets(id) {
 		return true, nil
 	}
-	last, err := w.o.History.LastDeletion(w.shardOf(id), id)
-	return history.OriginOf(last.Kind, false, last.Detail) == history.NotInLog && last.Source == history.BrokerLog, err
+	return w.o.History.HasVanished(w.shardOf(id), id)
 }
 
 // mayReadLog returns false if a wait would have no end: the brokers refuse the log, the watcher pauses for lack of space, or
