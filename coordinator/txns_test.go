@@ -490,6 +490,25 @@ func TestNextTransactionWaitsForThePreviousOne(t *testing.T) {
 	})
 }
 
+func TestExpiredIDsLeaveMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := memlog.New(Index)
+		defer b.Close()
+		n := openTxns(t, b, new(fakeCluster))
+		defer n.Close()
+		n.LimitTxns(time.Hour, time.Hour)
+		const ids = 100
+		for i := range ids {
+			initialise(n, fmt.Sprint("id-", i))
+		}
+		time.Sleep(3 * time.Hour)
+		synctest.Wait()
+		if expired, idle := n.TxnStats().Counters.Expired, n.Stats().Idle; expired != ids || idle > 0 {
+			t.Errorf("%d of %d ids have expired, and %d bytes are still in memory", expired, ids, idle)
+		}
+	})
+}
+
 func TestWrongDateExpiresNoID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, c := memlog.New(Index), new(fakeCluster)

@@ -143,6 +143,12 @@ type Cache interface {
 	Evictions() int64
 }
 
+// Expirer is a Machine whose expired entities leave memory without waiting for a limit.
+type Expirer interface {
+	// EvictExpired evicts the expired entities whose records are durable. It is called whenever more records are durable.
+	EvictExpired(durable storage.Offset)
+}
+
 // Replacer is a Machine that knows where its records are in the log. The log can then skip superseded ones: see
 // storage.Record.Replaces.
 type Replacer[Rec any] interface {

@@ -83,6 +83,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 	s.private, s.pages = new(privateNames), newPages(settled, began)
 	s.admitter, _ = m.(machine.Admitter[Req])
 	s.cache, _ = m.(machine.Cache)
+	s.expirer, _ = m.(machine.Expirer)
 	s.replacer, _ = m.(machine.Replacer[Rec])
 	s.end = position{offset: log.End()}
 	s.durable = s.end

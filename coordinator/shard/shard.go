@@ -64,6 +64,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	log      storage.Log
 	admitter machine.Admitter[Req] // m, if it is one
 	cache    machine.Cache         // m, if it is one
+	expirer  machine.Expirer       // m, if it is one
 	replacer machine.Replacer[Rec] // m, if it is one
 	// end is the log's end after the shard's own appends. It differs from the log's End after a failed append, until
 	// the log has reported the failure. Replies of steps that saw the failed records must stay gated.
@@ -385,7 +386,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) drop() {
 		s.released = append(s.released, delivery[Resp, Eff]{kind: failure, reply: fn})
 	}
 	clear(s.parked)
-	s.m, s.admitter, s.cache, s.replacer = nil, nil, nil, nil
+	s.m, s.admitter, s.cache, s.expirer, s.replacer = nil, nil, nil, nil, nil
 	s.log, s.progress, s.required, s.loads, s.pages = nil, nil, nil, nil, pages{}
 	s.epoch++
 	s.setTimer(s.o.Now().Add(reopenAfter), !s.closed)

@@ -97,6 +97,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) openGate() {
 	}
 	s.durable = position{end, s.progress.confirmations.Load()}
 	s.released = s.gated.popTo(s.durable, s.released)
+	if s.expirer != nil {
+		s.expirer.EvictExpired(end)
+	}
 	if failure != nil {
 		s.failed(*failure)
 	}

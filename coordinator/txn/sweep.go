@@ -79,6 +79,7 @@ func (m *Machine) expire(e *entry, out *output) {
 		return
 	}
 	m.counts.Expired++
+	m.dir.Expired(e)
 	m.noteRemoval(e, RuleExpired, t.Producer, state.NoProducer)
 	out.Record(state.Record{Kind: state.KindTxn, ID: e.id, Tombstone: true})
 }

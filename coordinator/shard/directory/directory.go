@@ -10,6 +10,7 @@
 //
 // An idle entity is transient if it is not stored, or if only background work has read it. Transient entities have their
 // own, small limit. Otherwise scans and requests for arbitrary names would fill all memory that the node may use.
+// An entity that its machine reports as Expired leaves memory as soon as its tombstone is durable.
 package directory
 
 import (
@@ -51,6 +52,8 @@ type Directory[E Entity] struct {
 	// The idle entities: those that no request has used since they were loaded, and the others by Entry.Stored.
 	unused, unstored, stored lru
 	evictions                int64
+
+	expired []E // in the order of their tombstones: see EvictExpired
 }
 
 // New returns an empty directory. create returns the entity of a new id. unload removes an entity's state from memory.
@@ -183,6 +186,25 @@ func (d *Directory[E]) Evict(durable storage.Offset, before time.Time) (oldest, 
 // EvictTransient is like Evict, for the transient entities.
 func (d *Directory[E]) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
 	return d.evict(durable, before, &d.unused, &d.unstored)
+}
+
+// Expired must be called in the step that deletes an entity for lack of use.
+func (d *Directory[E]) Expired(e E) { d.expired = append(d.expired, e) }
+
+// EvictExpired evicts the expired entities whose records have offsets below the argument. It leaves those that are busy or stored
+// again to Evict.
+func (d *Directory[E]) EvictExpired(durable storage.Offset) {
+	for ; len(d.expired) > 0; d.expired = d.expired[1:] {
+		e := d.expired[0]
+		if b := e.Base(); !b.Stored && b.usage != nil && b.usage.list != nil {
+			if b.usage.last >= durable {
+				return
+			}
+			d.Unload(e)
+		}
+		d.expired[0] = *new(E)
+	}
+	d.expired = nil
 }
 
 func (d *Directory[E]) evict(durable storage.Offset, before time.Time, lists ...*lru) (oldest, latest time.Time, some bool) {

@@ -77,3 +77,29 @@ func TestEvict(t *testing.T) {
 		t.Error("Find and Has disagree with the list of entries")
 	}
 }
+
+func TestEvictExpired(t *testing.T) {
+	d := New(func(id string) *thing { return &thing{id: id} }, func(*thing) {})
+	for i, id := range []string{"stored", "busy", "evicted", "durable", "recent"} {
+		e := d.Entry(id)
+		e.Stored = id == "stored"
+		d.Loaded(e, id != "busy")
+		d.Expired(e)
+		d.Applied(e, storage.Offset(i))
+	}
+	d.Unload(d.Find("evicted"))
+	d.Loaded(d.Entry("evicted"), false)
+	for i, want := range []string{"busy durable evicted recent stored", "busy evicted recent stored", "busy evicted stored"} {
+		durable := storage.Offset(3 + i)
+		d.EvictExpired(durable)
+		var left []string
+		for e := range d.All() {
+			if e.InMemory {
+				left = append(left, e.id)
+			}
+		}
+		if got := strings.Join(left, " "); got != want {
+			t.Errorf("with %d durable records, %q are in memory, want %q", durable, got, want)
+		}
+	}
+}
