@@ -41,12 +41,16 @@ var coordinatorFailures = []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNot
 type Client struct {
 	Sender
 
-	overdue sync.Map // the node ids of the witnesses that still owe a response to an earlier call
-	sharing sharing
+	overdue *sync.Map // the node ids of the witnesses that still owe a response to an earlier call
+	shared  *Client
 }
 
 // New returns a client.
-func New(s Sender) *Client { return &Client{Sender: s} }
+func New(s Sender) *Client {
+	shared := &Client{Sender: &sharingSender{Sender: s}, overdue: new(sync.Map)}
+	shared.shared = shared
+	return &Client{Sender: s, overdue: shared.overdue, shared: shared}
+}
 
 // Coordinator sends a request to the broker that coordinates a name. It retries after a broken connection, and while
 // the response says that the coordinator has moved or is loading. So the request must be safe to repeat. Only a LeaveGroup
@@ -249,7 +253,7 @@ func (c *Client) find(ctx context.Context, node int32, kind entity.Kind, ids []s
 				return nil, err
 			}
 			found[id] = unavailable(id)
-			if req.Version < 4 { // one key in each request
+			if req.Version < firstBatchedFind {
 				found[id] = kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: resp.NodeID, ErrorCode: resp.ErrorCode}
 			}
 			for _, one := range resp.Coordinators {

@@ -62,8 +62,8 @@ func (d describedGroup) hasMessage(suffix string) bool {
 }
 
 // describe sends the request that describes groups of one type, and returns the answers by id.
-func describe(ctx context.Context, broker kmsg.Requestor, groupType string, ids []string) (map[string]describedGroup, error) {
-	resp, err := broker.Request(ctx, describeRequest(groupType, ids))
+func describe(ctx context.Context, broker kmsg.Requestor, groupType string, ids []string, withRights bool) (map[string]describedGroup, error) {
+	resp, err := broker.Request(ctx, describeRequest(groupType, ids, withRights))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func describe(ctx context.Context, broker kmsg.Requestor, groupType string, ids 
 	switch resp := resp.(type) {
 	case *kmsg.DescribeGroupsResponse:
 		for i, g := range resp.Groups {
-			p := Presence{Type: ClassicGroup, State: g.State, ProtocolType: g.ProtocolType, element: &resp.Groups[i]}
+			p := Presence{Type: ClassicGroup, State: g.State, ProtocolType: g.ProtocolType, operations: g.AuthorizedOperations, element: &resp.Groups[i]}
 			for _, m := range g.Members {
 				p.Members = append(p.Members, Identity{m.MemberID, m.InstanceID})
 			}
@@ -79,7 +79,7 @@ func describe(ctx context.Context, broker kmsg.Requestor, groupType string, ids 
 		}
 	case *kmsg.ConsumerGroupDescribeResponse:
 		for i, g := range resp.Groups {
-			p := Presence{Type: ConsumerGroup, State: g.State, Epoch: g.Epoch, element: &resp.Groups[i]}
+			p := Presence{Type: ConsumerGroup, State: g.State, Epoch: g.Epoch, operations: g.AuthorizedOperations, element: &resp.Groups[i]}
 			for _, m := range g.Members {
 				p.Members = append(p.Members, Identity{m.MemberID, m.InstanceID})
 			}
@@ -105,14 +105,14 @@ func describe(ctx context.Context, broker kmsg.Requestor, groupType string, ids 
 	return found, nil
 }
 
-func describeRequest(groupType string, ids []string) kmsg.Request {
+func describeRequest(groupType string, ids []string, withRights bool) kmsg.Request {
 	switch groupType {
 	case ConsumerGroup:
-		return &kmsg.ConsumerGroupDescribeRequest{Groups: ids}
+		return &kmsg.ConsumerGroupDescribeRequest{Groups: ids, IncludeAuthorizedOperations: withRights}
 	case StreamsGroup:
 		return &kmsg.StreamsGroupDescribeRequest{Groups: ids}
 	case ShareGroup:
 		return &kmsg.ShareGroupDescribeRequest{GroupIDs: ids}
 	}
-	return &kmsg.DescribeGroupsRequest{Groups: ids}
+	return &kmsg.DescribeGroupsRequest{Groups: ids, IncludeAuthorizedOperations: withRights}
 }

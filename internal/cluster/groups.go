@@ -41,7 +41,7 @@ func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 // type has changed. That is no error, so that one group cannot hide all others.
 func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 	for _, batch := range batches(slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupState == "Empty" })) {
-		answers, err := describe(ctx, coordinatorOfBatch(b, batch), batch[0].GroupType, idsOf(batch))
+		answers, err := describe(ctx, coordinatorOfBatch(b, batch), batch[0].GroupType, idsOf(batch), false)
 		if err != nil && !errors.Is(err, ErrUnsupported) {
 			return err
 		}

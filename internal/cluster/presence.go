@@ -32,8 +32,9 @@ type Presence struct {
 	// Err means that the answer is incomplete. The other fields then have the results of the earlier requests.
 	Err error
 
-	element   any  // for Description.Group
-	isMissing bool // the broker has said that no group of any type has the id
+	element    any   // for Description.Group
+	operations int32 // a bit for each of the account's rights; not positive if they are unknown
+	isMissing  bool  // the broker has said that no group of any type has the id
 }
 
 // Identity names a member of a group.
@@ -44,6 +45,11 @@ type Identity struct {
 
 // Exists reports whether the broker has the group.
 func (p Presence) Exists() bool { return p.Type != "" }
+
+// Allows reports whether the broker has confirmed a right of the account on the group. False proves nothing. See Query.WithRights.
+func (p Presence) Allows(op kmsg.ACLOperation) bool {
+	return p.operations > 0 && p.operations&(1<<op) != 0
+}
 
 // MemberIDs returns the ids of Members.
 func (p Presence) MemberIDs() (ids []string) {
@@ -70,6 +76,8 @@ const (
 // Query contains the options of a look-up.
 type Query struct {
 	Depth Depth
+	// WithRights asks for the account's rights on classic groups and consumer groups.
+	WithRights bool
 	// ProbesConsumers selects the groups for which the caller needs LacksConsumers. It gets the result of the first request,
 	// and may be nil.
 	ProbesConsumers func(id string, p Presence) bool
@@ -92,7 +100,7 @@ func Presences(ctx context.Context, broker kmsg.Requestor, ids []string, q Query
 		if len(asked) == 0 {
 			break
 		}
-		answers, err := describe(ctx, broker, groupType, asked)
+		answers, err := describe(ctx, broker, groupType, asked, q.WithRights)
 		for i, p := range results {
 			switch answer, isAnswered := answers[asked[i]]; {
 			case isAnswered:

@@ -2,99 +2,87 @@ package cluster
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// Shared returns a client whose concurrent calls about groups share their requests. A command for many groups makes
-// thousands of such calls. A call never joins a request in flight, so its answer is as fresh as that of its own request.
-func (c *Client) Shared() Brokers { return sharedClient{c} }
+// FewCallers is the number of callers whose reads need not queue for a connection. For them, Shared would only add a delay.
+const FewCallers = 8
 
-type sharedClient struct{ *Client }
+// maxSharedNames limits the groups or topics of one call that shares a request.
+const maxSharedNames = 16
 
-// sharing is the state of Client.Shared.
-type sharing struct {
-	locating wait.Batcher[string, map[string]int32]
-	reading  sync.Map // *readBatcher by readKind
+// Shared returns a client whose concurrent reads share their requests. A command for many groups makes thousands of them. A
+// call never joins a request in flight, so its answer is as fresh as that of its own request. Callers must not change a response.
+func (c *Client) Shared() *Client { return c.shared }
+
+// sharingSender joins the requests that go to the same broker and differ only in their names. Each caller gets a response
+// with only its own names.
+type sharingSender struct {
+	Sender
+	batchers sync.Map // *readBatcher by readKey
 }
 
-type readBatcher = wait.Batcher[string, kmsg.Response]
+type readBatcher = wait.Batcher[[]string, sharedResponse]
 
-type readKind struct {
+type readKey struct {
 	node int32
-	api  int16
+	readForm
 }
 
-// Coordinator repeats a failed call alone, because the failure may concern another caller's group or context.
-func (c sharedClient) Coordinator(ctx context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error) {
-	if name.Kind == entity.Group && req.Key() != kmsg.LeaveGroup.Int16() {
-		if resp := c.tryShared(ctx, name.ID, req); resp != nil {
-			return resp, nil
-		}
-	}
-	return c.Client.Coordinator(ctx, name, req)
+type sharedResponse struct {
+	version int16
+	pick    picker // nil if each caller must ask alone
+	err     error  // of a lone caller
 }
 
-// tryShared returns nil after a failure. The response may have other groups too, and must not be changed.
-func (c sharedClient) tryShared(ctx context.Context, id string, req kmsg.Request) kmsg.Response {
-	ctx, cancel := context.WithTimeout(ctx, retryFor)
-	defer cancel()
-	nodes, _ := c.sharing.locating.Do(id, func(ids []string) map[string]int32 { return c.nodesOf(ctx, distinct(ids)) })
-	node, isFound := nodes[id]
-	if !isFound {
-		return nil
+// Send repeats a failed request alone, because the failure may concern another caller's name. It does the same for a broker
+// that is too old to answer for several names.
+func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	form, names, isRead := readFormOf(req)
+	if !isRead || len(names) > maxSharedNames || !reflect.DeepEqual(form.request(names), req) {
+		return s.Sender.Send(ctx, node, req)
 	}
-	send := func(req kmsg.Request) kmsg.Response {
-		resp, _ := c.send(ctx, node, req, coordinatorFailures...)
-		return resp
+	key := readKey{node, form}
+	batcher, exists := s.batchers.Load(key)
+	if !exists {
+		batcher, _ = s.batchers.LoadOrStore(key, &readBatcher{Gather: wait.Gather})
 	}
-	widen := widenerOf(req)
-	if widen == nil {
-		return send(req)
+	shared, err := batcher.(*readBatcher).Await(ctx, names, func(ctx context.Context, all [][]string) sharedResponse { return s.sendAll(ctx, key, all) })
+	if err != nil {
+		return nil, err
 	}
-	batcher, _ := c.sharing.reading.LoadOrStore(readKind{node, req.Key()}, new(readBatcher))
-	resp, _ := batcher.(*readBatcher).Do(id, func(ids []string) kmsg.Response {
-		wide := widen(distinct(ids))
-		resp := send(wide)
-		if wide.Key() == kmsg.OffsetFetch.Int16() && wide.GetVersion() < firstBatchedFetch {
-			return nil
+	if shared.pick != nil {
+		if resp, isComplete := shared.pick(names); isComplete {
+			req.SetVersion(shared.version)
+			return resp, shared.err
 		}
-		return resp
+	}
+	return s.Sender.Send(ctx, node, req)
+}
+
+func (s *sharingSender) sendAll(ctx context.Context, key readKey, all [][]string) sharedResponse {
+	names := all[0]
+	if len(all) > 1 {
+		names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(all...))))
+	}
+	req := key.request(names)
+	var resp kmsg.Response
+	err := panics.Try(func() (err error) {
+		resp, err = s.Sender.Send(ctx, key.node, req)
+		return err
 	})
-	return resp
-}
-
-// nodesOf leaves out the groups whose coordinators are unknown.
-func (c sharedClient) nodesOf(ctx context.Context, ids []string) map[string]int32 {
-	found, _ := c.locate(ctx, entity.Group, ids, strict)
-	nodes := make(map[string]int32, len(found))
-	for _, f := range found {
-		if f.ErrorCode == 0 {
-			nodes[f.Key] = f.NodeID
-		}
+	switch {
+	case len(all) == 1:
+		return sharedResponse{req.GetVersion(), func([]string) (kmsg.Response, bool) { return resp, true }, err}
+	case err != nil:
+		return sharedResponse{}
 	}
-	return nodes
+	return sharedResponse{version: req.GetVersion(), pick: pickerOf(resp, req.GetVersion())}
 }
-
-// widenerOf returns a function that makes the same request for several groups. It is nil unless the request is a plain read
-// of one group.
-func widenerOf(req kmsg.Request) func(ids []string) kmsg.Request {
-	switch req := req.(type) {
-	case *kmsg.DescribeGroupsRequest:
-		if len(req.Groups) == 1 && !req.IncludeAuthorizedOperations {
-			return func(ids []string) kmsg.Request { return describeRequest(ClassicGroup, ids) }
-		}
-	case *kmsg.OffsetFetchRequest:
-		if len(req.Groups) == 1 && req.Groups[0].Topics == nil && !req.RequireStable {
-			return func(ids []string) kmsg.Request { return fetchRequest(ids, IgnorePending) }
-		}
-	}
-	return nil
-}
-
-func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }

@@ -3,11 +3,13 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
@@ -19,13 +21,17 @@ type slowBroker struct {
 	*clustertest.Broker
 	mu       sync.Mutex
 	requests int
+	refuses  func(kmsg.Request) bool // may be nil
 }
 
 func (b *slowBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
-	time.Sleep(time.Millisecond)
+	defer time.Sleep(10 * time.Millisecond)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.requests++
+	if b.refuses != nil && b.refuses(req) {
+		return nil, kerr.InvalidRequest
+	}
 	return b.Broker.Send(ctx, node, req)
 }
 
@@ -54,4 +60,32 @@ func TestSharedCallsGetTheirOwnAnswers(t *testing.T) {
 			t.Errorf("%d requests for %d groups", b.requests, groups)
 		}
 	})
+}
+
+// Each caller changes its group while earlier reads are in flight. The broker fails each request that names the group 7.
+func TestSharedReadsAreFreshAndFailAlone(t *testing.T) {
+	for _, release := range []clustertest.Release{clustertest.Kafka4, clustertest.Kafka28} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &slowBroker{Broker: clustertest.New(), refuses: func(req kmsg.Request) bool {
+				fetch, is := req.(*kmsg.OffsetFetchRequest)
+				return is && slices.ContainsFunc(fetch.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Group == "7" })
+			}}
+			b.Release, b.Topics["t"] = release, clustertest.Topic{Partitions: 1}
+			own := cluster.New(b)
+			var calls sync.WaitGroup
+			for i := range int64(50) {
+				calls.Go(func() {
+					time.Sleep(time.Duration(i) * time.Millisecond)
+					if err := cluster.CommitOffsets(t.Context(), own, fmt.Sprint(i), []cluster.Offset{{Topic: "t", Offset: i}}, nil); err != nil {
+						t.Error(err)
+					}
+					got, err := cluster.FetchGroup(t.Context(), cluster.Broker(own.Shared(), clustertest.NodeID), fmt.Sprint(i), cluster.IgnorePending)
+					if isRight := err == nil && len(got) == 1 && got[0].Offset == i; isRight == (i == 7) {
+						t.Errorf("release %d, group %d: %+v, %v", release, i, got, err)
+					}
+				})
+			}
+			calls.Wait()
+		})
+	}
 }

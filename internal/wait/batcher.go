@@ -1,23 +1,38 @@
 package wait
 
 import (
+	"context"
 	"sync"
 	"time"
 )
 
-// batchPatience limits the wait for the previous batch, which may hang.
-const batchPatience = 50 * time.Millisecond
+// Gather is a Batcher.Gather for functions that ask a broker.
+const Gather = time.Millisecond
+
+const (
+	// batchPatience limits the wait for the previous batch, which may hang.
+	batchPatience = 50 * time.Millisecond
+	// After a batch with several callers, the next one gathers if it is opened within busyFor times Batcher.Gather.
+	busyFor = 20
+)
 
 // Batcher lets concurrent callers share one run of a function. A run begins after all of its callers have arrived, so its
 // result is as fresh as that of a caller's own run. A lone caller does not wait. The zero value is ready for use.
 type Batcher[In, Out any] struct {
-	mu     sync.Mutex
-	latest *batch[In, Out]
+	// Gather is how long a batch waits for more callers, once calls overlap. Without it, a fast function gets small batches.
+	Gather time.Duration
+
+	mu        sync.Mutex
+	latest    *batch[In, Out]
+	busyUntil time.Time // a batch that is opened before this time gathers
 }
 
 type batch[In, Out any] struct {
+	// Batcher.mu guards these fields.
 	in       []In
-	hasBegun bool // guarded by Batcher.mu
+	hasBegun bool
+	left     int                // callers of Await that no longer wait
+	cancel   context.CancelFunc // nil unless the batch has its own goroutine
 
 	done      chan struct{}
 	out       Out
@@ -28,35 +43,94 @@ type batch[In, Out any] struct {
 // for all of them. The second result is false if that function has panicked.
 func (b *Batcher[In, Out]) Do(in In, run func([]In) Out) (_ Out, ok bool) {
 	b.mu.Lock()
+	own, gather := b.join(in)
+	isFirst := len(own.in) == 1
+	b.mu.Unlock()
+	if isFirst {
+		b.run(own, gather, run)
+	}
+	<-own.done
+	return own.out, own.hasResult
+}
+
+// Await is like Do, but a caller leaves when its context ends. The context of run ends when all callers have left. The function
+// must not panic, because it may have its own goroutine. Use either Do or Await on one Batcher.
+func (b *Batcher[In, Out]) Await(ctx context.Context, in In, run func(context.Context, []In) Out) (none Out, _ error) {
+	b.mu.Lock()
+	own, gather := b.join(in)
+	if own.hasBegun { // the caller is alone
+		b.mu.Unlock()
+		b.run(own, nil, func(all []In) Out { return run(ctx, all) })
+		return own.out, nil
+	}
+	if len(own.in) == 1 {
+		common, cancel := context.WithCancel(context.Background())
+		own.cancel = cancel
+		go func() {
+			defer cancel()
+			b.run(own, gather, func(all []In) Out { return run(common, all) })
+		}()
+	}
+	b.mu.Unlock()
+	select {
+	case <-own.done:
+		return own.out, nil
+	case <-ctx.Done():
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if own.left++; own.left == len(own.in) {
+		own.hasBegun = true // a later caller must not get a cancelled run
+		own.cancel()
+	}
+	return none, ctx.Err()
+}
+
+// join adds an input to the open batch, or to a new one. For a new batch that cannot begin at once, gather waits until it can.
+//
+// REQUIRES: mu held.
+func (b *Batcher[In, Out]) join(in In) (own *batch[In, Out], gather func()) {
 	previous := b.latest
 	if previous != nil && !previous.hasBegun {
 		previous.in = append(previous.in, in)
-		b.mu.Unlock()
-		<-previous.done
-		return previous.out, previous.hasResult
+		return previous, nil
 	}
-	own := &batch[In, Out]{in: []In{in}, done: make(chan struct{})}
+	own = &batch[In, Out]{in: []In{in}, done: make(chan struct{})}
 	b.latest = own
-	b.mu.Unlock()
-	if previous != nil {
-		select {
-		case <-previous.done:
-		case <-time.After(batchPatience):
+	if previous == nil && !time.Now().Before(b.busyUntil) {
+		own.hasBegun = true
+		return own, nil
+	}
+	return own, func() {
+		time.Sleep(b.Gather)
+		if previous != nil {
+			select {
+			case <-previous.done:
+			case <-time.After(batchPatience):
+			}
 		}
 	}
-	b.mu.Lock()
-	own.hasBegun = true
-	b.mu.Unlock()
+}
+
+func (b *Batcher[In, Out]) run(own *batch[In, Out], gather func(), f func([]In) Out) {
 	defer b.end(own)
-	own.out, own.hasResult = run(own.in), true
-	return own.out, true
+	if gather != nil {
+		gather()
+		b.mu.Lock()
+		own.hasBegun = true
+		b.mu.Unlock()
+	}
+	own.out, own.hasResult = f(own.in), true
 }
 
 func (b *Batcher[In, Out]) end(own *batch[In, Out]) {
-	close(own.done)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if len(own.in) > 1 && b.Gather > 0 {
+		b.busyUntil = time.Now().Add(busyFor * b.Gather)
+	}
 	if b.latest == own {
 		b.latest = nil // frees the result
 	}
+	close(own.done)
 }

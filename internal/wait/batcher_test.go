@@ -1,11 +1,14 @@
 package wait
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestBatcher(t *testing.T) {
@@ -49,6 +52,34 @@ func TestBatcherAfterPanic(t *testing.T) {
 		synctest.Wait()
 		if _, ok := b.Do(2, nil); ok {
 			t.Error("a batch without a result counts as a success")
+		}
+	})
+}
+
+func TestBatchEndsWithItsLastCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Batcher[int, error]
+		began, ran := time.Now(), make(chan string, 3)
+		run := func(ctx context.Context, in []int) error {
+			<-ctx.Done()
+			ran <- fmt.Sprint(in, time.Since(began))
+			return ctx.Err()
+		}
+		var callers sync.WaitGroup
+		for i := 1; i <= 3; i++ {
+			callers.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i)*time.Second)
+				defer cancel()
+				out, err := b.Await(ctx, i, run)
+				if waited := time.Since(began); errors.Join(out, err) == nil || waited != time.Duration(i)*time.Second {
+					t.Errorf("caller %d has waited for %s: %v, %v", i, waited, out, err)
+				}
+			})
+			synctest.Wait()
+		}
+		callers.Wait()
+		if got := <-ran + ", " + <-ran; got != "[1] 1s, [2 3] 3s" {
+			t.Errorf("the runs were %s", got)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/suggest"
+	"github.com/kcoord/kcoord/internal/wait"
 )
 
 // Timeout is how long an operator's question waits for a broker.
@@ -37,7 +38,9 @@ type Client struct {
 
 // New returns a Client that sends its requests through raw.
 func New(raw *kgo.Client) *Client {
-	return &Client{Timeout: Timeout, raw: raw, client: kadm.NewClient(raw)}
+	c := &Client{Timeout: Timeout, raw: raw, client: kadm.NewClient(raw)}
+	c.sharedRanges.batcher.Gather, c.sharedTopics.batcher.Gather = wait.Gather, wait.Gather
+	return c
 }
 
 // Topics describes the topics with these names, including partitions without a leader. A topic that does not exist has
