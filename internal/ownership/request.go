@@ -29,6 +29,7 @@ type Status struct {
 	IsGuarded bool
 	// Askers says when each member last passed through kcoord to the broker. It is soft state.
 	Askers     map[string]time.Time
+	Passed     time.Time         // the same for any member or commit
 	TxnCommits TxnCommits        // soft state, too
 	Records    map[string][]byte // the private records, by label
 }

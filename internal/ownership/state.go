@@ -58,6 +58,7 @@ type outside struct {
 	askers     map[string]time.Time
 	askerBytes int
 	prunedAt   time.Time
+	passedAt   time.Time      // see Status.Passed
 	commits    *passedCommits // nil until a transaction commits to the group
 }
 
@@ -233,6 +234,9 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 		}
 		if current.Owner == Broker {
 			s.remember(now, current)
+			if r.Asker != "" || r.Passage != nil {
+				s.outside.passedAt = now
+			}
 			s.outside.addAsker(now, r.Asker)
 			s.outside.notePassage(now, r.Passage)
 		}
@@ -247,7 +251,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 	case Inspect:
 		status := Status{Owner: current.Owner, Move: s.move, IsGuarded: r.Kind == entity.Group && s.IsGuarded(has), Records: s.recordsByLabel()}
 		if s.outside != nil {
-			status.Askers, status.TxnCommits = maps.Clone(s.outside.askers), s.TxnCommits()
+			status.Askers, status.Passed, status.TxnCommits = maps.Clone(s.outside.askers), s.outside.passedAt, s.TxnCommits()
 		}
 		return status
 	case Write:

@@ -23,7 +23,7 @@ const (
 )
 
 // run runs the rounds that the caller has begun in the queue, and ends them.
-func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
+func (m *Mirror) run(ctx context.Context, groups []string, p purpose, from sources) []*round {
 	all := make([]*round, len(groups))
 	for i, id := range groups {
 		all[i] = &round{m: m, id: id, purpose: p, hasReset: p == command || m.queue.hasReset(id)}
@@ -35,11 +35,11 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
 	} else {
 		each(all, (*round).read)
 	}
-	m.awaitMarkers(ctx, all, p)
-	byNode, rest := m.locate(ctx, all)
+	awaitMarkers(ctx, all, p, from.committing)
+	byNode, rest := locate(ctx, from.brokers, all)
 	var running sync.WaitGroup
 	for node, rounds := range byNode {
-		running.Go(func() { m.runAt(ctx, node, rounds, p) })
+		running.Go(func() { m.runAt(ctx, from.brokers, node, rounds, p) })
 	}
 	m.finish(ctx, rest)
 	running.Wait()
@@ -47,7 +47,7 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose) []*round {
 }
 
 // locate sorts the rounds by the broker that coordinates their group. The rest needs no broker, or has failed.
-func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*round, rest []*round) {
+func locate(ctx context.Context, brokers Brokers, all []*round) (byNode map[int32][]*round, rest []*round) {
 	var asking []*round
 	var ids []string
 	for _, r := range all {
@@ -62,7 +62,7 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	found, err := m.brokers.Locate(ctx, entity.Group, ids)
+	found, err := brokers.Locate(ctx, entity.Group, ids)
 	byNode = map[int32][]*round{}
 	for i, r := range asking {
 		r.err = err
@@ -79,12 +79,12 @@ func (m *Mirror) locate(ctx context.Context, all []*round) (byNode map[int32][]*
 }
 
 // runAt runs the rounds for one broker. The groups of a slow broker go to the retries, where they delay no others.
-func (m *Mirror) runAt(ctx context.Context, node int32, rounds []*round, p purpose) {
+func (m *Mirror) runAt(ctx context.Context, brokers Brokers, node int32, rounds []*round, p purpose) {
 	if isSlow, _ := m.slow.Load(node); isSlow == true && (p.isChange() || p == verify) {
 		m.finish(ctx, rounds)
 		return
 	}
-	b := &broker{sender: m.brokers, node: node, inFlight: make(chan struct{}, requestsInFlight(len(rounds), p))}
+	b := &broker{sender: brokers, node: node, inFlight: make(chan struct{}, requestsInFlight(len(rounds), p))}
 	b.fetch(ctx, rounds)
 	var fetched []*round
 	for _, r := range rounds {

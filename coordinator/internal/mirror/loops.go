@@ -20,7 +20,7 @@ const (
 // runBatch runs rounds. The argument quietCost is the cost of a round without a write.
 func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quietCost float64) outcome {
 	o := outcome{began: time.Now(), groups: len(groups)}
-	for _, r := range m.run(ctx, groups, p) {
+	for _, r := range m.run(ctx, groups, p, m.own) {
 		size := max(float64(len(r.Offsets))/100, 1)
 		if !r.hasWritten {
 			size *= quietCost

@@ -19,20 +19,20 @@ const (
 // awaitMarkers waits for the commits whose offsets the rounds may have read, and stops the rounds whose commits still lack
 // markers. If kcoord were lost now, the operator would abort the rest of these transactions, and their input would be
 // skipped. Later commits do not matter, because the rounds have read their groups.
-func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
+func awaitMarkers(ctx context.Context, all []*round, p purpose, committing func() ([]Commit, error)) {
 	rounds := slices.DeleteFunc(slices.Clone(all), func(r *round) bool { return !r.needsBroker || len(r.Offsets) == 0 })
 	if len(rounds) == 0 {
 		return
 	}
 	began := time.Now()
-	waiting, err := m.store.Committing()
+	waiting, err := committing()
 	waiting = slices.DeleteFunc(waiting, func(c Commit) bool { return !slices.ContainsFunc(rounds, c.concerns) })
 	isWorthWaiting := func(c Commit) bool {
 		return time.Since(c.Decided).Abs() < longMarkerWait && (!p.isChange() || time.Since(began) < shortMarkerWait)
 	}
 	for err == nil && slices.ContainsFunc(waiting, isWorthWaiting) && wait.Sleep(ctx, markerPoll) == nil {
 		var current []Commit
-		current, err = m.store.Committing()
+		current, err = committing()
 		lacksMarkers := make(map[commitID]bool, len(current))
 		for _, c := range current {
 			lacksMarkers[c.id()] = true
@@ -49,6 +49,24 @@ func (m *Mirror) awaitMarkers(ctx context.Context, all []*round, p purpose) {
 			r.needsBroker, r.err = false, waiting[i].obstacle()
 		}
 	}
+}
+
+// commits is a result of Store.Committing.
+type commits struct {
+	all []Commit
+	err error
+}
+
+// shareCommitting is Store.Committing, which asks each shard, for many callers at once.
+func (m *Mirror) shareCommitting() ([]Commit, error) {
+	shared, ok := m.committing.Do(struct{}{}, func([]struct{}) (c commits) {
+		c.all, c.err = m.store.Committing()
+		return c
+	})
+	if !ok {
+		return nil, errBatchPanicked
+	}
+	return slices.Clone(shared.all), shared.err
 }
 
 func (c Commit) concerns(r *round) bool { return c.Concerns(r.id) }

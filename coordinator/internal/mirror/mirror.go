@@ -76,6 +76,12 @@ type Brokers interface {
 	Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
 }
 
+// sources answer the questions of a batch.
+type sources struct {
+	brokers    Brokers
+	committing func() ([]Commit, error)
+}
+
 // ErrBypassed is wrapped by the error for a group that another client uses at the broker.
 var ErrBypassed = errors.New("a client bypasses kcoord")
 
@@ -106,18 +112,20 @@ type Stats struct {
 
 // Mirror is the mirror of one node. Its methods are safe for concurrent use.
 type Mirror struct {
-	store     Store
-	brokers   Brokers
-	commitLog CommitLog
-	started   time.Time
-	log       zerolog.Logger
-	config    atomic.Pointer[Config]
+	store       Store
+	own, shared sources // see runNow
+	commitLog   CommitLog
+	started     time.Time
+	log         zerolog.Logger
+	config      atomic.Pointer[Config]
 
-	queue    queue
-	pacer    pacer
-	commands wait.Batcher[string, []*round]
-	slow     sync.Map // by node id: whether the broker's latest batch was slow
-	settings cluster.SettingsCache
+	queue      queue
+	pacer      pacer
+	commands   wait.Batcher[string, []*round]
+	committing wait.Batcher[struct{}, commits]
+	alone      atomic.Int32 // the running calls of runNow
+	slow       sync.Map     // by node id: whether the broker's latest batch was slow
+	settings   cluster.SettingsCache
 
 	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
 	unswept atomic.Pointer[time.Time]
@@ -135,7 +143,9 @@ type Mirror struct {
 
 // New returns a mirror that is turned off.
 func New(store Store, brokers Brokers, commitLog CommitLog, log zerolog.Logger) *Mirror {
-	m := &Mirror{store: store, brokers: brokers, commitLog: commitLog, started: time.Now(), log: log}
+	m := &Mirror{store: store, commitLog: commitLog, started: time.Now(), log: log}
+	m.own, m.shared = sources{brokers, store.Committing}, sources{cluster.New(brokers).Shared(), m.shareCommitting}
+	m.commands.Gather, m.committing.Gather = wait.Gather, wait.Gather
 	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
 	m.config.Store(&Config{})
 	m.unswept.Store(new(time.Now()))
@@ -201,7 +211,7 @@ func (m *Mirror) runCommand(ctx context.Context, group string) error {
 	rounds, ok := m.commands.Do(group, func(groups []string) []*round {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxAwait)
 		defer cancel()
-		return m.run(ctx, groups, command)
+		return m.run(ctx, groups, command, m.own)
 	})
 	if !ok {
 		return errBatchPanicked
@@ -211,10 +221,19 @@ func (m *Mirror) runCommand(ctx context.Context, group string) error {
 
 // Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off or
 // a move holds the group. Afterwards no request of the mirror can change the group at the broker.
-func (m *Mirror) Flush(ctx context.Context, group string) error { return m.runNow(ctx, group, flush) }
+func (m *Mirror) Flush(ctx context.Context, group string) error {
+	return m.runNow(ctx, group, flush, false)
+}
+
+// FlushStopped is Flush for a group whose members do not wait for it. It needs fewer requests, but may take longer.
+func (m *Mirror) FlushStopped(ctx context.Context, group string) error {
+	return m.runNow(ctx, group, flush, true)
+}
 
 // Check returns the error that Flush would probably return. It writes nothing.
-func (m *Mirror) Check(ctx context.Context, group string) error { return m.runNow(ctx, group, check) }
+func (m *Mirror) Check(ctx context.Context, group string) error {
+	return m.runNow(ctx, group, check, true)
+}
 
 // IsLasting reports whether an error of Flush or Check will not end within seconds.
 func IsLasting(err error) bool {
@@ -229,14 +248,21 @@ func (m *Mirror) Resume(ctx context.Context, group string) error {
 	if !m.store.IsActive() {
 		return nil
 	}
-	return m.runNow(ctx, group, resume)
+	return m.runNow(ctx, group, resume, false)
 }
 
-func (m *Mirror) runNow(ctx context.Context, group string, p purpose) error {
+// runNow runs a round in its own batch, so that it waits neither for the markers nor for the brokers of other groups. With
+// mayShare, many such rounds share their reads, as in a give-back of many groups.
+func (m *Mirror) runNow(ctx context.Context, group string, p purpose, mayShare bool) error {
 	if err := m.queue.await(ctx, group); err != nil {
 		return err
 	}
-	return m.run(ctx, []string{group}, p)[0].err
+	isCrowded := m.alone.Add(1) > cluster.FewCallers
+	defer m.alone.Add(-1)
+	if isCrowded && mayShare {
+		return m.run(ctx, []string{group}, p, m.shared)[0].err
+	}
+	return m.run(ctx, []string{group}, p, m.own)[0].err
 }
 
 // Status returns the state of a group's mirror.

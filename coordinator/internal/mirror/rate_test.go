@@ -145,7 +145,7 @@ func TestLargeBatchAtSlowBroker(t *testing.T) {
 			w.put(w.kcoord, groups[i], 1)
 		}
 		began := time.Now()
-		w.run(w.t.Context(), w.queue.takeQuiet(groups), update)
+		w.run(w.t.Context(), w.queue.takeQuiet(groups), update, w.own)
 		if took := time.Since(began); took > requestTimeout {
 			w.t.Errorf("the batch has taken %s", took)
 		}

@@ -33,6 +33,12 @@
 // the broker is down. No response of the broker reaches a client once that phase is logged. So the log has all commits
 // that a client knows of, and the members cannot know a later generation than the one that was read.
 //
+// # Many groups
+//
+// Each group has its own move, and succeeds or fails alone. Concurrent moves share the syncs of the log, and their reads at the
+// broker. A shared read begins after each of its callers has asked. A take moves idle groups in batches, and never at the
+// same time as a group in use.
+//
 // # The give-back of a group
 //
 //	drain    kcoord serves   the members give up their partitions, and transactions end

@@ -14,9 +14,17 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
+// brokers returns the client for a request about a group. Groups share their reads once these would queue for a connection.
+func (m *Groups) brokers() *cluster.Client {
+	if m.atWork.Load() > cluster.FewCallers {
+		return m.Owners.Cluster.Shared()
+	}
+	return m.Owners.Cluster
+}
+
 // coordinatorOf returns the broker that coordinates a group.
 func (m *Groups) coordinatorOf(id string) cluster.RequestorFunc {
-	return cluster.CoordinatorOf(m.Owners.Cluster, groupName(id))
+	return cluster.CoordinatorOf(m.brokers(), groupName(id))
 }
 
 // brokerOf is like coordinatorOf, and explains the errors of its requests.
@@ -72,17 +80,24 @@ func (m *Groups) checkComplete(ctx context.Context, records *state.Group) error 
 	return nil
 }
 
-// checkServesConsumers fails unless the broker serves the protocol of KIP-848.
-func (m *Groups) checkServesConsumers(ctx context.Context, id string) error {
-	p, err := m.lookUp(ctx, id, cluster.Query{ProbesConsumers: func(string, cluster.Presence) bool { return true }})
-	if p.LacksConsumers {
-		return errors.New("the broker does not serve the consumer protocol: set group.protocol=classic in the members first")
+// describeCopy returns the broker's copy of a group. For a group with members of KIP-848, it fails unless the broker serves that protocol.
+func (m *Groups) describeCopy(ctx context.Context, id string, hasConsumers bool) (cluster.Presence, error) {
+	p, err := m.lookUp(ctx, id, cluster.Query{WithRights: true, ProbesConsumers: func(string, cluster.Presence) bool { return hasConsumers }})
+	switch {
+	case hasConsumers && p.LacksConsumers:
+		return p, errors.New("the broker does not serve the consumer protocol: set group.protocol=classic in the members first")
+	case !hasConsumers && ctx.Err() == nil:
+		return p, nil // the later checks repeat their requests after an error
 	}
-	return err
+	return p, err
 }
 
-// checkRight fails unless the account may remove members and commit offsets. A heartbeat without a member changes nothing.
-func (m *Groups) checkRight(ctx context.Context, id string) error {
+// checkRight fails unless the account may remove members and commit offsets. Unless the description confirms that, it sends
+// a heartbeat without a member, which changes nothing.
+func (m *Groups) checkRight(ctx context.Context, id string, described cluster.Presence) error {
+	if described.Allows(kmsg.ACLOperationRead) {
+		return nil
+	}
 	resp, err := (&kmsg.HeartbeatRequest{Group: id, Generation: -1}).RequestWith(ctx, m.brokerOf(id))
 	if err != nil || resp.ErrorCode != kerr.GroupAuthorizationFailed.Code {
 		return err

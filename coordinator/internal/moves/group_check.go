@@ -38,7 +38,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	if err != nil {
 		return rep, err
 	}
-	described, err := t.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
+	described, err := t.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers, WithRights: true})
 	if err != nil {
 		return rep, err
 	}
@@ -58,7 +58,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	if _, mayPass := errors.AsType[notYet](obstacle); obstacle != nil && !mayPass {
 		return rep, obstacle
 	}
-	if err := cmp.Or(t.checkCured(id, seen), t.checkRight(ctx, id), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
+	if err := cmp.Or(t.checkCured(id, seen), t.checkRight(ctx, id, described), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
 		return rep, err
 	}
 	for _, txn := range records.Transactions() {
@@ -70,7 +70,10 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 		return rep, err
 	}
 	rep.Detail, err = t.checkTxnCommits(id, taken, seen.TxnCommits)
-	return rep, cmp.Or(obstacle, err)
+	if err = cmp.Or(obstacle, err); err == nil && t.DryRun {
+		rep.Detail += t.optionalRights(ctx, rep, described)
+	}
+	return rep, err
 }
 
 // records returns the broker's records of a group.

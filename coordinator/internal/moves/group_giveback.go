@@ -46,6 +46,8 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 	r := &reporter{report: report}
 	defer r.close()
 	return each(ctx, slices.Compact(slices.Sorted(slices.Values(ids))), giveBacksAtOnce, func(ctx context.Context, id string) error {
+		m.atWork.Add(1)
+		defer m.atWork.Add(-1)
 		rep, first, err := m.planGiveBack(ctx, id, c.Force)
 		late, isLate := errors.AsType[mirror.LateWrite](err)
 		if isLate && !c.DryRun {
@@ -165,10 +167,10 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 		was = wasStopped
 	} else if d.Consumer != nil {
 		was = wasConsumer
-		err = m.checkServesConsumers(ctx, id)
 	}
+	described, err := m.describeCopy(ctx, id, was == wasConsumer)
 	if err == nil {
-		err = m.checkRight(ctx, id)
+		err = m.checkRight(ctx, id, described)
 	}
 	if err == nil {
 		rep.Detail, err = m.checkLimits(ctx, id, d)
@@ -271,7 +273,11 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)
 	defer cancel()
-	err = retryMirror(limited, id, m.Mirror.Flush)
+	flush := m.Mirror.Flush
+	if string(move.Data) == wasStopped {
+		flush = m.Mirror.FlushStopped
+	}
+	err = retryMirror(limited, id, flush)
 	switch {
 	case ctx.Err() != nil:
 		return move, ctx.Err()

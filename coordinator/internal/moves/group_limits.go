@@ -52,7 +52,7 @@ func (m *Groups) checkLimits(ctx context.Context, id string, d group.Drained) (n
 
 // readLimits asks the broker that coordinates a group.
 func (m *Groups) readLimits(ctx context.Context, id string) (brokerLimits, error) {
-	found, err := m.Owners.Cluster.Locate(ctx, entity.Group, []string{id})
+	found, err := m.brokers().Locate(ctx, entity.Group, []string{id})
 	if err == nil {
 		err = kerr.ErrorForCode(found[0].ErrorCode)
 	}

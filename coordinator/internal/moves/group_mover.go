@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -66,6 +67,8 @@ type GroupOptions struct {
 // Groups moves groups. It is safe for concurrent use.
 type Groups struct {
 	GroupOptions
+
+	atWork atomic.Int32 // the groups that commands check or move right now
 
 	mu     sync.Mutex
 	takes  map[string]*taking       // of the groups that are being taken

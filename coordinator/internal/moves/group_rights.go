@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,11 +42,7 @@ func topicsOf(records *state.Group, taken group.Taken) []string {
 // commits, and the mirror and a give-back commit its offsets at the broker.
 func (m *Groups) checkTopicRights(ctx context.Context, id string, topics []string) error {
 	for some := range slices.Chunk(topics, topicsPerProbe) {
-		req := kmsg.NewPtrDescribeProducersRequest()
-		for _, topic := range some { // the broker checks the right, and then does not find the partition
-			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: []int32{math.MaxInt32}})
-		}
-		resp, err := req.RequestWith(ctx, m.brokerOf(id))
+		resp, err := cluster.ReadProbe(some).RequestWith(ctx, m.brokerOf(id))
 		if errors.Is(err, cluster.ErrUnsupported) { // before Kafka 2.8
 			return nil
 		} else if err != nil {
@@ -68,11 +63,13 @@ func (m *Groups) checkTopicRights(ctx context.Context, id string, topics []strin
 }
 
 // optionalRights returns the end of a group's plan. It names the missing rights without which the group still runs.
-func (m *Groups) optionalRights(ctx context.Context, rep Report) (notes string) {
+func (m *Groups) optionalRights(ctx context.Context, rep Report, described cluster.Presence) (notes string) {
 	denied := kerr.GroupAuthorizationFailed.Code
-	probe := &kmsg.OffsetDeleteRequest{Group: rep.Name}
-	if resp, err := probe.RequestWith(ctx, m.brokerOf(rep.Name)); err == nil && resp.ErrorCode == denied {
-		notes += "; kcoord's account lacks Delete on the group, so the mirror cannot delete its offsets"
+	if !described.Allows(kmsg.ACLOperationDelete) {
+		probe := &kmsg.OffsetDeleteRequest{Group: rep.Name}
+		if resp, err := probe.RequestWith(ctx, m.brokerOf(rep.Name)); err == nil && resp.ErrorCode == denied {
+			notes += "; kcoord's account lacks Delete on the group, so the mirror cannot delete its offsets"
+		}
 	}
 	if rep.Type != "consumer" {
 		return notes

@@ -3,8 +3,12 @@ package moves
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/groupmeta"
@@ -14,12 +18,20 @@ import (
 )
 
 // source is the broker's state of some groups in one partition of __consumer_offsets. It keeps only their latest
-// records, so its memory does not depend on the size of the partition. One goroutine uses it at a time.
+// records, so its memory does not depend on the size of the partition.
+//
+// Several goroutines may call catchUp and freeze, if each of them has its own group. Nothing may run beside forget.
 type source struct {
-	reader  *topiclog.Reader
-	scanner recordbatch.Scanner
-	codec   state.Codec
-	groups  *state.Groups
+	begun atomic.Int64 // counts the reads of the log
+
+	reading   *semaphore.Weighted // a lock for the next four fields
+	reader    *topiclog.Reader
+	scanner   recordbatch.Scanner
+	codec     state.Codec
+	completed int64 // the number of the latest read that has reached the end
+
+	access *semaphore.Weighted // a lock for the remaining fields; a writer takes all of it
+	groups *state.Groups
 	// writers has an entry for each wanted group. It contains the producer of each partition's latest offset, if that
 	// came in a transaction.
 	writers map[string]map[state.TopicPartition]int64
@@ -27,6 +39,7 @@ type source struct {
 
 func newSource(reader *topiclog.Reader, ids []string) *source {
 	s := &source{reader: reader, groups: state.NewGroups(), writers: map[string]map[state.TopicPartition]int64{}}
+	s.reading, s.access = semaphore.NewWeighted(1), semaphore.NewWeighted(math.MaxInt32)
 	s.scanner.Streaming = true
 	for _, id := range ids {
 		s.writers[id] = map[state.TopicPartition]int64{}
@@ -34,9 +47,37 @@ func newSource(reader *topiclog.Reader, ids []string) *source {
 	return s
 }
 
-// catchUp applies the records that the broker has written since the last call.
+// catchUp applies the records that the broker has written before the call. Concurrent calls share a read that began after them.
 func (s *source) catchUp(ctx context.Context) error {
-	return s.reader.CatchUp(ctx, s.scanner.Fetches(s.apply))
+	earlier := s.begun.Load()
+	if err := s.reading.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.reading.Release(1)
+	if s.completed > earlier {
+		return nil
+	}
+	own, consume := s.begun.Add(1), s.scanner.Fetches(s.apply)
+	err := s.reader.CatchUp(ctx, func(batches []byte, from int64) (int64, error) {
+		if err := s.access.Acquire(ctx, math.MaxInt32); err != nil {
+			return from, err
+		}
+		defer s.access.Release(math.MaxInt32)
+		return consume(batches, from)
+	})
+	if err == nil {
+		s.completed = own
+	}
+	return err
+}
+
+// freeze keeps the records unchanged while use runs.
+func (s *source) freeze(ctx context.Context, use func() error) error {
+	if err := s.access.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.access.Release(1)
+	return use()
 }
 
 func (s *source) apply(b *recordbatch.Scanned) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -22,10 +23,13 @@ import (
 )
 
 const (
-	partitionsAtOnce = 8
+	// A take works on partitionsAtOnce partitions. In each, it moves either one group that is in use, or a batch of idle groups.
+	partitionsAtOnce, idleAtOnce = cluster.FewCallers, 32
 	// patience is how long a take waits for a rebalance, a transaction or a member's heartbeat. It is longer than the
 	// longest heartbeat interval that Kafka's defaults allow.
 	patience = 20 * time.Second
+	// idleAfter is the time without requests after which a group counts as idle.
+	idleAfter = time.Minute
 	// While requests wait, a take waits maxPending for transactions, and maxCopy for the broker.
 	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
 	// A move waits maxFirstRead for the watcher before it begins, and maxWatch while requests wait.
@@ -53,7 +57,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 	r := &reporter{report: report}
 	defer r.close()
 	topic, topicErr := topiclog.Open(ctx, m.Owners.Cluster, txn.OffsetsTopic)
-	byPartition := map[int32][]string{}
+	byPartition, gate := map[int32][]string{}, newGate()
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		switch _, err := m.inspect(ctx, id); {
 		case err != nil:
@@ -68,7 +72,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 		}
 	}
 	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
-		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r}
+		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r, gate: gate}
 		return t.run(ctx, byPartition[p])
 	})
 }
@@ -99,51 +103,55 @@ type taking struct {
 	*reporter
 	GroupCommand
 	source *source
+	gate   *gate // of the whole call
 }
 
-// run takes groups, one after the other. Those that are not ready yet get another round.
+// candidate is a group that a take works on. Only one goroutine uses it at a time.
+type candidate struct {
+	id        string
+	attempts  int
+	isDone    bool // it has its last report
+	wasUndone bool // by the latest round
+
+	report   Report
+	obstacle error
+}
+
+// round is one attempt for each remaining group of a partition.
+type round struct {
+	older  storage.Offset // see check
+	isLast bool
+}
+
+// run takes groups. Those that are not ready yet get another round.
 func (t *taking) run(ctx context.Context, ids []string) error {
-	for _, id := range ids {
+	left := make([]*candidate, len(ids))
+	for i, id := range ids {
+		left[i] = &candidate{id: id}
 		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
 	}
 	err := t.source.catchUp(ctx)
 	if err == nil && !t.DryRun {
 		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
 	}
-	attempts := map[string]int{}
 	deadline, older := time.Now().Add(patience), t.source.reader.Next()
 	backoff := wait.Backoff{Pause: 50 * time.Millisecond, Max: time.Second}
 	for err == nil {
-		isLast, position := time.Now().After(deadline), t.source.reader.Next()
-		var waiting []string
-		for _, id := range ids {
-			rep, obstacle := t.check(ctx, id, storage.Offset(older))
-			switch _, mayPass := errors.AsType[notYet](obstacle); {
-			case ctx.Err() != nil:
-				return ctx.Err()
-			case mayPass && !isLast:
-				waiting = append(waiting, id)
-				continue
-			case errors.Is(obstacle, errOnlyGuard):
-				t.changeGuard(rep, true, t.DryRun, t.reporter)
-			case obstacle != nil:
-				t.refuse(rep, obstacle)
-			case t.DryRun:
-				t.send(rep, Planned, "no rebalance"+rep.Detail+t.optionalRights(ctx, rep))
-			default:
-				attempts[id]++
-				if err := t.take(ctx, rep, !isLast && attempts[id] < maxAttempts); errors.Is(err, errRepeat) {
-					waiting = append(waiting, id)
+		r, position := round{storage.Offset(older), time.Now().After(deadline)}, t.source.reader.Next()
+		for batch, areIdle := range t.batches(ctx, left) {
+			if err := t.runBatch(ctx, batch, areIdle, r); err != nil {
+				return err
+			}
+			for _, c := range batch {
+				if c.isDone {
+					t.source.forget(c.id)
+				} else if c.wasUndone {
 					position = t.source.reader.Next() // an interrupted transaction must end before the next attempt
-					continue
-				} else if err != nil {
-					return err
 				}
 			}
-			t.source.forget(id)
 		}
-		ids, older = waiting, position
-		if len(ids) == 0 {
+		left, older = slices.DeleteFunc(left, func(c *candidate) bool { return c.isDone }), position
+		if len(left) == 0 {
 			return nil
 		}
 		if err = backoff.Sleep(ctx); err == nil {
@@ -151,11 +159,81 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 		}
 	}
 	if ctx.Err() == nil {
-		for _, id := range ids {
-			t.refuse(Report{Name: id}, err)
+		for _, c := range left {
+			t.refuse(Report{Name: c.id}, err)
 		}
 	}
 	return ctx.Err()
+}
+
+// batches yields the groups that move together, and whether they are idle. A batch needs far less work for each group, but
+// holds its requests for longer. So a group in use moves alone. A dry run holds no requests.
+func (t *taking) batches(ctx context.Context, all []*candidate) iter.Seq2[[]*candidate, bool] {
+	return func(yield func([]*candidate, bool) bool) {
+		var idle, used []*candidate
+		for i, c := range all {
+			if !t.DryRun && t.isUsed(ctx, c.id) {
+				used = append(used, c)
+			} else {
+				idle = append(idle, c)
+			}
+			if len(idle) == idleAtOnce || len(idle) > 0 && i == len(all)-1 {
+				if !yield(idle, true) {
+					return
+				}
+				idle = nil
+			}
+		}
+		for _, c := range used {
+			if !yield([]*candidate{c}, false) {
+				return
+			}
+		}
+	}
+}
+
+// isUsed reports whether a member or a commit of a group may have passed through kcoord lately.
+func (t *taking) isUsed(ctx context.Context, id string) bool {
+	status, err := t.Owners.Inspect(ctx, groupName(id))
+	return err != nil || time.Since(status.Passed) < idleAfter
+}
+
+// runBatch checks groups, and then takes those without an obstacle. Only the takes change the source.
+func (t *taking) runBatch(ctx context.Context, batch []*candidate, areIdle bool, r round) error {
+	defer t.gate.begin(areIdle)()
+	t.atWork.Add(int32(len(batch)))
+	defer t.atWork.Add(-int32(len(batch)))
+	err := each(ctx, batch, len(batch), func(ctx context.Context, c *candidate) error {
+		c.report, c.obstacle = t.check(ctx, c.id, r.older)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return each(ctx, batch, len(batch), func(ctx context.Context, c *candidate) error { return t.decide(ctx, c, r) })
+}
+
+// decide acts on the result of a group's check.
+func (t *taking) decide(ctx context.Context, c *candidate, r round) error {
+	c.isDone, c.wasUndone = true, false
+	switch _, mayPass := errors.AsType[notYet](c.obstacle); {
+	case mayPass && !r.isLast:
+		c.isDone = false
+	case errors.Is(c.obstacle, errOnlyGuard):
+		t.changeGuard(c.report, true, t.DryRun, t.reporter)
+	case c.obstacle != nil:
+		t.refuse(c.report, c.obstacle)
+	case t.DryRun:
+		t.send(c.report, Planned, "no rebalance"+c.report.Detail)
+	default:
+		c.attempts++
+		err := t.take(ctx, c.report, !r.isLast && c.attempts < maxAttempts)
+		if !errors.Is(err, errRepeat) {
+			return err
+		}
+		c.isDone, c.wasUndone = false, true
+	}
+	return nil
 }
 
 // take lends the source to the phase copy. After an error, that phase may still use it.
@@ -208,23 +286,36 @@ func (t *taking) store(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	var records *state.Group
 	for {
 		if err := s.catchUp(ctx); errors.Is(err, topiclog.ErrThrottled) {
 			return notYet{err} // undo the copy and retry, so that clients do not wait for the quota
 		} else if err != nil {
 			return err
 		}
-		if records, err = m.records(ctx, s, id, described); err != nil {
+		var pending error
+		err := s.freeze(ctx, func() error {
+			records, err := m.records(ctx, s, id, described)
+			switch {
+			case err != nil:
+				return err
+			case records.Pending() > 0:
+				pending = errPending(records.Transactions()[0])
+				return nil
+			}
+			return t.storeRecords(ctx, records, described)
+		})
+		if pending == nil {
 			return err
 		}
-		if records.Pending() == 0 {
-			break
-		}
 		if time.Since(began) > maxPending || wait.Sleep(ctx, 5*time.Millisecond) != nil {
-			return errPending(records.Transactions()[0])
+			return pending
 		}
 	}
+}
+
+// storeRecords checks the final records of a group, and stores them.
+func (t *taking) storeRecords(ctx context.Context, records *state.Group, described cluster.Presence) error {
+	m, id := t.Groups, records.ID()
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	if err == nil {
 		err = m.checkCured(id, status)

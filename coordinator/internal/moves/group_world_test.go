@@ -40,6 +40,10 @@ type world struct {
 	mu    sync.Mutex
 	fake  *clustertest.Broker
 	fault func(kmsg.Request) error // decides whether a request to the broker fails; may be nil
+
+	// Set these while no request is in flight.
+	delay  time.Duration // of each response
+	rights int32         // the account's operations on classic groups, if the broker is asked for them
 }
 
 var topicID = [16]byte{1}
@@ -128,6 +132,7 @@ func (w *world) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Respo
 	w.mu.Lock()
 	fault := w.fault
 	w.mu.Unlock()
+	defer time.Sleep(w.delay)
 	if fault != nil {
 		if err := fault(req); err != nil {
 			return nil, err
@@ -154,6 +159,9 @@ func (w *world) serveGroups(req kmsg.Request) kmsg.Response {
 		resp := &kmsg.DescribeGroupsResponse{Version: r.Version}
 		for _, id := range r.Groups {
 			resp.Groups = append(resp.Groups, *do[*kmsg.DescribeGroupsResponseGroup](w.broker, group.Describe{Group: id}))
+			if r.IncludeAuthorizedOperations {
+				resp.Groups[len(resp.Groups)-1].AuthorizedOperations = w.rights
+			}
 		}
 		return resp
 	case *kmsg.ConsumerGroupDescribeRequest:
