@@ -17,9 +17,15 @@ const (
 
 // Each makes one call for each item, and passes the outcomes to use in the order of the items. With many items, several
 // calls are in flight. After an error of call or use, Each starts no more calls, but still passes on the outcomes of those in
-// flight. It returns the first error.
-func Each[Item, Result any](items []Item, call func(Item) (Result, error), use func(Item, Result, error) error) error {
-	return each(items, widthFor(len(items)), call, use)
+// flight. It returns the first error. The step, such as "planning", is for the progress.
+func Each[Item, Result any](step string, items []Item, call func(Item) (Result, error), use func(Item, Result, error) error) error {
+	progress := NewProgress()
+	defer progress.Clear()
+	progress.Begin(step, int64(len(items)))
+	return each(items, widthFor(len(items)), call, func(item Item, result Result, err error) error {
+		progress.Add(1)
+		return use(item, result, err)
+	})
 }
 
 func widthFor(items int) int { return min(max(items/itemsPerCall, 1), maxInFlight) }

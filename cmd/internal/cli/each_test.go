@@ -26,7 +26,7 @@ func TestEach(t *testing.T) {
 			var mu sync.Mutex
 			var started, inFlight, width int
 			var used []int
-			err := Each(items, func(i int) (int, error) {
+			err := Each("counting", items, func(i int) (int, error) {
 				mu.Lock()
 				started, inFlight, width = started+1, inFlight+1, max(width, inFlight+1)
 				mu.Unlock()

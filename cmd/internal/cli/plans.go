@@ -46,10 +46,14 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, isDryRun bool) error {
 	var warnings GroupWarnings
 	defer warnings.Print()
+	progress := NewProgress()
+	defer progress.Clear()
+	progress.Begin("checking the plans", int64(len(plans)))
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		return eachPlan(plans, func(plan *adminpb.OffsetsPlan) (*adminpb.CheckOffsetsResponse, error) {
 			return api.Check(ctx, &adminpb.CheckOffsetsRequest{Plan: plan, AllowMembers: isDryRun, AllowDifferences: isDryRun}, isDryRun)
 		}, func(plan *adminpb.OffsetsPlan, resp *adminpb.CheckOffsetsResponse, err error) error {
+			progress.Add(1)
 			if err == nil {
 				warnings.Add(plan.GetGroup(), resp.GetWarnings()...)
 				warnings.Add(plan.GetGroup(), newGroupWarning(ctx, a, plan, len(plans))...)

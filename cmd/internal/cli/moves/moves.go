@@ -200,11 +200,12 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		cli.PrintWarnings([]string{"the broker may keep the copies of deleted groups, because its groups cannot be listed: " + brokerUnknown})
 	}
 	names, noMatch := selector.Select(m.kind.noun(), names)
-	bar := cli.NewProgressBar(os.Stderr)
-	defer bar.Clear()
+	progress := cli.NewProgress()
+	defer progress.Clear()
+	progress.Begin("planning", int64(len(names)))
 	// Without names, the request only shows whether kcoord can move anything.
 	plan, err := receive(ctx, api.PlanMoves, m.kind.request(m.to, names), func(done int, _ *adminpb.MoveReport) {
-		bar.Draw(done, len(names), "planning")
+		progress.Add(int64(done) - progress.Done)
 	})
 	switch {
 	case ctx.Err() != nil:

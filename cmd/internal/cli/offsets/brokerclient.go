@@ -211,20 +211,34 @@ func (b *brokerClient) awaitCoordinator(ctx context.Context) error {
 	return nil
 }
 
-// offsets returns the committed offsets of a group. A group that does not exist has none.
-func (b *brokerClient) offsets(ctx context.Context, group string) (map[entity.TopicPartition]committedOffset, error) {
-	var fetched kadm.OffsetResponses
+// offsets returns the committed offsets of groups, in their order. A group that does not exist has none.
+func (b *brokerClient) offsets(ctx context.Context, groups []string) ([]groupOffsets, error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	all := make([]groupOffsets, len(groups))
 	err := b.checked(ctx, func() (err error) {
-		if fetched, err = b.FetchOffsets(ctx, group); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			return fmt.Errorf("cannot read the offsets of group %q on %s: %s", group, b.address, check.ShortError(err))
+		fetched := b.FetchManyOffsets(ctx, groups...)
+		for i, group := range groups {
+			resp, isAnswered := fetched[group]
+			if !isAnswered {
+				resp.Err = errors.New("the response lacks the group")
+			}
+			if all[i], err = b.offsetsIn(group, resp); err != nil {
+				return err
+			}
 		}
 		return nil
-	}, group)
-	if err != nil {
-		return nil, err
+	}, groups...)
+	return all, err
+}
+
+func (b *brokerClient) offsetsIn(group string, resp kadm.FetchOffsetsResponse) (groupOffsets, error) {
+	if resp.Err != nil && !errors.Is(resp.Err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("cannot read the offsets of group %q on %s: %s", group, b.address, check.ShortError(resp.Err))
 	}
-	offsets := map[entity.TopicPartition]committedOffset{}
-	for topic, partitions := range fetched {
+	offsets := groupOffsets{}
+	for topic, partitions := range resp.Fetched {
 		for p, o := range partitions {
 			if o.Err != nil {
 				return nil, fmt.Errorf("cannot read the offset of group %q for %s-%d on %s: %s", group, topic, p, b.address, check.ShortError(o.Err))

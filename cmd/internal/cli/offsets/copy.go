@@ -89,24 +89,11 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return nil, err
 		}
-		var copies []groupCopy
-		for _, g := range groups {
-			if err := pending.await(ctx, g.Group); err != nil {
-				copies = append(copies, failedCopy(g.Group, g.State, err))
-				continue
-			}
-			source, err := b.offsets(ctx, g.Group)
-			if err != nil {
-				return nil, err
-			}
-			target, err := kcoordOffsets(ctx, api, g.Group)
-			if err != nil {
-				copies = append(copies, failedCopy(g.Group, g.State, a.ConvertError(err)))
-				continue
-			}
-			copies = append(copies, planCopy(g.Group, g.State, source, target, i.Overwrite))
+		copies := make([]groupCopy, len(groups))
+		for n, g := range groups {
+			copies[n] = emptyCopy(g.Group, g.State)
 		}
-		return copies, nil
+		return copies, comparison{a: a, api: api, broker: b, pending: pending, overwrite: i.Overwrite}.run(ctx, copies)
 	}, func(api cli.API, _ *brokerClient) copyTarget { return kcoordTarget{api} })
 }
 
@@ -166,21 +153,11 @@ func (e *exportCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		}
 		var copies []groupCopy
 		for _, g := range listed.GetGroups() {
-			if !e.selected(g.GetGroup()) {
-				continue
+			if e.selected(g.GetGroup()) {
+				copies = append(copies, emptyCopy(g.GetGroup(), g.GetState()))
 			}
-			source, err := kcoordOffsets(ctx, api, g.GetGroup())
-			if err != nil {
-				copies = append(copies, failedCopy(g.GetGroup(), g.GetState(), a.ConvertError(err)))
-				continue
-			}
-			target, err := b.offsets(ctx, g.GetGroup())
-			if err != nil {
-				return nil, err
-			}
-			copies = append(copies, planCopy(g.GetGroup(), g.GetState(), source, target, e.Overwrite))
 		}
-		return copies, nil
+		return copies, comparison{a: a, api: api, broker: b, isExport: true, overwrite: e.Overwrite}.run(ctx, copies)
 	}, func(_ cli.API, b *brokerClient) copyTarget { return b })
 }
 
@@ -258,12 +235,12 @@ func describeChanges(offsets, groups int) string {
 }
 
 // kcoordOffsets returns the committed offsets of a group in kcoord. A group that does not exist has none.
-func kcoordOffsets(ctx context.Context, api cli.API, group string) (map[entity.TopicPartition]committedOffset, error) {
+func kcoordOffsets(ctx context.Context, api cli.API, group string) (groupOffsets, error) {
 	resp, err := api.ListOffsets(ctx, &adminpb.ListOffsetsRequest{Group: group})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
-	offsets := map[entity.TopicPartition]committedOffset{}
+	offsets := groupOffsets{}
 	for _, o := range resp.GetOffsets() {
 		offsets[entity.PartitionOf(o.GetTopic(), o.GetPartition())] = committedOffset{o.GetOffset(), o.GetLeaderEpoch(), o.GetMetadata()}
 	}

@@ -18,7 +18,7 @@ import (
 
 const (
 	// groupsAtOnce lets the groups share the syncs of the target.
-	groupsAtOnce = 32
+	groupsAtOnce = 64
 	// changesAtOnce limits the target's memory, and the time of each call.
 	changesAtOnce = 50_000
 	// maxUnavailable ends a copy whose target is gone. Single groups can be unavailable too.

@@ -58,7 +58,7 @@ func findPendingOffsets(ctx context.Context, b *brokerClient) (*pendingOffsets, 
 
 // await waits until a group has no pending offsets. Otherwise the import could miss offsets that are about to be
 // committed, and their records would be processed twice.
-func (p *pendingOffsets) await(ctx context.Context, group string) error {
+func (p *pendingOffsets) await(ctx context.Context, group string, progress *cli.Progress) error {
 	if len(p.isQuiet) > 0 && p.isQuiet[coordinator.ShardOf(group, len(p.isQuiet))] {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (p *pendingOffsets) await(ctx context.Context, group string) error {
 		case time.Now().After(p.until):
 			return cli.Refuse(fmt.Errorf("group %q has offsets in an open transaction on %s: let its producer end the transaction, then import again", group, p.broker.address))
 		case !hasWarned:
-			cli.PrintWarnings([]string{fmt.Sprintf("group %q has offsets in an open transaction; waiting for its end", group)})
+			progress.Warn("group %q has offsets in an open transaction; waiting for its end", group)
 		}
 		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return ctx.Err()

@@ -19,6 +19,8 @@ type committedOffset struct {
 	metadata    string
 }
 
+type groupOffsets = map[entity.TopicPartition]committedOffset
+
 // groupCopy plans the copy of one group's offsets from a source to a target.
 type groupCopy struct {
 	plan  *adminpb.OffsetsPlan
@@ -28,15 +30,21 @@ type groupCopy struct {
 	err   error  // why the offsets of the group cannot be read; the group is not copied then
 }
 
+func emptyCopy(group, state string) groupCopy {
+	return groupCopy{plan: &adminpb.OffsetsPlan{Group: group, State: state}, state: state}
+}
+
 // failedCopy returns the plan for a group that is skipped because of an error.
 func failedCopy(group, state string, err error) groupCopy {
-	return groupCopy{plan: &adminpb.OffsetsPlan{Group: group, State: state}, state: state, err: err}
+	c := emptyCopy(group, state)
+	c.err = err
+	return c
 }
 
 // planCopy compares the offsets of a group. If an offset is higher at the target, it is usually newer. So it is kept,
 // unless overwrite is set.
-func planCopy(group, state string, source, target map[entity.TopicPartition]committedOffset, overwrite bool) groupCopy {
-	c := groupCopy{plan: &adminpb.OffsetsPlan{Group: group, State: state}, state: state}
+func planCopy(group, state string, source, target groupOffsets, overwrite bool) groupCopy {
+	c := emptyCopy(group, state)
 	for _, p := range slices.SortedFunc(maps.Keys(source), entity.TopicPartition.Compare) {
 		from, to := source[p], committedOffset{offset: -1}
 		current, exists := target[p]

@@ -65,7 +65,7 @@ func (d *deleteCommand) planMatching(ctx context.Context, api cli.API, partition
 			return t.Topic == c.Topic && (len(t.Partitions) == 0 || slices.Contains(t.Partitions, c.Partition))
 		})
 	}
-	err = cli.Each(groups, func(group string) (*adminpb.OffsetsPlan, error) {
+	err = cli.Each("planning", groups, func(group string) (*adminpb.OffsetsPlan, error) {
 		return askPlan(ctx, api, &adminpb.PlanOffsetsRequest{Group: group, Target: deletion, AllowMembers: true}) // ConfirmAndApply checks the members
 	}, func(_ string, plan *adminpb.OffsetsPlan, err error) error {
 		if err != nil {

@@ -114,7 +114,7 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 			return nil, err
 		}
 	}
-	err = cli.Each(groups, func(group string) (*adminpb.OffsetsPlan, error) {
+	err = cli.Each("planning", groups, func(group string) (*adminpb.OffsetsPlan, error) {
 		own := proto.CloneOf(req)
 		own.Group = group
 		return askPlan(ctx, api, own)

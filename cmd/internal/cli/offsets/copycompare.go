@@ -1,0 +1,74 @@
+package offsets
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli"
+)
+
+// groupsPerRead is the number of groups whose offsets a copy reads with one request to each broker.
+const groupsPerRead = 100
+
+// comparison plans the copies between kcoord and a running broker.
+type comparison struct {
+	a       *cli.AdminFlags
+	api     cli.API
+	broker  *brokerClient
+	pending *pendingOffsets // nil in an export
+
+	isExport, overwrite bool
+}
+
+// run fills empty copies. A group that kcoord cannot read gets its own error.
+func (c comparison) run(ctx context.Context, copies []groupCopy) error {
+	progress := cli.NewProgress()
+	defer progress.Clear()
+	progress.Begin("comparing the offsets", int64(len(copies)))
+	for batch := range slices.Chunk(copies, groupsPerRead) {
+		var ready []*groupCopy
+		for i := range batch {
+			if !c.isExport {
+				batch[i].err = c.pending.await(ctx, batch[i].plan.GetGroup(), progress)
+			}
+			if batch[i].err == nil {
+				ready = append(ready, &batch[i])
+			}
+		}
+		if err := c.compare(ctx, ready); err != nil {
+			return err
+		}
+		progress.Add(int64(len(batch)))
+	}
+	return nil
+}
+
+func (c comparison) compare(ctx context.Context, copies []*groupCopy) error {
+	groups := make([]string, len(copies))
+	for i, one := range copies {
+		groups[i] = one.plan.GetGroup()
+	}
+	atBroker, err := c.broker.offsets(ctx, groups)
+	if err != nil {
+		return err
+	}
+	var calls errgroup.Group
+	calls.SetLimit(groupsAtOnce)
+	for i, one := range copies {
+		calls.Go(func() error {
+			switch own, err := kcoordOffsets(ctx, c.api, groups[i]); {
+			case err != nil:
+				one.err = c.a.ConvertError(err)
+			case c.isExport:
+				*one = planCopy(groups[i], one.state, own, atBroker[i], c.overwrite)
+			default:
+				*one = planCopy(groups[i], one.state, atBroker[i], own, c.overwrite)
+			}
+			return nil
+		})
+	}
+	_ = calls.Wait() // each copy has its error
+	return context.Cause(ctx)
+}
