@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"sync"
@@ -56,7 +57,7 @@ func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) 
 	}
 	shared, err := batcher.(*readBatcher).Await(ctx, names, func(ctx context.Context, all [][]string) sharedResponse { return s.sendAll(ctx, key, all) })
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s request: %w", kmsg.NameForKey(req.Key()), err)
 	}
 	if shared.pick != nil {
 		if resp, isComplete := shared.pick(names); isComplete {
@@ -68,6 +69,9 @@ func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) 
 }
 
 func (s *sharingSender) sendAll(ctx context.Context, key readKey, all [][]string) sharedResponse {
+	if ctx.Err() != nil { // all callers have left, and the attempt would close a healthy connection
+		return sharedResponse{}
+	}
 	names := all[0]
 	if len(all) > 1 {
 		names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(all...))))

@@ -17,7 +17,7 @@ const (
 )
 
 // Batcher lets concurrent callers share one run of a function. A run begins after all of its callers have arrived, so its
-// result is as fresh as that of a caller's own run. A lone caller does not wait. The zero value is ready for use.
+// result is as fresh as that of a caller's own run. A lone caller waits at most for Gather. The zero value is ready for use.
 type Batcher[In, Out any] struct {
 	// Gather is how long a batch waits for more callers, once calls overlap. Without it, a fast function gets small batches.
 	Gather time.Duration

@@ -225,7 +225,7 @@ func (m *Mirror) Flush(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, flush, false)
 }
 
-// FlushStopped is Flush for a group whose members do not wait for it. It needs fewer requests, but may take longer.
+// FlushStopped is Flush for a group that had no members at its plan. It needs fewer requests, but may take longer.
 func (m *Mirror) FlushStopped(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, flush, true)
 }

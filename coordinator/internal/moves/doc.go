@@ -36,8 +36,8 @@
 // # Many groups
 //
 // Each group has its own move, and succeeds or fails alone. Concurrent moves share the syncs of the log, and their reads at the
-// broker. A shared read begins after each of its callers has asked. A take moves idle groups in batches, and never at the
-// same time as a group in use.
+// broker. A shared read begins after each of its callers has asked. A take moves idle groups in batches, which take turns
+// with its groups in use.
 //
 // # The give-back of a group
 //

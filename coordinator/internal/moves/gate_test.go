@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestGateKeepsTheKindsApart(t *testing.T) {
@@ -21,6 +22,19 @@ func TestGateKeepsTheKindsApart(t *testing.T) {
 				t.Error("a group in use moves beside a batch")
 			}
 			end()
+		}
+	})
+}
+
+func TestGateOutwaitsStuckWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, began := newGate(), time.Now()
+		defer g.begin(true)()
+		for _, areIdle := range []bool{false, true, false} {
+			g.begin(areIdle)()
+		}
+		if waited := time.Since(began); waited != maxGateWait {
+			t.Errorf("the others have waited for %v", waited)
 		}
 	})
 }

@@ -98,6 +98,10 @@ func (m *Groups) checkRight(ctx context.Context, id string, described cluster.Pr
 	if described.Allows(kmsg.ACLOperationRead) {
 		return nil
 	}
+	if err := m.probes.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer m.probes.Release(1)
 	resp, err := (&kmsg.HeartbeatRequest{Group: id, Generation: -1}).RequestWith(ctx, m.brokerOf(id))
 	if err != nil || resp.ErrorCode != kerr.GroupAuthorizationFailed.Code {
 		return err

@@ -152,6 +152,12 @@ func (m *Groups) checkVersion(written *state.Classic) error {
 // checkProducers fails if one of the producers has a transactional id of the broker. Its transactions could not commit to
 // a group of kcoord.
 func (m *Groups) checkProducers(ctx context.Context, producers []int64) error {
+	if len(producers) > 0 {
+		if err := m.probes.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer m.probes.Release(1)
+	}
 	ids, err := m.transactionalIDs(ctx, producers)
 	if err != nil {
 		return err

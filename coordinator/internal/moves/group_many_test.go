@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/ownership"
@@ -166,6 +167,23 @@ func TestInterruptedCommandCanRunAgain(t *testing.T) {
 				w.t.Errorf("after the error %v, the second run has the results %v", err, results)
 			}
 			w.expectAll(ids, []*coordinator.Node{w.kcoord, w.broker}[i], 0)
+		}
+	})
+}
+
+func TestSlowBatchIsRepeatedAlone(t *testing.T) {
+	inWorld(t, "take", func(w *world) {
+		ids := w.addIdleGroups(10)
+		var isSlow atomic.Bool
+		w.failWith(func(req kmsg.Request) error {
+			if req.Key() == kmsg.ListOffsets.Int16() && len(w.kcoord.Moves()) > 1 && !isSlow.Swap(true) {
+				time.Sleep(3 * time.Second)
+				return topiclog.ErrThrottled
+			}
+			return nil
+		})
+		if results := w.runAll(take, ids); !isSlow.Load() || len(results[coordinator.MoveDone]) != len(ids) {
+			w.t.Errorf("slow: %t, results: %v", isSlow.Load(), results)
 		}
 	})
 }

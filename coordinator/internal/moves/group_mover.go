@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/internal/extras/watcher"
 	"github.com/kcoord/kcoord/coordinator/internal/mirror"
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/history"
@@ -69,6 +71,8 @@ type Groups struct {
 	GroupOptions
 
 	atWork atomic.Int32 // the groups that commands check or move right now
+	// probes limits the checks that cannot share a request. They must leave connections for the groups whose requests wait.
+	probes *semaphore.Weighted
 
 	mu     sync.Mutex
 	takes  map[string]*taking       // of the groups that are being taken
@@ -78,7 +82,10 @@ type Groups struct {
 
 // NewGroups returns the mover of groups.
 func NewGroups(o GroupOptions) *Groups {
-	return &Groups{GroupOptions: o, takes: map[string]*taking{}, soon: map[string]bool{}, actors: map[string]history.Actor{}}
+	return &Groups{
+		GroupOptions: o, probes: semaphore.NewWeighted(cluster.FewCallers / 2),
+		takes: map[string]*taking{}, soon: map[string]bool{}, actors: map[string]history.Actor{},
+	}
 }
 
 // actor returns the operator behind a group's move. That is unknown after a restart or a failover.

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -104,6 +105,8 @@ type taking struct {
 	GroupCommand
 	source *source
 	gate   *gate // of the whole call
+
+	hasBatch atomic.Bool // several groups share the source right now
 }
 
 // candidate is a group that a take works on. Only one goroutine uses it at a time.
@@ -167,12 +170,12 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 }
 
 // batches yields the groups that move together, and whether they are idle. A batch needs far less work for each group, but
-// holds its requests for longer. So a group in use moves alone. A dry run holds no requests.
+// holds its requests for longer. So a group in use moves alone, and so does a second attempt. A dry run holds no requests.
 func (t *taking) batches(ctx context.Context, all []*candidate) iter.Seq2[[]*candidate, bool] {
 	return func(yield func([]*candidate, bool) bool) {
 		var idle, used []*candidate
 		for i, c := range all {
-			if !t.DryRun && t.isUsed(ctx, c.id) {
+			if !t.DryRun && (c.attempts > 0 || t.isUsed(ctx, c.id)) {
 				used = append(used, c)
 			} else {
 				idle = append(idle, c)
@@ -201,10 +204,14 @@ func (t *taking) isUsed(ctx context.Context, id string) bool {
 // runBatch checks groups, and then takes those without an obstacle. Only the takes change the source.
 func (t *taking) runBatch(ctx context.Context, batch []*candidate, areIdle bool, r round) error {
 	defer t.gate.begin(areIdle)()
+	t.hasBatch.Store(len(batch) > 1)
 	t.atWork.Add(int32(len(batch)))
 	defer t.atWork.Add(-int32(len(batch)))
 	err := each(ctx, batch, len(batch), func(ctx context.Context, c *candidate) error {
 		c.report, c.obstacle = t.check(ctx, c.id, r.older)
+		if c.obstacle == nil && areIdle && !t.DryRun && !r.isLast && t.isUsed(ctx, c.id) {
+			c.obstacle = notYet{errors.New("a client has just begun to use it")}
+		}
 		return nil
 	})
 	if err != nil {
@@ -266,7 +273,9 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 	if t != nil && !move.IsResumed {
 		ctx, cancel := context.WithTimeout(ctx, maxCopy)
 		defer cancel()
-		err = t.store(ctx, id)
+		if err = t.store(ctx, id); err != nil && ctx.Err() != nil && t.hasBatch.Load() {
+			err = notYet{err} // another group of the batch may have used up the time
+		}
 	}
 	if err != nil {
 		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: refusalText(err)}
