@@ -75,7 +75,7 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 		atBroker, brokerErr = t.inspector.TxnsAtBroker(ctx, l, listed)
 		resp.BrokerTransactions, resp.BrokerUnknown = t.listedTxns(atBroker, true), errorText(brokerErr)
 	}
-	if req.GetBypasses() && len(listed) > 0 && brokerErr != nil && !errors.Is(brokerErr, inspect.ErrHiddenTxns) {
+	if req.GetBypasses() && len(listed) > 0 && errors.As(brokerErr, &inspect.UnlistedError{}) {
 		resp.BypassUnknown = resp.BrokerUnknown // the same request would wait for the same broker again
 	} else if req.GetBypasses() {
 		found, err := t.inspector.BypassedAmong(ctx, listed)

@@ -26,7 +26,8 @@ type Record struct {
 	At            int64  `json:"at"`
 	By            Client `json:"by"`
 	IsTxnAtBroker bool   `json:"txnAtBroker,omitempty"`
-	// Resumed is the time at which a transaction has first committed since. 0 means none.
+	// Resumed is the time at which a transaction has first committed since. 0 means none. For a guarded group, it is when the
+	// broker has accepted the offsets of one.
 	Resumed int64 `json:"resumed,omitempty"`
 
 	Producers []Producer `json:"producers,omitempty"`

@@ -49,6 +49,11 @@ func ListTxns(ctx context.Context, c Coordinator, l txn.List) ([]ListedTxn, erro
 	return all, nil
 }
 
+// UnlistedError means that a broker has not listed its transactional ids.
+type UnlistedError struct{ error }
+
+func (e UnlistedError) Unwrap() error { return e.error }
+
 // TxnsAtBroker lists the broker's transactional ids. The argument own has some of kcoord's, which saves look-ups.
 func (in *Inspector) TxnsAtBroker(ctx context.Context, filter txn.List, own []ListedTxn) ([]ListedTxn, error) {
 	b := in.Brokers()
@@ -63,7 +68,9 @@ func (in *Inspector) TxnsAtBroker(ctx context.Context, filter txn.List, own []Li
 	listCtx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
 	defer cancel()
 	all, listErr := cluster.ListTransactions(listCtx, b, req)
-	if listErr = topicinfo.Explain(listErr); listErr == nil && !hasProducers(all, filter.ProducerIDs) {
+	if listErr != nil {
+		listErr = UnlistedError{topicinfo.Explain(listErr)}
+	} else if !hasProducers(all, filter.ProducerIDs) {
 		listErr = CheckNoHiddenTxns(listCtx, b)
 	}
 	if filter.LongerThan >= 0 { // the broker also lists ended transactions that began long ago

@@ -42,6 +42,14 @@ func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (App
 	return a, nil
 }
 
+// withAuthor names an unknown author. Otherwise the reason could pose as a change by kcoord.
+func withAuthor(by history.Actor) history.Actor {
+	if by == (history.Actor{Command: by.Command}) {
+		by.User = "unknown"
+	}
+	return by
+}
+
 // submission is a plan as its group has received it, and the group's response.
 type submission struct {
 	group.SetOffsets
@@ -53,10 +61,7 @@ type submission struct {
 // submit checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
 // and changes them in one step.
 func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dryRun bool) (s submission, err error) {
-	if by == (history.Actor{Command: by.Command}) { // without an author, the reason could pose as a change by kcoord
-		by.User = "unknown"
-	}
-	s.SetOffsets = group.SetOffsets{Group: plan.Group, DryRun: dryRun, By: by, Detail: plan.Reason}
+	s.SetOffsets = group.SetOffsets{Group: plan.Group, DryRun: dryRun, By: withAuthor(by), Detail: plan.Reason}
 	if s.Changes, err = changesOf(plan); err != nil {
 		return s, err
 	}

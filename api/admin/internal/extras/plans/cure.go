@@ -346,7 +346,7 @@ func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Act
 		return a, err
 	}
 	a.Applied = applied
-	end := group.EndRefusals{Group: plan.Group, Refusals: plan.Refusals, By: by}
+	end := group.EndRefusals{Group: plan.Group, Refusals: plan.Refusals, By: withAuthor(by)}
 	end.IsUnmoved = !slices.ContainsFunc(applied.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected })
 	isEnded, err := inspect.AskGroup[bool](context.WithoutCancel(ctx), pl.Inspector.Coordinator, end)
 	if err == nil && !isEnded {
