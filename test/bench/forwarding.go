@@ -8,10 +8,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 
 	"github.com/kcoord/kcoord/storage/recordbatch"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
@@ -21,16 +23,20 @@ import (
 const (
 	fetchBatches = 64 // of 1 MB, they are more than the CPU's caches hold
 	streams      = 4  // connections; more of them would only queue
+
+	maxWriteRate = 2 << 30 // bytes per second; more than a broker writes to one partition
 )
+
+// promptDeletion makes a broker remove the files of a deleted topic at once, because the loads write gigabytes.
+var promptDeletion = rig.Settings{"log.segment.delete.delay.ms": "50", "log.initial.task.delay.ms": "50"}
 
 // forwarding sends uncompressed batches to one partition. The clients neither build nor decode them. The CPU time is
 // that of the proxy alone.
 func (b *bench) forwarding() {
 	haproxy := b.findHAProxy()
-	kafka := rig.NewBrokers(b.t, 1, rig.Settings{
-		"log.segment.delete.delay.ms": "1000", // the loads delete gigabytes
-		"ssl.keystore.type":           "PEM", "ssl.keystore.location": rig.SecuredFile("server.pem"),
-	})[0]
+	kafka := rig.NewBrokers(b.t, 1, rig.Merge(promptDeletion, rig.Settings{
+		"ssl.keystore.type": "PEM", "ssl.keystore.location": rig.SecuredFile("server.pem"),
+	}))[0]
 	kafka.JVM = rig.ProductionJVM
 	encrypted := kafka.Listen("TLS", "SSL")
 	kafka.Start()
@@ -106,8 +112,28 @@ func (b *bench) recordLoads(kafka *rig.Broker, size string, records int) []load 
 		return consumer(conn, metadata.Topics[0].TopicID, batch, records)
 	})
 	produce := stream("Produce", func(conn *rawclient.Conn) operation { return producer(conn, written, batch) })
-	produce.reset = func() { kafka.RecreateTopic(written) } // otherwise the disk would set the speed
+	produce.reset = func() {
+		b.emptyTopic(kafka, written) // otherwise the disk would set the speed
+		b.touchMemory(int(b.turn.Seconds() * maxWriteRate))
+	}
 	return []load{fetch, produce}
+}
+
+// emptyTopic waits until the broker has removed the topic's files. Otherwise the next turn would pay for that.
+func (b *bench) emptyTopic(kafka *rig.Broker, topic string) {
+	kafka.RecreateTopic(topic)
+	rig.Await(b.t, "the removal of the files of "+topic, func() bool {
+		left, err := filepath.Glob(filepath.Join(kafka.Settings["log.dirs"], "*-delete"))
+		return err == nil && len(left) == 0
+	})
+}
+
+// touchMemory uses and frees the memory that the page cache gets next. The host of a virtual machine may have taken free
+// memory back. Its first use then costs the broker several times as much as the rest of a Produce, in some turns but not in others.
+func (b *bench) touchMemory(size int) {
+	memory, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)
+	b.check(err)
+	b.check(unix.Munmap(memory))
 }
 
 // newBatch returns a batch whose records have about 1,000 bytes each.

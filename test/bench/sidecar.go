@@ -10,7 +10,7 @@ import (
 
 // sidecar shows what records with SASL_SSL cost a broker's machine. The CPU time of a sidecar includes that of its broker.
 func (b *bench) sidecar() {
-	secured := rig.NewSecured(b.t, 1, rig.Settings{"log.segment.delete.delay.ms": "1000"}) // the loads delete gigabytes
+	secured := rig.NewSecured(b.t, 1, promptDeletion)
 	kafka := secured.Brokers[0]
 	kafka.JVM = rig.ProductionJVM
 	kafka.Start()
