@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -155,15 +156,15 @@ func printRetired(a *cli.AdminFlags, results []*adminpb.Retirement) error {
 	if a.IsData() {
 		return a.PrintData(&adminpb.RetirementResponse{Retirements: results})
 	}
-	var text string
+	var text strings.Builder
 	for _, r := range results {
 		if r.GetStatus() == string(coordinator.TxnSkipped) {
-			text += table.Plain(r.GetTransactionalId()) + ": kept, because it was used after the plan\n"
+			text.WriteString(table.Plain(r.GetTransactionalId()) + ": kept, because it was used after the plan\n")
 		} else if r.GetDetail() != "" {
-			text += table.Plain(r.GetTransactionalId()+": "+r.GetStatus()+": "+r.GetDetail()) + "\n"
+			text.WriteString(table.Plain(r.GetTransactionalId()+": "+r.GetStatus()+": "+r.GetDetail()) + "\n")
 		}
 	}
-	return a.PrintNote(text + "Retired " + countIDs(idsWith(results, coordinator.TxnRetired)) + ".")
+	return a.PrintNote(text.String() + "Retired " + countIDs(idsWith(results, coordinator.TxnRetired)) + ".")
 }
 
 func formatLastUse(millis *int64) string {
