@@ -109,7 +109,9 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
 	c.host = clienthost.Of(nc.RemoteAddr())
 	c.workarounds = s.workarounds.NewConn()
-	c.socket, _ = nc.(*net.TCPConn)
+	if c.socket, _ = nc.(*net.TCPConn); c.socket != nil {
+		limitUnsent(c.socket)
+	}
 	c.changed.L, c.writer = &c.mu, c.runWriter
 	if s.o.Quorum != nil {
 		c.role = s.o.Quorum.Role()
