@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/shell"
 )
 
@@ -114,6 +115,11 @@ func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 
 // each runs a function for many rounds at once, so that they share the syncs of the log.
 func each(rounds []*round, f func(*round)) {
+	if len(rounds) == 1 { // a new goroutine would have to grow its stack
+		defer panics.Exit()
+		f(rounds[0])
+		return
+	}
 	var running sync.WaitGroup
 	var started atomic.Int64
 	for range min(len(rounds), maxRunning) {
