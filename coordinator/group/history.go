@@ -178,6 +178,7 @@ func (m *Machine) Sample(id string, all []history.Change) (_ []history.Change, o
 	}
 	if g := m.hard.Group(id); g != nil {
 		first := len(all)
+		all = slices.Grow(all, g.Offsets())
 		g.EachOffset(func(topic string, partition int32, o state.Offset) {
 			all = append(all, history.Change{Topic: topic, Partition: partition, After: positionOf(&o)})
 		})

@@ -52,6 +52,7 @@ type OffsetsSet struct {
 	// Differing lists the changes whose partition has another offset than expected. In this list, the field Expected
 	// contains the current offset. A dry run also lists them if Code is NON_EMPTY_GROUP.
 	Differing []OffsetChange
+	At        time.Time // of the commit; zero if the step has written nothing
 }
 
 // Entity implements Request.
@@ -83,6 +84,7 @@ func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
 	if len(set.Differing) == 0 && !r.DryRun {
 		m.writeOffsets(e, hard, r.Changes, out)
 		m.noteReset(e, out.Records, out)
+		set.At = m.now
 	}
 	return set
 }
