@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
@@ -137,7 +138,8 @@ func (q *reportQueue) update(change func()) {
 
 // send sends all reports, and returns the result of the moves.
 func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
-	const perResponse = 1000 // stays far below the 4 MiB that gRPC clients accept by default
+	const perResponse = 1000             // stays far below the 4 MiB that gRPC clients accept by default
+	const gather = 20 * time.Millisecond // otherwise each step of each move would have its own response
 	for {
 		if err := waitFor(stream.Context(), draining, q.changed); err != nil {
 			return err
@@ -154,6 +156,7 @@ func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
 		if isOver {
 			return moveStatus(err)
 		}
+		time.Sleep(gather)
 	}
 }
 

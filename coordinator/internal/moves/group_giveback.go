@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,8 @@ import (
 
 const (
 	giveBacksAtOnce = 64
+	// stoppedAtOnce lets more groups share each request and sync. These groups have no members that would wait for the others.
+	stoppedAtOnce = 256
 	// maxDrain is longer than the default session timeout, so a dead member does not prevent a give-back.
 	maxDrain = time.Minute
 	// maxFlush limits the wait for the broker, before the move and while requests wait.
@@ -45,7 +48,7 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 	}
 	r := &reporter{report: report}
 	defer r.close()
-	return each(ctx, slices.Compact(slices.Sorted(slices.Values(ids))), giveBacksAtOnce, func(ctx context.Context, id string) error {
+	giveBack := func(ctx context.Context, id string) error {
 		m.atWork.Add(1)
 		defer m.atWork.Add(-1)
 		rep, first, err := m.planGiveBack(ctx, id, c.Force)
@@ -80,7 +83,31 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 			r.send(rep, Planned, "all members pause for one rebalance"+rep.Detail)
 		}
 		return nil
+	}
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	if len(ids) > giveBacksAtOnce {
+		var err error
+		if ids, err = m.eachStopped(ctx, ids, giveBack); err != nil {
+			return err
+		}
+	}
+	return each(ctx, ids, giveBacksAtOnce, giveBack)
+}
+
+// eachStopped calls work for the groups without members and transactions, and returns the other groups.
+func (m *Groups) eachStopped(ctx context.Context, ids []string, work func(context.Context, string) error) (others []string, _ error) {
+	var mu sync.Mutex
+	err := each(ctx, ids, stoppedAtOnce, func(ctx context.Context, id string) error {
+		if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err == nil && len(d.Members)+d.Transactions == 0 {
+			return work(ctx, id)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		others = append(others, id)
+		return nil
 	})
+	slices.Sort(others)
+	return others, err
 }
 
 // GiveBackSoon gives a group back in the background, unless it already does.

@@ -153,7 +153,7 @@ func TestGroupInUseWaitsForNoBatch(t *testing.T) {
 
 func TestInterruptedCommandCanRunAgain(t *testing.T) {
 	inWorld(t, "take and give back", func(w *world) {
-		ids := w.addIdleGroups(200)
+		ids := w.addIdleGroups(600)
 		for i, c := range []command{take, giveBack} {
 			ctx, interrupt := context.WithCancel(w.t.Context())
 			err := c(w.kcoord, ctx, ids, false, func(r coordinator.MoveReport) {
@@ -184,6 +184,29 @@ func TestSlowBatchIsRepeatedAlone(t *testing.T) {
 		})
 		if results := w.runAll(take, ids); !isSlow.Load() || len(results[coordinator.MoveDone]) != len(ids) {
 			w.t.Errorf("slow: %t, results: %v", isSlow.Load(), results)
+		}
+	})
+}
+
+func TestGiveBackBeginsWithStoppedGroups(t *testing.T) {
+	inWorld(t, "give back", func(w *world) {
+		ids := w.addIdleGroups(100)
+		w.runAll(take, ids)
+		m := join(w.kcoord, "0-member", false)
+		w.owner(m.group, m.id)
+		done, before := 0, -1
+		ctx, interrupt := context.WithCancel(w.t.Context())
+		defer interrupt()
+		_ = giveBack(w.kcoord, ctx, append(ids, m.group), false, func(r coordinator.MoveReport) { // ends with the interrupt
+			if r.Name == m.group && before < 0 {
+				before = done
+				interrupt()
+			} else if r.Status == coordinator.MoveDone {
+				done++
+			}
+		})
+		if before != len(ids) {
+			w.t.Errorf("the group with a member has moved after %d of %d stopped groups", before, len(ids))
 		}
 	})
 }
