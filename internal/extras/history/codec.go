@@ -156,6 +156,19 @@ func DecodeEvent(b []byte) (Event, bool) {
 	return e, true
 }
 
+// DecodeKind returns the kind of a stored event, or 0. It costs much less than DecodeEvent, and does not check the other fields.
+func DecodeKind(b []byte) (kind Kind) {
+	if len(b) > 0 && b[0] == eventVersion {
+		eachField(b[1:], func(field protowire.Number, n int64, _ []byte) bool {
+			if field == fieldKind {
+				kind = Kind(n)
+			}
+			return kind == 0
+		})
+	}
+	return kind
+}
+
 func appendActor(b []byte, a *Actor) []byte {
 	b = appendText(b, fieldPrincipal, a.Principal)
 	b = appendText(b, fieldUser, a.User)

@@ -39,6 +39,9 @@ func TestEventRoundTrip(t *testing.T) {
 		if got, ok := DecodeEvent([]byte(value)); !ok || !reflect.DeepEqual(got, codecEvent) {
 			t.Errorf("%q is read as %+v, %t", value, got, ok)
 		}
+		if got := DecodeKind([]byte(value)); got != codecEvent.Kind {
+			t.Errorf("%q has the kind %v", value, got)
+		}
 	}
 	for _, value := range []string{"", "\x01", "\x02" + storedEvent[1:], storedEvent[:len(storedEvent)-1]} {
 		if got, ok := DecodeEvent([]byte(value)); ok {

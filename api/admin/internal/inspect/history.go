@@ -108,7 +108,11 @@ func (in *Inspector) JudgedEvents(ctx context.Context, brokers LogRanges, id str
 
 // LogStarts returns the first position of each partition of some topics.
 func LogStarts(logs lag.Ranges, topics []string) map[entity.TopicPartition]history.Position {
-	starts := map[entity.TopicPartition]history.Position{}
+	partitions := 0
+	for _, topic := range topics {
+		partitions += len(logs[topic])
+	}
+	starts := make(map[entity.TopicPartition]history.Position, partitions)
 	for _, topic := range topics {
 		for n, log := range logs[topic] {
 			starts[entity.PartitionOf(topic, n)] = history.Position{Offset: log.Start, TopicID: log.TopicID}

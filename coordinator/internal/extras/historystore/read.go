@@ -58,7 +58,11 @@ func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name,
 		if err := s.locked(ctx, func() error { return s.load(name, r.streams(), r.add) }); err != nil {
 			return nil, err
 		}
-		all = append(all, r.result()...)
+		if events := r.result(); len(all) == 0 && len(events) > 0 {
+			all = events
+		} else {
+			all = append(all, events...)
+		}
 	}
 	return all, nil
 }
@@ -98,10 +102,8 @@ func (r *reading) add(rec record) {
 	if c, _ := rec.header(); !r.Overlaps(time.UnixMilli(c.first), endOf(&rec)) {
 		return
 	}
-	if len(r.Kinds) > 0 && !hasChunks(rec.Stream) { // so that many events of other kinds do not hide these
-		if e, ok := history.DecodeEvent(rec.value); !ok || !r.HasKind(e.Kind) {
-			return
-		}
+	if !hasChunks(rec.Stream) && !r.HasKind(history.DecodeKind(rec.value)) { // so that many events of other kinds do not hide these
+		return
 	}
 	rec.value = slices.Clone(rec.value)
 	switch {
@@ -128,7 +130,7 @@ func (r *reading) skipUntil(t time.Time) {
 
 func (r *reading) result() []history.Event {
 	events := r.exactEvents()
-	events = append(r.progress(), events...)
+	events = slices.Insert(events, 0, r.progress()...)
 	slices.SortStableFunc(events, func(a, b history.Event) int { return a.At.Compare(b.At) })
 	if r.Last > 0 {
 		events = events[max(len(events)-r.Last, 0):]
@@ -142,7 +144,7 @@ func (r *reading) exactEvents() []history.Event {
 		history.Event
 		sequence uint64
 	}
-	var found []numbered
+	found := make([]numbered, 0, min(len(r.events)+len(r.single), 16))
 	changes := 0
 	// cut sorts the events, newest first, and drops those that exceed a limit.
 	cut := func() {
@@ -192,7 +194,7 @@ func (r *reading) exactEvents() []history.Event {
 		}
 	}
 	cut()
-	events := make([]history.Event, len(found))
+	events := make([]history.Event, len(found), len(found)+1) // with room for the current offsets
 	for i := range found {
 		events[len(found)-1-i] = found[i].Event
 	}

@@ -96,11 +96,14 @@ type Batch struct {
 func Batches(changes []GroupChange) (all []*Batch) {
 	slices.SortFunc(changes, func(a, b GroupChange) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Group, b.Group)) })
 	latest := map[cause]*Batch{}
-	for _, c := range changes {
+	for i, c := range changes {
 		b := latest[c.cause()]
 		if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
 			b = &Batch{groups: map[string]bool{}}
 			latest[c.cause()], all = b, append(all, b)
+		}
+		if len(b.Changes) == cap(b.Changes) { // append grows long slices in small steps, and a change is large
+			b.Changes = slices.Grow(b.Changes, min(len(b.Changes), len(changes)-i))
 		}
 		b.Changes, b.groups[c.Group] = append(b.Changes, c), true
 	}

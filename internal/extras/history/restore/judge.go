@@ -19,7 +19,7 @@ type LogStarts func(topics []string) map[Partition]history.Position
 // order of the log.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
 	events = history.InOrder(applyDismissals(events))
-	moves, tracks := make([][]move, len(events)), map[Partition]track{}
+	moves, tracks := make([][]move, len(events)), make(map[Partition]track, len(current.Changes))
 	for i := range events {
 		if e := &events[i]; e.Kind != history.Progress {
 			moves[i] = make([]move, len(e.Changes))
@@ -31,7 +31,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 			}
 		}
 	}
-	now, consumers := map[Partition]*history.Position{}, map[client]bool{}
+	now, consumers := make(map[Partition]*history.Position, len(current.Changes)), map[client]bool{}
 	for i, c := range current.Changes {
 		now[partitionOf(c)] = &current.Changes[i].After
 	}
@@ -54,6 +54,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 	findDeleted(tracks, starts)
 	addStarts(tracks, events)
 
+	judged = slices.Grow(judged, len(events))
 	for i, e := range events {
 		switch ms := review(moves[i]); {
 		case e.Kind == history.OffsetsExpired: // an expiry is routine, so the operator may mean an earlier accident

@@ -24,7 +24,14 @@ type Mistake struct {
 
 // Mistakes returns the mistakes after a time, newest first. The other arguments are those of Undo.
 func Mistakes(events []history.Event, since time.Time, current map[Partition]int64) (found []Mistake) {
-	all, chosen := changesIn(events), Undo(events, current).Reverses
+	all := changesIn(events)
+	mayCount := func(c *change) bool {
+		return c.first().After(since) && c.mayBeMistake() && !c.IsConfirmed() && (!c.onlyCreates() || c.Origin() == history.PastRefused)
+	}
+	if !slices.ContainsFunc(all, mayCount) { // as after a command for many groups
+		return nil
+	}
+	chosen := Undo(events, current).Reverses
 	var candidates []*candidate
 	changesAt, ledgers := map[int64]int{}, map[Partition]*ledger{}
 	for _, next := range slices.Backward(all) {
@@ -42,7 +49,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 		candidates = append(candidates, c)
 	}
 	for _, c := range slices.Backward(candidates) {
-		if !c.first().After(since) || !c.mayBeMistake() || c.IsConfirmed() || (c.onlyCreates() && c.Origin() != history.PastRefused) {
+		if !mayCount(c.change) {
 			continue
 		}
 		r := c.reverse(current)

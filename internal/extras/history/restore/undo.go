@@ -185,7 +185,7 @@ func changesIn(events []history.Event) (all []*change) {
 		if !slices.Contains(Changes, e.Kind) || !e.Origin().IsReversible() {
 			continue
 		}
-		next := &change{Event: e, moves: map[Partition]history.Change{}, times: []time.Time{e.At}, ids: []history.EventID{e.ID()}}
+		next := &change{Event: e, moves: make(map[Partition]history.Change, len(e.Changes)), times: []time.Time{e.At}, ids: []history.EventID{e.ID()}}
 		for _, c := range e.Changes {
 			if !c.Before.IsSame(c.After) {
 				next.moves[partitionOf(c)] = c

@@ -95,11 +95,8 @@ func (p *past) accident(id string) *lag.Accident {
 			break
 		}
 	}
-	for _, c := range p.changes(id) {
-		if c.At.Equal(a.Reset.At) {
-			a.Change = &c
-			break
-		}
+	if !a.Reset.At.IsZero() {
+		a.Change = p.changeAt(id, a.Reset.At)
 	}
 	for _, e := range p.events {
 		if e.Kind == history.Reset && e.Standing == history.Fact {
@@ -107,6 +104,16 @@ func (p *past) accident(id string) *lag.Accident {
 		}
 	}
 	return a
+}
+
+// changeAt returns the change with a time, or nil.
+func (p *past) changeAt(id string, at time.Time) *restore.GroupChange {
+	for _, c := range p.changes(id) {
+		if c.At.Equal(at) {
+			return &c
+		}
+	}
+	return nil
 }
 
 func (p *past) changes(id string) []restore.GroupChange {

@@ -108,6 +108,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	h := &manyHistories{gapEnds: map[string]time.Time{}}
 	topics := pl.cachedTopics(ctx)
 	progress := Report{Step: "reading the history", Total: len(ids)}
+	var byGroup [][]restore.GroupChange
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
 			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // the plans have the warnings
@@ -123,7 +124,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 				events = removed.withSameTopicsReversible()
 				mu.Lock()
 				defer mu.Unlock()
-				h.addTimes(id, slices.Concat(pauses, events), req.Until)
+				h.addTimes(id, slices.Insert(slices.Clip(events), 0, pauses...), req.Until)
 				h.denied = append(h.denied, removed.deniedOf(id, req)...)
 			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), nil
@@ -132,8 +133,9 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 		if err := cmp.Or(err, report(progress)); err != nil {
 			return nil, err
 		}
-		h.changes = append(h.changes, slices.Concat(changes...)...)
+		byGroup = append(byGroup, changes...)
 	}
+	h.changes = slices.Concat(byGroup...)
 	return h, nil
 }
 
