@@ -35,7 +35,7 @@ func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (App
 	if err != nil {
 		return a, err
 	}
-	pl.noteRenewal(s.SetOffsets)
+	pl.noteCommit(s)
 	goesBack := slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New < c.Expected })
 	isCheckedImport := s.IsImport && !s.isUnchecked
 	a.NeedsMirror = !a.IsAtBroker && (isCheckedImport || goesBack)

@@ -27,9 +27,9 @@ func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time
 	}
 	committed = latestCommit(n, id, committed)
 	age := max(time.Since(committed), 0)
-	renewed, wasRenewed := pl.renewals.Load(id)
-	isRenewal := wasRenewed && !committed.After(renewed.(time.Time))
-	if age >= diagnosis.Late || isRenewal {
+	applied, wasApplied := pl.commits.Load(id)
+	isFromPlan := wasApplied && !committed.After(applied.(time.Time))
+	if age >= diagnosis.Late || isFromPlan {
 		return nil
 	}
 	events, err := inspect.ReadHistory(ctx, n, id, history.Query{Kinds: append([]history.Kind{history.Rebalanced}, restore.Evidence...), WithCurrent: true})
@@ -90,16 +90,21 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 	return found
 }
 
-// noteRenewal remembers the commit time of a plan that moved no offset. The history has no event for such a plan, so it
-// would look like a consumer's commit.
-func (pl *Planner) noteRenewal(r group.SetOffsets) {
-	n := pl.Inspector.Node()
-	if n == nil || !n.HasHistory() || slices.ContainsFunc(r.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }) {
+// noteCommit remembers the commit time of a plan. The history has no event for a renewal, so it would look like a consumer's
+// commit. For other plans, this saves a read of the history. The broker does not tell their exact times.
+func (pl *Planner) noteCommit(s submission) {
+	n, at := pl.Inspector.Node(), s.At
+	switch {
+	case n == nil || !n.HasHistory():
+		return
+	case !slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }):
+		at = latestCommit(n, s.Group, time.Now())
+	case at.IsZero():
 		return
 	}
-	renewed := latestCommit(n, r.Group, time.Now())
-	pl.renewals.Store(r.Group, renewed)
-	time.AfterFunc(diagnosis.Late, func() { pl.renewals.CompareAndDelete(r.Group, renewed) })
+	id := s.Group // the timer must not keep the changes
+	pl.commits.Store(id, at)
+	time.AfterFunc(diagnosis.Late, func() { pl.commits.CompareAndDelete(id, at) })
 }
 
 // latestCommit returns the broker's time of a watched group's latest commit, and own for other groups.

@@ -34,7 +34,7 @@ type Planner struct {
 	// ImportRefusal is the error for each plan that would take a group from the broker. If it is nil, such plans are allowed.
 	ImportRefusal error
 
-	renewals  sync.Map                       // by group: a time.Time, see noteRenewal
+	commits   sync.Map                       // by group: a time.Time, see noteCommit
 	verifying wait.Batcher[string, verified] // see verify
 }
 
