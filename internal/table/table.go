@@ -85,7 +85,7 @@ func (t *Table) Len() int { return len(t.rows) }
 // Print writes the table. Lines are wider than the terminal only if different cells would otherwise look the same.
 func (t *Table) Print(w io.Writer, s Style) error {
 	shorten := t.fit(s.Width)
-	b := bufio.NewWriterSize(w, 64<<10)
+	b := bufio.NewWriterSize(w, min(128*(1+len(t.rows)), 64<<10)) // a command may print thousands of small tables
 	var line bytes.Buffer
 	for _, r := range append([]row{row(strings.Join(t.header, separator))}, t.rows...) {
 		line.Reset()
