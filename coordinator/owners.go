@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
@@ -17,7 +18,9 @@ import (
 func (n *Node) openOwners() {
 	n.owners = owners.New(owners.Options{
 		Shards: ownedShards{n}, NoteMoves: n.Versions.NoteMoves, Connect: n.o.Cluster, Log: n.o.Log,
-		LogHasOffsets: func(ctx context.Context, group string) (bool, error) { return n.watcher.LogHasOffsets(ctx, group) }, // the watcher starts later
+		LogHasOffsets: func(ctx context.Context, group string, since time.Time) (bool, error) {
+			return n.watcher.LogHasOffsets(ctx, group, since) // the watcher starts later
+		},
 	})
 	n.LeaveToBroker(n.o.BrokerGroups, n.o.BrokerTxns)
 }

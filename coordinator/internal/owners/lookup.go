@@ -148,7 +148,8 @@ func (l *lookup) warn(id string, err error, message string) {
 	}
 }
 
-func (l *lookup) enqueue(node int32, one query) {
+// enqueue adds queries to a queue at once, so that they share a request.
+func (l *lookup) enqueue(node int32, queries ...query) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.queues[node]
@@ -156,17 +157,19 @@ func (l *lookup) enqueue(node int32, one query) {
 		q = new(queue)
 		l.queues[node] = q
 	}
-	switch {
-	case q.timeout != nil && time.Since(q.timeoutAt) < failFast:
-		one.done <- cluster.Finding{Err: q.timeout}
-	case q.bytes > maxQueueBytes:
-		one.done <- cluster.Finding{Err: errBusy}
-	default:
-		q.waiting, q.bytes = append(q.waiting, one), q.bytes+one.size()
-		if !q.isRunning {
-			q.isRunning = true
-			go l.work(node, q)
+	for _, one := range queries {
+		switch {
+		case q.timeout != nil && time.Since(q.timeoutAt) < failFast:
+			one.done <- cluster.Finding{Err: q.timeout}
+		case q.bytes > maxQueueBytes:
+			one.done <- cluster.Finding{Err: errBusy}
+		default:
+			q.waiting, q.bytes = append(q.waiting, one), q.bytes+one.size()
 		}
+	}
+	if !q.isRunning && len(q.waiting) > 0 {
+		q.isRunning = true
+		go l.work(node, q)
 	}
 }
 
@@ -244,16 +247,20 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 	if err != nil {
 		return err
 	}
+	byNode := map[int32][]query{}
 	for _, one := range batch {
 		i, _ := slices.BinarySearch(ids, one.id)
 		switch err := kerr.ErrorForCode(found[i].ErrorCode); {
 		case err == nil && found[i].NodeID >= 0:
-			l.enqueue(found[i].NodeID, one)
+			byNode[found[i].NodeID] = append(byNode[found[i].NodeID], one)
 		case err == nil, errors.Is(err, kerr.CoordinatorNotAvailable):
 			one.done <- cluster.Finding{Err: kerr.CoordinatorNotAvailable}
 		default:
 			one.done <- cluster.Finding{Err: err}
 		}
+	}
+	for node, queries := range byNode {
+		l.enqueue(node, queries...)
 	}
 	return nil
 }

@@ -48,8 +48,9 @@ type Options struct {
 	NoteMoves func() error
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
 	Connect func() (s cluster.Sender, disconnect func())
-	// LogHasOffsets reports whether the broker may have offsets of a group that its coordinator does not find.
-	LogHasOffsets func(ctx context.Context, group string) (bool, error)
+	// LogHasOffsets reports whether the broker may have offsets of a group that its coordinator does not find. The
+	// answer includes all that the broker had acknowledged before the time since.
+	LogHasOffsets func(ctx context.Context, group string, since time.Time) (bool, error)
 	Log           zerolog.Logger
 }
 
@@ -179,13 +180,14 @@ func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name)
 }
 
 func (w *Owners) brokerHas(ctx context.Context, deadline time.Time, name entity.Name) (bool, error) {
+	began := time.Now()
 	has, err := w.lookups[name.Kind].has(ctx, deadline, name.ID)
 	if has || err != nil || name.Kind != entity.Group {
 		return has, err
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	if has, err = w.o.LogHasOffsets(ctx, name.ID); err != nil {
+	if has, err = w.o.LogHasOffsets(ctx, name.ID, began); err != nil {
 		w.lookups[name.Kind].warn(name.ID, err, "new groups wait until kcoord has read the broker's "+entity.Topic(name.Kind))
 	}
 	return has, err

@@ -3,6 +3,7 @@ package watcher
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // maxFailures is the number of failed sessions after which new groups no longer wait for the watcher.
@@ -13,13 +14,18 @@ const maxFailures = 3
 // group's next member gets the offsets back.
 //
 // The watcher's copy has the offsets until a comparison removes them. From then on, the history has that comparison's event.
-// LogHasOffsets first waits until the watcher has read the group's partition to its end, and fails if the context ends before.
-func (w *Watcher) LogHasOffsets(ctx context.Context, id string) (bool, error) {
+// LogHasOffsets first waits until the watcher has read all records that the group's partition had at the time since. It fails
+// if the context ends before.
+func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time) (bool, error) {
 	if w == nil {
 		return false, nil
 	}
 	if w.mayReadLog() {
-		if err := w.await(ctx, &waiter{groups: []string{id}, needsNoPoll: true}); err != nil {
+		wanted := &waiter{needsNoPoll: true} // even without a read, a comparison's event must become durable
+		if !w.hasReadSince(id, since) {
+			wanted.groups = []string{id}
+		}
+		if err := w.await(ctx, wanted); err != nil {
 			return false, err
 		}
 	}
@@ -27,6 +33,17 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string) (bool, error) {
 		return true, nil
 	}
 	return w.o.History.HasVanished(w.shardOf(id), id)
+}
+
+// hasReadSince reports whether a read that began after a time has reached the end of a group's partition.
+func (w *Watcher) hasReadSince(id string, since time.Time) (has bool) {
+	w.guard(func() {
+		w.readLocked(func() {
+			s := w.session
+			has = s != nil && len(s.partitions) > 0 && s.partitionOf(id).currentAt.After(since)
+		})
+	})
+	return has
 }
 
 // mayReadLog returns false if a wait would have no end: the brokers refuse the log, the watcher pauses for lack of space, or

@@ -71,7 +71,7 @@ func TestNewGroupsDoNotWaitForAWatcherThatKeepsFailing(t *testing.T) {
 		ask := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_, err := w.Watcher().LogHasOffsets(ctx, "new")
+			_, err := w.Watcher().LogHasOffsets(ctx, "new", time.Now())
 			return err
 		}
 		isBroken.Store(true)

@@ -38,7 +38,7 @@ import (
 //	busy G                 a consumer commits just before and after each OffsetFetch
 //	compact [tombstones], elect G LOST, backdate G, damage G, broker FLAG..., disk short|ample, sleep DURATION
 //
-//	start [watch-only|no-history|no-watch], stop, kill, sync, verify G..., log-has G, requests (since the previous call)
+//	start [watch-only|no-history|no-watch], stop, kill, sync, verify G..., log-has G [AGO], requests (since the previous call)
 //	own G P=OFFSET...      a change in kcoord; own-delete and give-back end the group there, and taken ends its take
 //	announce G CLIENT accepted|refused|plan P=OFFSET...
 //	history G, samples G, undo G, at G TIME, deleted, offsets, status
@@ -101,7 +101,11 @@ func (s *script) run(args []string) string {
 	case "log-has":
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		has, err := s.Watcher().LogHasOffsets(ctx, args[1])
+		since := time.Now()
+		if len(args) > 2 { // how long ago the client's request has arrived
+			since = since.Add(-must(time.ParseDuration(args[2])))
+		}
+		has, err := s.Watcher().LogHasOffsets(ctx, args[1], since)
 		if err != nil {
 			return fmt.Sprintln(args[1], "may be in the log")
 		}

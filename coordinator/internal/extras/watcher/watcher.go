@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -207,10 +209,7 @@ func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
 func (w *Watcher) waiting() (all []*waiter, ticket uint64) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	for one := range w.waiters {
-		all = append(all, one)
-	}
-	return all, w.ticket
+	return slices.AppendSeq(make([]*waiter, 0, len(w.waiters)), maps.Keys(w.waiters)), w.ticket
 }
 
 // release ends the waits for which isDone reports true. It first makes the changes of the session durable.
