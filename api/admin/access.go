@@ -163,7 +163,6 @@ var readMethods = map[string]bool{
 	adminpb.Offsets_CheckOffsets_FullMethodName:                     true,
 	adminpb.Offsets_ListOffsets_FullMethodName:                      true,
 	adminpb.Offsets_PlanOffsets_FullMethodName:                      true,
-	adminpb.Pipeline_PipeCalls_FullMethodName:                       true, // each of its calls is checked too
 	adminpb.Quorum_DescribeQuorum_FullMethodName:                    true,
 	adminpb.Records_ListRecords_FullMethodName:                      true,
 	adminpb.Status_DescribeStatus_FullMethodName:                    true,

@@ -98,7 +98,7 @@ func belongsTo(method string, service *grpc.ServiceDesc) bool {
 // isLocal reports whether a method is about the node that gets the call.
 func isLocal(method string) bool {
 	return strings.HasPrefix(method, "/grpc.") || belongsTo(method, &adminpb.Node_ServiceDesc) || belongsTo(method, &adminpb.Clients_ServiceDesc) ||
-		belongsTo(method, &adminpb.Settings_ServiceDesc) || belongsTo(method, &adminpb.Status_ServiceDesc) || belongsTo(method, &adminpb.Pipeline_ServiceDesc)
+		belongsTo(method, &adminpb.Settings_ServiceDesc) || belongsTo(method, &adminpb.Status_ServiceDesc)
 }
 
 // find returns the route of a call. A call is forwarded only once.

@@ -168,10 +168,6 @@ func New(o Options) *Server {
 		adminpb.RegisterStatusServer(g, &statusService{describe: o.Status})
 		grpc_health_v1.RegisterHealthServer(g, s.health)
 		reflection.Register(g)
-		if g.Server == s.Server { // only clients may use it, because its calls are authenticated like theirs
-			g.inProcess = nil
-			adminpb.RegisterPipelineServer(g, &pipeline{handlers: s.inProcess, draining: s.draining})
-		}
 	}
 	return s
 }

@@ -42,7 +42,7 @@ var (
 	}
 	calls = map[Role]string{
 		Read: `Check List Watch ServerReflectionInfo DescribeNode DescribeStatus ListClients ListOldClients
-			ListGroups DescribeGroups WatchGroup ListQuarantined ListOffsets PlanOffsets CheckOffsets PipeCalls PlanCure PlanDismissal
+			ListGroups DescribeGroups WatchGroup ListQuarantined ListOffsets PlanOffsets CheckOffsets PlanCure PlanDismissal
 			ListGroupEvents ListEvents ListDeletedGroups PlanRestore PlanRestores SurveyGroups ListGroupLag ListMemberChecks PlanMoves
 			DescribeQuorum ListRecords ListTransactions DescribeTransactions PlanAbort PlanCommit PlanRetirement ListInDoubt FindHanging ExplainTransaction
 			ListQuarantinedTransactions ListFences ListOpenTransactions DescribeVersions PlanDowngrade`,

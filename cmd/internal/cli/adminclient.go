@@ -116,7 +116,7 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 	}
 	defer conn.Close()
 	ctx = metadata.AppendToOutgoingContext(ctx, admin.UserKey, userName())
-	return a.ConvertError(f(ctx, NewAPI(newPipeline(ctx, conn))))
+	return a.ConvertError(f(ctx, NewAPI(conn)))
 }
 
 // NewAPI returns the clients of all services.
