@@ -62,5 +62,14 @@
 //   - An offset whose retention time overflows never expires. In Kafka it expires at once.
 //   - A stored group of an unsupported type is listed and serves its offsets. It cannot be described or deleted, because it
 //     may have members.
+//   - A member that joins an empty consumer group after a restore, or after a downgrade that has deleted records, gets an epoch
+//     above 500 million. That fences stale commits. Kafka continues the group's epochs.
+//   - A group with librdkafka's user data migrates to the consumer protocol if it uses a standard assignor. Kafka answers
+//     GROUP_ID_NOT_FOUND.
+//   - A group does not migrate while its custom assignor has user data, even if it has assigned nothing. The new member gets
+//     GROUP_ID_NOT_FOUND. Kafka migrates it, which breaks Kafka Streams.
+//   - A commit by name counts for the old topic if all of this is true: the topic was created again directly at a broker within
+//     the last second, and the connection has committed for the old topic, has not fetched, and lowers no offset or leader epoch.
+//     The next commit counts for the new topic. Kafka keeps the first one.
 //   - An older producer epoch is refused only while the group has pending offsets of that producer.
 package group

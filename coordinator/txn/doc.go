@@ -41,7 +41,8 @@
 //   - A marker for a partition without a known leader is retried until it is written. Kafka gives it up.
 //   - If a transaction has used Produce 12 or later and is aborted with EndTxn 4 or earlier, its partitions are in doubt. That is
 //     impossible if the first such Produce arrives after the abort.
-//   - A commit of version 1 that names the last epoch of the previous producer id gets PRODUCER_FENCED.
+//   - A commit of version 1 that names the last epoch of the previous producer id gets PRODUCER_FENCED, as after any other
+//     epoch. Kafka answers INVALID_PRODUCER_ID_MAPPING.
 //   - A repeated abort or InitProducerId at the last epoch gets PRODUCER_FENCED or the previous response. Kafka returns
 //     epoch 32767 or UNKNOWN_SERVER_ERROR.
 //   - The InitProducerId that replaced an exhausted producer id can be repeated any number of times, also after a restart.
