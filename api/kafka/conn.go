@@ -109,9 +109,8 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
 	c.host = clienthost.Of(nc.RemoteAddr())
 	c.workarounds = s.workarounds.NewConn()
-	if c.socket, _ = nc.(*net.TCPConn); c.socket != nil {
-		limitUnsent(c.socket)
-	}
+	c.socket, _ = nc.(*net.TCPConn)
+	limitUnsent(c.socket, maxUnsent)
 	c.changed.L, c.writer = &c.mu, c.runWriter
 	if s.o.Quorum != nil {
 		c.role = s.o.Quorum.Role()
@@ -287,6 +286,7 @@ func (c *conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.draining = true
+	limitUnsent(c.socket, kernelsLimit)
 	c.limitWriteTime()
 	for _, k := range c.calls {
 		if k.API.Parks && !k.forwarded && !k.ready && k != c.handling {
@@ -299,6 +299,14 @@ func (c *conn) drain() {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
 	c.changed.Signal()
 }
+
+const (
+	// maxUnsent is near the default size of a broker's send buffer. Without it, Linux keeps up to 4 MiB for a client that stops
+	// reading, and a cgroup counts that memory.
+	maxUnsent = 128 << 10
+	// kernelsLimit replaces maxUnsent where a write has a time limit. More responses then fit into the socket, and do not wait for the client.
+	kernelsLimit = 0
+)
 
 // maxLastWrite is how long a client may take to read a response while the server shuts down.
 const maxLastWrite = 200 * time.Millisecond

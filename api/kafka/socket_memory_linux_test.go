@@ -65,6 +65,7 @@ func TestStalledClientTakesLittleFromBroker(t *testing.T) {
 	if err := c.nc.(*net.TCPConn).SetReadBuffer(fixedBuffer); err != nil {
 		t.Fatal(err)
 	}
+	c.nc.SetReadDeadline(time.Now().Add(patience))
 	for range earlier { // the kernel enlarges the buffers of a busy connection
 		c.send(4, &kmsg.FetchRequest{})
 		if _, err := io.CopyN(io.Discard, c.nc, 8+size); err != nil {

@@ -4,4 +4,4 @@ package kafka
 
 import "net"
 
-func limitUnsent(*net.TCPConn) {}
+func limitUnsent(*net.TCPConn, int) {}

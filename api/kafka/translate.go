@@ -55,6 +55,7 @@ func (k *slot) sendTranslated(resp kmsg.Response) {
 	if k.API.Topics {
 		c.srv.topicsChangedByName(changedTopics(resp, c.srv.o.Upstream.Topics()), k.API.Deletes)
 	}
+	limitUnsent(c.socket, kernelsLimit)
 	limit := time.AfterFunc(legacy.MaxWriteTime, func() { c.close(errSlowReader) })
 	defer limit.Stop()
 	k.CompleteWith(resp)
