@@ -21,11 +21,7 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time)
 		return false, nil
 	}
 	if w.mayReadLog() {
-		wanted := &waiter{needsNoPoll: true} // even without a read, a comparison's event must become durable
-		if !w.hasReadSince(id, since) {
-			wanted.groups = []string{id}
-		}
-		if err := w.await(ctx, wanted); err != nil {
+		if err := w.awaitReadSince(ctx, id, since); err != nil {
 			return false, err
 		}
 	}
@@ -33,6 +29,18 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time)
 		return true, nil
 	}
 	return w.o.History.HasVanished(w.shardOf(id), id)
+}
+
+// awaitReadSince asks for no further read if hasReadSince is true. It then waits only until the session's events are durable,
+// because a comparison may just have removed the group's offsets.
+func (w *Watcher) awaitReadSince(ctx context.Context, id string, since time.Time) error {
+	if w.hasReadSince(id, since) {
+		err := w.await(ctx, &waiter{needsNoPoll: true})
+		if err != nil || w.hasReadSince(id, since) { // a new session may have ended the wait
+			return err
+		}
+	}
+	return w.await(ctx, &waiter{groups: []string{id}, needsNoPoll: true})
 }
 
 // hasReadSince reports whether a read that began after a time has reached the end of a group's partition.
