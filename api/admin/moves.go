@@ -141,9 +141,7 @@ func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
 	const perResponse = 1000             // stays far below the 4 MiB that gRPC clients accept by default
 	const gather = 20 * time.Millisecond // otherwise each step of each move would have its own response
 	for {
-		if err := waitFor(stream.Context(), draining, q.changed); err != nil {
-			return err
-		}
+		interrupted := waitFor(stream.Context(), draining, q.changed) // even then, the queue may have results
 		q.mu.Lock()
 		unsent, isOver, err := q.unsent, q.isOver, q.err
 		q.unsent = nil
@@ -155,6 +153,9 @@ func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
 		}
 		if isOver {
 			return moveStatus(err)
+		}
+		if interrupted != nil {
+			return interrupted
 		}
 		time.Sleep(gather)
 	}

@@ -169,7 +169,7 @@ func (m *Machine) drain(e *entry, _ Drain, _ *output) Drained {
 	case e.consumer() != nil && m.cfg.Consumer.Enabled:
 		e.consumer().RemoveAbsent()
 	}
-	d := Drained{Observed: m.describe(e)}
+	d := Drained{Observed: m.observe(e, Observe{}, nil)}
 	if g := m.hard.Group(e.id); g != nil {
 		d.Offsets, d.Transactions = g.Offsets(), len(g.Transactions())
 	}

@@ -52,7 +52,7 @@ type OffsetsSet struct {
 	// Differing lists the changes whose partition has another offset than expected. In this list, the field Expected
 	// contains the current offset. A dry run also lists them if Code is NON_EMPTY_GROUP.
 	Differing []OffsetChange
-	At        time.Time // of the commit; zero if the step has written nothing
+	At        time.Time // of the step; zero after a dry run or a refusal
 }
 
 // Entity implements Request.

@@ -10,6 +10,9 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
+// idleTurns is a minute by default. After that time, a give-back treats the groups as stopped.
+const idleTurns = 60
+
 // commands measures the commands that change many groups. Their baseline is one commit for each of these groups.
 func (b *bench) commands() {
 	groups := 10 * b.groups
@@ -45,6 +48,7 @@ func (b *bench) runCommands(results *table, column int, executable string, group
 	run("groups", "take", clients.prefix()+".*")
 	b.checkServer(s, clients.verify())
 	measure("A commit for each group", clients.fill)
+	time.Sleep(idleTurns * b.turn)
 	run("groups", "give-back", clients.prefix()+".*")
 	b.checkServer(s, clients.verify())
 	run("offsets", "import", "--from", broker.Client.Address)

@@ -37,7 +37,7 @@
 //
 // Each group has its own move, and succeeds or fails alone. Concurrent moves share the syncs of the log, and their reads at the
 // broker. A shared read begins after each of its callers has asked. A take moves idle groups in batches, which take turns
-// with its groups in use. A give-back of many groups begins with those that have no members.
+// with its groups in use. A give-back of many groups begins with those that no client uses.
 //
 // # The give-back of a group
 //

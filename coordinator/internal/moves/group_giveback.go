@@ -24,7 +24,7 @@ import (
 
 const (
 	giveBacksAtOnce = 64
-	// stoppedAtOnce lets more groups share each request and sync. These groups have no members that would wait for the others.
+	// stoppedAtOnce lets more groups share each request and sync. Each move then takes longer, but no client waits for it.
 	stoppedAtOnce = 256
 	// maxDrain is longer than the default session timeout, so a dead member does not prevent a give-back.
 	maxDrain = time.Minute
@@ -48,11 +48,14 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 	}
 	r := &reporter{report: report}
 	defer r.close()
-	giveBack := func(ctx context.Context, id string) error {
+	giveBack := func(ctx context.Context, id string, mayWait bool) error {
 		m.atWork.Add(1)
 		defer m.atWork.Add(-1)
 		rep, first, err := m.planGiveBack(ctx, id, c.Force)
 		late, isLate := errors.AsType[mirror.LateWrite](err)
+		if isLate && !mayWait {
+			return errPostponed
+		}
 		if isLate && !c.DryRun {
 			r.send(rep, Running, "waiting, because "+late.Error())
 			_ = wait.Sleep(ctx, late.Left)
@@ -87,19 +90,25 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	if len(ids) > giveBacksAtOnce {
 		var err error
-		if ids, err = m.eachStopped(ctx, ids, giveBack); err != nil {
+		if ids, err = m.eachStopped(ctx, ids, func(ctx context.Context, id string) error { return giveBack(ctx, id, false) }); err != nil {
 			return err
 		}
 	}
-	return each(ctx, ids, giveBacksAtOnce, giveBack)
+	return each(ctx, ids, giveBacksAtOnce, func(ctx context.Context, id string) error { return giveBack(ctx, id, true) })
 }
 
-// eachStopped calls work for the groups without members and transactions, and returns the other groups.
+var errPostponed = errors.New("the give-back would delay other groups")
+
+// eachStopped calls work for the groups without members, transactions and recent commits. It returns the other groups, and
+// those for which work has returned errPostponed.
 func (m *Groups) eachStopped(ctx context.Context, ids []string, work func(context.Context, string) error) (others []string, _ error) {
 	var mu sync.Mutex
 	err := each(ctx, ids, stoppedAtOnce, func(ctx context.Context, id string) error {
-		if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err == nil && len(d.Members)+d.Transactions == 0 {
-			return work(ctx, id)
+		d, err := askGroup[group.Drained](m, group.Drain{Group: id})
+		if err == nil && len(d.Members)+d.Transactions == 0 && time.Since(d.LastCommit) >= idleAfter {
+			if err := work(ctx, id); !errors.Is(err, errPostponed) {
+				return err
+			}
 		}
 		mu.Lock()
 		defer mu.Unlock()

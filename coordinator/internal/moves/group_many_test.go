@@ -192,13 +192,16 @@ func TestGiveBackBeginsWithStoppedGroups(t *testing.T) {
 	inWorld(t, "give back", func(w *world) {
 		ids := w.addIdleGroups(100)
 		w.runAll(take, ids)
+		time.Sleep(time.Minute)
 		m := join(w.kcoord, "0-member", false)
 		w.owner(m.group, m.id)
+		const assigner = "0-assigner" // commits without being a member
+		w.must(outsider(assigner).commit(w.kcoord, 1))
 		done, before := 0, -1
 		ctx, interrupt := context.WithCancel(w.t.Context())
 		defer interrupt()
-		_ = giveBack(w.kcoord, ctx, append(ids, m.group), false, func(r coordinator.MoveReport) { // ends with the interrupt
-			if r.Name == m.group && before < 0 {
+		_ = giveBack(w.kcoord, ctx, append(ids, m.group, assigner), false, func(r coordinator.MoveReport) { // ends with the interrupt
+			if (r.Name == m.group || r.Name == assigner) && before < 0 {
 				before = done
 				interrupt()
 			} else if r.Status == coordinator.MoveDone {
@@ -206,7 +209,7 @@ func TestGiveBackBeginsWithStoppedGroups(t *testing.T) {
 			}
 		})
 		if before != len(ids) {
-			w.t.Errorf("the group with a member has moved after %d of %d stopped groups", before, len(ids))
+			w.t.Errorf("a group in use has moved after %d of %d stopped groups", before, len(ids))
 		}
 	})
 }

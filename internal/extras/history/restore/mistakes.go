@@ -28,7 +28,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 	mayCount := func(c *change) bool {
 		return c.first().After(since) && c.mayBeMistake() && !c.IsConfirmed() && (!c.onlyCreates() || c.Origin() == history.PastRefused)
 	}
-	if !slices.ContainsFunc(all, mayCount) { // as after a command for many groups
+	if !slices.ContainsFunc(all, mayCount) { // for example, kcoord's commands make only confirmed changes
 		return nil
 	}
 	chosen := Undo(events, current).Reverses

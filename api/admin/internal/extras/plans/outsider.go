@@ -91,7 +91,7 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 }
 
 // noteCommit remembers the commit time of a plan. The history has no event for a renewal, so it would look like a consumer's
-// commit. For other plans, this saves a read of the history. The broker does not tell their exact times.
+// commit. For other plans, this saves a read of the history.
 func (pl *Planner) noteCommit(s submission) {
 	n, at := pl.Inspector.Node(), s.At
 	switch {
@@ -99,7 +99,7 @@ func (pl *Planner) noteCommit(s submission) {
 		return
 	case !slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }):
 		at = latestCommit(n, s.Group, time.Now())
-	case at.IsZero():
+	case at.IsZero(): // a plan at the broker
 		return
 	}
 	id := s.Group // the timer must not keep the changes
