@@ -75,7 +75,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: internal/recordgen/ # a tool for go generate, not part of kcoord
+      - path: internal/codec/recordgen/ # a tool for go generate, not part of kcoord
         linters: [depguard]
       - path: _test\.go
         linters: [errcheck]

@@ -8,7 +8,7 @@
 // # Owners
 //
 // With Options.Cluster, a name that only the broker has stays there, and its requests get ErrAtBroker. Package
-// internal/ownership has the rules. A request for a group waits for its owner on the caller's goroutine, which keeps the
+// internal/model/ownership has the rules. A request for a group waits for its owner on the caller's goroutine, which keeps the
 // order of a connection. A request for a transactional id waits on its own goroutine, because replies send such requests.
 //
 // # The stages of a transaction

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/coordinator/shard"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // Errors that a Node replies with. api/kafka maps them to Kafka's codes.

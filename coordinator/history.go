@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/extras/historystore"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 type (

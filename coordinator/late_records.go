@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/coordinator/internal/brokertxns"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/brokertxns"
 	"github.com/kcoord/kcoord/coordinator/internal/laterecords"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/wait"

@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
-	"github.com/kcoord/kcoord/coordinator/internal/mirror"
-	"github.com/kcoord/kcoord/coordinator/internal/owners"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/commitlog"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/owners"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/membercheck"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 type (

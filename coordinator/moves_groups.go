@@ -3,7 +3,7 @@ package coordinator
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/coordinator/internal/moves"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
 	"github.com/kcoord/kcoord/metadataversion"
 )

@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/storage"
 )
 

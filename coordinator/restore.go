@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/coordinator/internal/commitlog"
-	"github.com/kcoord/kcoord/coordinator/internal/compare"
-	"github.com/kcoord/kcoord/coordinator/internal/owners"
-	"github.com/kcoord/kcoord/coordinator/internal/restored"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/commitlog"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/owners"
+	"github.com/kcoord/kcoord/coordinator/internal/recovery/compare"
+	"github.com/kcoord/kcoord/coordinator/internal/recovery/restored"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/coordinator/internal/drain"
+	"github.com/kcoord/kcoord/coordinator/internal/recovery/drain"
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/coordinator/txn/marker"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // TxnCommit is a TxnOffsetCommit. The reply is a group.TxnCommitted, whose partitions may have error codes of groups

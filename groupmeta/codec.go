@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
-//go:generate go run ../internal/recordgen -schema records.schema -package groupmeta -owner GroupID
+//go:generate go run ../internal/codec/recordgen -schema records.schema -package groupmeta -owner GroupID
 
-// Types of internal/recordbin that are part of this package's API.
+// Types of internal/codec/recordbin that are part of this package's API.
 type (
 	NullString  = recordbin.NullString
 	UUID        = recordbin.UUID

@@ -17,7 +17,7 @@
 //   - Encoding in a lower version drops the fields that Kafka marks as ignorable. It fails if other fields or unknown
 //     tagged fields would be lost. Package metadataversion uses this rule to plan downgrades.
 //
-// internal/recordgen generates the structs, their codecs and their JSON from records.schema. Create values with the New
+// internal/codec/recordgen generates the structs, their codecs and their JSON from records.schema. Create values with the New
 // functions, because Go's zero value is not always Kafka's default (OffsetCommitValue.LeaderEpoch is -1).
 //
 // # Unusual records

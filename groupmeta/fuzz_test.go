@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 )
 
 // maxAllocPerByte limits the memory that decoding allocates per input byte. An empty string is one byte in a record,

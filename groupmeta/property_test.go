@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 	"pgregory.net/rapid"
 )
 

@@ -3,7 +3,7 @@ package metadataversion
 import (
 	"fmt"
 
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // Crossed lists the versions that a downgrade gives up, and that are not backward compatible (KIP-915). A downgrade with

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 	"github.com/kcoord/kcoord/test/helpers/slow"
 	"github.com/kcoord/kcoord/txnlog"
 	"pgregory.net/rapid"

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 	"github.com/kcoord/kcoord/txnlog"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 // Action says what a downgrade does to a record.

@@ -3,7 +3,7 @@ package metadataversion
 import (
 	"errors"
 
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 	"github.com/kcoord/kcoord/txnlog"
 )
 

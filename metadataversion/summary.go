@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // maxSummarized limits each list of names in a summary.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-multierror"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/versionarg"
+	"github.com/kcoord/kcoord/internal/text/versionarg"
 )
 
 func TestParse(t *testing.T) {

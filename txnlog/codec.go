@@ -3,12 +3,12 @@ package txnlog
 import (
 	"fmt"
 
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
-//go:generate go run ../internal/recordgen -schema records.schema -package txnlog
+//go:generate go run ../internal/codec/recordgen -schema records.schema -package txnlog
 
-// Types of internal/recordbin that are part of this package's API.
+// Types of internal/codec/recordbin that are part of this package's API.
 type (
 	UnknownTags = recordbin.UnknownTags
 	DecodeError = recordbin.DecodeError

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 	"github.com/kcoord/kcoord/txnlog"
 	"pgregory.net/rapid"
 )

@@ -17,8 +17,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/audit"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/localuser"
+	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // Access says who may call the API. With tokens, each call needs one, and its role applies. Otherwise, with mutual TLS,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/extras/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
-	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
+	"github.com/kcoord/kcoord/api/admin/internal/topicinfo"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
 )

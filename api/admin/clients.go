@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/internal/model/clients"
 )
 
 // Listener knows the Kafka clients. It is a *kafka.Server.

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/extras/feed"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // maxFollowedGroups is the number of groups that an entry names for a caller that follows.

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 var errSeesNoCommits = status.Error(codes.FailedPrecondition, "kcoord watch sees no requests, so it cannot tell whether commits name a member: "+

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 type node struct {

@@ -26,7 +26,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/extras/lag"
-	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/model/features"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 

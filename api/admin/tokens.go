@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // Tokens is a file with one line "ROLE NAME TOKEN-HASH" for each token. It is safe for concurrent use.

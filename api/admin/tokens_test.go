@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 func TestTokensSavedOnWindows(t *testing.T) {

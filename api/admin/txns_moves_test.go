@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 func TestListingOfKcoordNamesProducersThatNeedIt(t *testing.T) {

@@ -3,7 +3,7 @@ package audit
 import (
 	"github.com/rs/zerolog"
 
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // Move is a kind of move between kcoord and the broker.

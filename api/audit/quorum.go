@@ -3,7 +3,7 @@ package audit
 import (
 	"github.com/rs/zerolog"
 
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // VoterAdded logs that a node has become a voter.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/localuser"
+	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 var (

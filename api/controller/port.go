@@ -15,8 +15,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/audit"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/localuser"
+	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -16,7 +16,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/model/features"
 )
 
 // softwareName matches valid names and versions of client software (KIP-511).

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // The functions in this file that may ask the broker require conn.reading, which the connection's reader holds.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/internal/model/clients"
 )
 
 func firstVersions(c *client) map[kmsg.Key]int16 {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/hostacl"
-	"github.com/kcoord/kcoord/api/kafka/legacy"
+	"github.com/kcoord/kcoord/api/kafka/internal/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/panics"

@@ -12,20 +12,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/hostacl"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
+	"github.com/kcoord/kcoord/api/kafka/internal/legacy"
 	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
-	"github.com/kcoord/kcoord/api/kafka/legacy"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/clienthost"
-	"github.com/kcoord/kcoord/internal/nodekey"
+	"github.com/kcoord/kcoord/internal/model/clients"
+	"github.com/kcoord/kcoord/internal/net/clienthost"
+	"github.com/kcoord/kcoord/internal/net/shortio"
 	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/shortio"
+	"github.com/kcoord/kcoord/internal/peer/nodekey"
 )
 
 // conn is the connection of one client. Up to three goroutines work on it:

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/heldsocket"
 )
 
 // A port that stands for a dead broker refuses connections, as the broker's own port does. Closing them is not enough: franz-go

@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/heldsocket"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/featureupdate"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
-	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/model/features"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 

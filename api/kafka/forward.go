@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // maxRouteBytes limits how much of a request API.Route can read. The longest possible transactional id fits.

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // hostLimits has the rights that a client lacks at its own address, although the broker may grant them at kcoord's. The node that

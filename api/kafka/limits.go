@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kcoord/kcoord/api/clients"
+	"github.com/kcoord/kcoord/internal/model/clients"
 )
 
 // Limits can change while the server runs. A limit of zero stands for Kafka's default. A negative number of

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/handover"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/peer/handover"
 )
 
 // Listener is one entry of the setting listeners. It stands in front of one listener of the brokers.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 // TestMutualTLS forwards frames of many sizes between two TLS connections. The broker echoes them.

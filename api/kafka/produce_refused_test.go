@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 func asKafka(o *Options, _ *coordinator.Options) { o.Embedded = false }

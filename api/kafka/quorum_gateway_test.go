@@ -15,7 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
-	"github.com/kcoord/kcoord/internal/handover"
+	"github.com/kcoord/kcoord/internal/peer/handover"
 )
 
 // pipedGateway runs a test with fake time. Its port belongs to a gateway, and gives each connection to a broker to the test.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/internal/handover"
+	"github.com/kcoord/kcoord/internal/peer/handover"
 )
 
 // gateKeeper is a Quorum that moves brokers between its gateways.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // This file has the leader's side of package relay.

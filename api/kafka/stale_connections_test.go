@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // openTransaction returns the request that commits it.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/internal/bulk"
+	"github.com/kcoord/kcoord/internal/net/bulk"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 // stalledClientBytes is the heap that docs/reference/limits.md allows for a client that does not read.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
-	"github.com/kcoord/kcoord/api/kafka/legacy"
+	"github.com/kcoord/kcoord/api/kafka/internal/legacy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 

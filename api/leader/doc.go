@@ -23,7 +23,7 @@
 //	changes of topics or a group's settings     forwards them, and tells the leader
 //
 // If some brokers have no sidecar, a follower relays all requests for groups and transactional ids instead, and
-// FindCoordinator names the node that those brokers name. See package internal/relay.
+// FindCoordinator names the node that those brokers name. See package internal/peer/relay.
 //
 // During an election, FindCoordinator waits for the next leader. A gateway's own port closes a connection after repeated
 // NOT_COORDINATOR answers, so that the client resolves the leader's name again: this node may have the leader's old address.

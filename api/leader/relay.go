@@ -3,7 +3,7 @@ package leader
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // question goes from the leader to a follower, which replies with an answer of the same ID.

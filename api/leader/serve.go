@@ -8,10 +8,10 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/features"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/ownership"
-	"github.com/kcoord/kcoord/internal/relay"
+	"github.com/kcoord/kcoord/internal/model/features"
+	"github.com/kcoord/kcoord/internal/model/ownership"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // Session is a follower's connection to the leader. Its methods wait for the leader's response. They fail with

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/timearg"
+	"github.com/kcoord/kcoord/cmd/internal/config/timearg"
 )
 
 // argumentTypes parse values that kong does not understand by itself: durations in days or in the ISO 8601 format of

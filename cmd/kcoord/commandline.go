@@ -15,8 +15,8 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/suggest"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/suggest"
 )
 
 var versionArgument = regexp.MustCompile(`^\d[\w.-]*$`)

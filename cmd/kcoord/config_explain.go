@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/yamltext"
+	"github.com/kcoord/kcoord/internal/text/table"
+	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
 type configCommand struct {

@@ -8,7 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/kcoord/kcoord/cmd/internal/demo"
+	"github.com/kcoord/kcoord/cmd/internal/cli/demo"
 )
 
 type demoCommand struct {

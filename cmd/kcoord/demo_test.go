@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kcoord/kcoord/cmd/internal/demo"
+	"github.com/kcoord/kcoord/cmd/internal/cli/demo"
 
 	"github.com/kcoord/kcoord/test/helpers/slow"
 )

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/setup"
+	"github.com/kcoord/kcoord/cmd/internal/cli/setup"
 )
 
 type initCommand struct {

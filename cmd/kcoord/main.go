@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli/status"
 	"github.com/kcoord/kcoord/cmd/internal/cli/txns"
 	"github.com/kcoord/kcoord/cmd/internal/cli/versions"
-	"github.com/kcoord/kcoord/cmd/internal/logqueue"
+	"github.com/kcoord/kcoord/cmd/internal/server/logqueue"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 

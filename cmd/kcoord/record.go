@@ -9,10 +9,10 @@ import (
 	"os"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/cli/recordjson"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/groupmeta/recordjson"
-	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/table"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 type recordCommand struct {

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 )
 
 var segmentsFlag = flag.String("segments", "", "a folder with sets of segments and their expected.json, instead of the fixtures")

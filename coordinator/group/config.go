@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 // Config contains the settings of the group coordinator.

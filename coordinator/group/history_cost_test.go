@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // steadyApp commits ten partitions at a steady pace.

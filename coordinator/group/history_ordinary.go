@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // A history.Habit knows only its own partition, and only since the group was loaded. So it asks for an event after each start, in

@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // This file keeps a group's pace through an eviction and a start. Without it, a jump could not be told from an ordinary commit.

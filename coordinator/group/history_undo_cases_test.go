@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // TestUndoCases has accidents that the random stories lack. Offsets of several partitions are written as 10/20. Each step

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // A broker cannot import members. So a give-back first drains the group: each member gives up its partitions, and is

@@ -3,7 +3,7 @@ package group
 import (
 	"time"
 
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 var refusalCommands = map[string]func(*script){

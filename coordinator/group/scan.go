@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Residents returns the ids of the groups that are in memory, and of the other groups. They are not sorted.

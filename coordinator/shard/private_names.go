@@ -2,7 +2,7 @@ package shard
 
 import (
 	"github.com/kcoord/kcoord/coordinator/internal/namefilter"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 

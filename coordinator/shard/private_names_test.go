@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/coordinator/internal/namefilter"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/storage"
 )
 

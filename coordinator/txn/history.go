@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/storage"
 )
 

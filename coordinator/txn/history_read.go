@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // eventOf is the reverse of Event.stored. The result is false for an event of a later release.

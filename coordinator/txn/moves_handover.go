@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/txn/state"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // A producer cannot keep its producer id when its transactional id moves: partitions would refuse the markers of the

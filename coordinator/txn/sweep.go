@@ -3,8 +3,8 @@ package txn
 import (
 	"time"
 
+	"github.com/kcoord/kcoord/coordinator/internal/timerheap"
 	"github.com/kcoord/kcoord/coordinator/txn/state"
-	"github.com/kcoord/kcoord/internal/timerheap"
 )
 
 // Check checks whether a transaction has timed out, or whether its id has expired. If the id of a timer is not in

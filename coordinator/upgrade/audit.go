@@ -8,8 +8,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/kcoord/kcoord/internal/features"
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/model/features"
+	"github.com/kcoord/kcoord/internal/text/shell"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 

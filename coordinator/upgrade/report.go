@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/coordinator/machine"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 	"github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage"
 )

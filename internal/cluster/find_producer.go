@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // FindProducer asks a broker once whether its partitions remember a producer. Each code is 0, UNKNOWN_PRODUCER_ID or

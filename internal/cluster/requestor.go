@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // RequestorFunc is a function that implements kmsg.Requestor. The method RequestWith of each request accepts it, and

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/storage/quorum/link"
+	"github.com/kcoord/kcoord/storage/internal/link"
 )
 
 // protocol has the versions of the protocol between nodes that this build speaks. It alone decides which releases may

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/storage/quorum/link"
+	"github.com/kcoord/kcoord/storage/internal/link"
 )
 
 // Discover finds out how to format an empty folder. It asks the other nodes in Options.Bootstrap until it knows:

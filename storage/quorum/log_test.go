@@ -10,8 +10,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/internal/link"
 	"github.com/kcoord/kcoord/storage/logtest"
-	"github.com/kcoord/kcoord/storage/quorum/link"
 	"github.com/kcoord/kcoord/storage/raftlog"
 	"github.com/kcoord/kcoord/test/helpers/slow"
 )

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kcoord/kcoord/storage/quorum/link"
+	"github.com/kcoord/kcoord/storage/internal/link"
 )
 
 // note accompanies each raft message. It is encoded as a count and that many varints. A later release may append

@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kcoord/kcoord/internal/diskspace"
-	"github.com/kcoord/kcoord/storage/quorum/link"
+	"github.com/kcoord/kcoord/storage/internal/link"
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
 

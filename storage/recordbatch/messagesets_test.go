@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 )
 
 // hexBytes keeps nil and empty apart.

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kcoord/kcoord/internal/recordbin/recordtest"
+	"github.com/kcoord/kcoord/internal/codec/recordbin/recordtest"
 	"github.com/kcoord/kcoord/storage"
 )
 

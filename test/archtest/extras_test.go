@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// The packages of the history, the watch, the lag, the findings and the page are below a folder named extras in each layer.
+// The packages of the history's store, the watch, the lag, the findings and the page are below a folder named extras in each layer.
 const (
-	events       = "internal/extras/history"
 	lag          = "internal/extras/lag"
 	findingKinds = "internal/extras/lag/diagnosis"
 	historyTexts = "cmd/internal/extras/history"
@@ -20,34 +19,22 @@ var extrasUsers = []struct {
 	why              string
 }{
 	{
-		[]string{"coordinator"}, []string{"coordinator/internal/extras/historystore", "coordinator/internal/extras/watcher", events, lag},
+		[]string{"coordinator"}, []string{"coordinator/internal/extras/historystore", "coordinator/internal/extras/watcher", lag},
 		"the node starts the history's store and the watcher, and passes on their answers",
 	},
-	{[]string{"coordinator"}, []string{"internal/extras/history/restore"}, "the mirror copies the way back of a held group"},
+	{[]string{"coordinator"}, []string{"internal/extras/restore"}, "the mirror copies the way back of a held group"},
 	{
 		[]string{"api/admin"}, []string{"api/admin/internal/extras/...", "internal/extras/..."},
 		"the admin API serves the extras",
 	},
 	{[]string{"cmd/internal/server"}, []string{"cmd/internal/extras/web", lag}, "the server serves the page and the metrics of the lag"},
+	{[]string{"coordinator/internal/adoption/moves"}, []string{"coordinator/internal/extras/watcher"}, "a group's history continues after a move"},
 	{
-		[]string{"coordinator/group", "coordinator/group/state", "coordinator/txn"}, []string{events},
-		"an event is written in the step of its change",
-	},
-	{
-		[]string{
-			"api/kafka", "api/kafka/internal/call", "api/kafka/internal/offsets", "internal/ownership",
-			"coordinator/internal/calendar", "coordinator/internal/moves", "coordinator/internal/restored", "coordinator/internal/room",
-		},
-		[]string{events}, "they know who or what has caused a change",
-	},
-	{[]string{"coordinator/internal/moves"}, []string{"coordinator/internal/extras/watcher"}, "a group's history continues after a move"},
-	{[]string{"cmd/internal/datafolder", "cmd/internal/cli/backups"}, []string{events}, "a log contains the history's records"},
-	{
-		[]string{"coordinator/group", "internal/cluster", "internal/cluster/topicinfo"}, []string{lag},
+		[]string{"coordinator/group", "internal/cluster", "api/admin/internal/topicinfo"}, []string{lag},
 		"they supply the offsets and the ends of partitions",
 	},
 	{
-		[]string{"api/admin/internal/inspect"}, []string{events, "internal/extras/history/restore", lag},
+		[]string{"api/admin/internal/inspect"}, []string{"internal/extras/restore", lag},
 		"it gives the groups of both owners one form, with their history",
 	},
 	{[]string{"cmd/internal/config"}, []string{lag, findingKinds}, "the lag has settings"},
@@ -67,7 +54,7 @@ func mayImportExtra(path, extra string) bool {
 }
 
 func TestNewImportsOfExtrasAreRefused(t *testing.T) {
-	for path, extra := range map[string]string{"coordinator/shard": events, "coordinator/txn": lag, "api/kafka": "internal/extras"} {
+	for path, extra := range map[string]string{"coordinator/shard": findingKinds, "coordinator/txn": lag, "api/kafka": "internal/extras"} {
 		if !isExtra(extra) || mayImportExtra(path, module+extra) {
 			t.Errorf("%s may import %s", path, extra)
 		}

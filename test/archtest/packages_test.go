@@ -17,9 +17,9 @@ import (
 func product(t *testing.T) map[string]pkg {
 	others := []string{
 		"test/...", "examples/...", "packaging/...", "coordinator/group/internal/simulation",
-		"api/kafka/access/accesstest", "api/kafka/internal/calltest", "api/ssl/ssltest",
+		"api/kafka/access/accesstest", "api/kafka/internal/calltest", "internal/net/ssl/ssltest",
 		"coordinator/shard/shardtest", "internal/diskspace/diskspacetest", "internal/panics/panicstest",
-		"internal/recordbin/recordtest", "storage/logtest", "internal/cluster/clustertest", "internal/tcptest",
+		"internal/codec/recordbin/recordtest", "storage/logtest", "internal/cluster/clustertest", "internal/net/tcptest",
 	}
 	all := map[string]pkg{}
 	for _, p := range list(t) {
@@ -61,7 +61,7 @@ var smallPackages = map[string]string{
 	"api/admin/internal/inprocess":     "it is a transport for any gRPC service, and knows nothing of kcoord",
 	"api/kafka/internal/featureupdate": "like other handlers, it must not see the fields of a connection",
 	"api/kafka/internal/stacks":        "it owns coroutines, and knows nothing of connections",
-	"cmd/internal/processlog":          "it owns the process's stderr",
+	"cmd/internal/server/processlog":   "it owns the process's stderr",
 	"storage/internal/compactions":     "it has its own state, which pebble's goroutines share",
 	"storage/internal/directio":        "it is a file with its own buffer, and only Linux has it",
 	"storage/internal/spacefs":         "it is a file system below pebble, and must not know the log above",
@@ -107,8 +107,8 @@ func linesOf(t *testing.T, p pkg) (lines int) {
 // retries, so other packages ask through internal/cluster.
 var dialers = []string{
 	"api/admin", "api/controller", "api/kafka", "api/kafka/embedded", "api/kafka/upstream",
-	"cmd/internal/check", "cmd/internal/cli/offsets", "cmd/internal/cli/rollback", "cmd/internal/demo", "internal/cluster/topicinfo",
-	"internal/localuser",
+	"cmd/internal/cli/check", "cmd/internal/cli/offsets", "cmd/internal/cli/rollback", "cmd/internal/cli/demo", "api/admin/internal/topicinfo",
+	"internal/net/localuser",
 }
 
 func TestFewPackagesDial(t *testing.T) {

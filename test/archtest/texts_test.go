@@ -36,7 +36,7 @@ func comparesEventText(n ast.Node) bool {
 
 func TestNoDecisionReadsTheTextOfAnEvent(t *testing.T) {
 	for _, p := range product(t) {
-		if p.ImportPath == module+"internal/extras/history" {
+		if p.ImportPath == module+"internal/model/history" {
 			continue
 		}
 		var function string

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/text/table"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/model/features"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 	"github.com/kcoord/kcoord/test/helpers/txnworker"

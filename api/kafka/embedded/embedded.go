@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/accept"
+	"github.com/kcoord/kcoord/internal/net/accept"
 )
 
 // noTransactionTimeouts keeps kfake from ending transactions, because kcoord coordinates them. kfake does not learn how

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/firstbatch"
 	"github.com/kcoord/kcoord/coordinator/txn"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // checkOrder returns the codes of the batches that would overtake their producer's first one. It may wait, so it runs before

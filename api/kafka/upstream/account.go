@@ -11,8 +11,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
 	"github.com/kcoord/kcoord/api/internal/liveness"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/internal/localuser"
+	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.

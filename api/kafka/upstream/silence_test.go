@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/internal/liveness"
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 func TestUserBelowTLS(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/internal/exchange"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/nodekey"
+	"github.com/kcoord/kcoord/internal/peer/nodekey"
 )
 
 const (

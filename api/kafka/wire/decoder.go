@@ -5,7 +5,7 @@ import (
 	"math"
 	"unicode/utf8"
 
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 // Kafka 4.4.0 closes the connection after a request with longer arrays or more tagged fields

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/kcoord/kcoord/internal/shortio"
+	"github.com/kcoord/kcoord/internal/net/shortio"
 )
 
 // Sizes of a connection's read buffer.

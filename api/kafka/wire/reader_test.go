@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/bulk"
-	"github.com/kcoord/kcoord/internal/splice"
-	"github.com/kcoord/kcoord/internal/tcptest"
+	"github.com/kcoord/kcoord/internal/net/bulk"
+	"github.com/kcoord/kcoord/internal/net/splice"
+	"github.com/kcoord/kcoord/internal/net/tcptest"
 )
 
 // TestStreamOverSockets streams frames that arrive in pieces of random sizes. The bytes after a frame must stay in the

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/kcoord/kcoord/internal/bulk"
-	"github.com/kcoord/kcoord/internal/splice"
+	"github.com/kcoord/kcoord/internal/net/bulk"
+	"github.com/kcoord/kcoord/internal/net/splice"
 )
 
 // shortCopy is the size of the buffers for StreamTo that every connection can get. Larger ones come from package bulk.

@@ -6,9 +6,9 @@ import (
 	"net"
 	"os"
 
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // AdminOf returns the flags that reach the kcoord with these settings, for a command that has no such flags. The

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/cmd/internal/account"
-	"github.com/kcoord/kcoord/cmd/internal/check"
+	"github.com/kcoord/kcoord/cmd/internal/cli/check"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // Brokers are the brokers that a command may connect to, with its account.

@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/client"
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // tlsFlags secure the connection to the admin API. Secrets have no flags, because other users can see a command line.

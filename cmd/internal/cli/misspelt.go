@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/suggest"
+	"github.com/kcoord/kcoord/internal/text/suggest"
 )
 
 // A suggestion is optional, so it must not hold up a command.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // OffsetTable returns a table with the columns of kafka-consumer-groups. Without consumers it has no column for them,

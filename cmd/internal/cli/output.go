@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/yamltext"
+	"github.com/kcoord/kcoord/internal/text/table"
+	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
 // IsData reports whether the output is for programs: JSON or YAML.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder/backup"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // FactLine returns one line of a description.

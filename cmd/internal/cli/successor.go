@@ -2,7 +2,7 @@ package cli
 
 import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // FormatSuccessor names the member that has got the partitions of a refused commit.

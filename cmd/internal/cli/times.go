@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/timearg"
+	"github.com/kcoord/kcoord/cmd/internal/config/timearg"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // Unassigned explains the unread records in those partitions of a topic that no member has.

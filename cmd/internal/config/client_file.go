@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/suggest"
+	"github.com/kcoord/kcoord/internal/text/suggest"
 )
 
 // accountPrefix turns the key of a Kafka client into the key of kcoord's account.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/api/kafka/login"
+	"github.com/kcoord/kcoord/internal/cluster/login"
 )
 
 // loadClient loads the settings of a watch from a client's file, whose lines are separated by |.

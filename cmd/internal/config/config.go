@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // Config contains all settings of kcoord.

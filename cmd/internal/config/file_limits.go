@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 

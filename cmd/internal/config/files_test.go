@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 const declareProviders = `config.providers=env, some,file,dir,vault

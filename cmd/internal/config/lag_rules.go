@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kcoord/kcoord/cmd/internal/timearg"
+	"github.com/kcoord/kcoord/cmd/internal/config/timearg"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/topicregex"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // Listener is a port for Kafka clients. It stands in front of one listener of the brokers.

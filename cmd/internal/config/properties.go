@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/cmd/internal/properties"
+	"github.com/kcoord/kcoord/cmd/internal/config/properties"
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 

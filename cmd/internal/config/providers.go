@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 

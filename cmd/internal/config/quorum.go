@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // Quorum contains the settings for a node of a quorum.

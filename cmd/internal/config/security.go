@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/api/kafka/login"
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/cluster/login"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // Protocol is one of Kafka's security protocols.

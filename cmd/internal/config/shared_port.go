@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // A sidecar on its broker's port ends the clients' TLS, and hides their addresses. So the broker's settings for both have an effect

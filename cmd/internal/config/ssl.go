@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/api/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // sslFamily defines Kafka's ssl.* keys with a prefix. Package ssl checks the files, protocols and cipher suites when

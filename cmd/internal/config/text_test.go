@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 // TestValuesThatAreNotUTF8 checks that only a start accepts them. It reads them as a broker would, and warns.

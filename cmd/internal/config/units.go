@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kcoord/kcoord/cmd/internal/timearg"
+	"github.com/kcoord/kcoord/cmd/internal/config/timearg"
 )
 
 // isSize reports whether a key's number counts bytes.

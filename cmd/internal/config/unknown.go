@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/internal/suggest"
+	"github.com/kcoord/kcoord/internal/text/suggest"
 )
 
 // brokerKeys lists those settings of Apache Kafka 4.4.0 and older versions that kcoord ignores in a properties file.

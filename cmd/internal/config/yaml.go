@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kcoord/kcoord/internal/textfile"
-	"github.com/kcoord/kcoord/internal/yamltext"
+	"github.com/kcoord/kcoord/internal/text/textfile"
+	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
 // readYAML reads a YAML file. Keys may be nested at their dots: "group: {max: {size: 20}}" is the same as

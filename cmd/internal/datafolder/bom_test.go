@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // Errors tell operators to write these files.

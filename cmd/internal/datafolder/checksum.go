@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // A file's checksum is in its first line, so that a truncated file still has it. Older releases ignore that line, and

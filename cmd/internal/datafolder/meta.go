@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kcoord/kcoord/cmd/internal/properties"
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/cmd/internal/config/properties"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // metaFile says which cluster and which quorum a data folder belongs to. Kafka's data folders have a file with the same

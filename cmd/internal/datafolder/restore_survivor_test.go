@@ -69,7 +69,7 @@ func TestInterruptedRestoreOfBackup(t *testing.T) {
 	folder := t.TempDir()
 	log := filepath.Join(folder, LogFolder)
 	restore := func(node int32) error {
-		f, err := os.Open("../backup/testdata/format1.backup")
+		f, err := os.Open("backup/testdata/format1.backup")
 		mustSucceed(t, err)
 		defer f.Close()
 		_, _, err = RestoreBackup(folder, f, node)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // secondQuorumFile marks a folder whose quorum has yielded to another one. It contains the folder's directory id and the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/clientpath"
+	"github.com/kcoord/kcoord/cmd/internal/server/clientpath"
 )
 
 // longSilent is the time without a response from which a node of the quorum needs attention.

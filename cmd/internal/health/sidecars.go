@@ -5,7 +5,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
 // BrokersIn returns the sorted brokers that have a state.

@@ -6,10 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/kcoord/kcoord/api/kafka/login"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
+	"github.com/kcoord/kcoord/internal/cluster/login"
 )
 
 // logins has the SASL logins of kcoord's account by the name of their listener. The name "" stands for the settings without a

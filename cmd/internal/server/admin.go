@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/localuser"
-	"github.com/kcoord/kcoord/internal/strangers"
+	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/strangers"
 )
 
 // These limits apply to a connection until its first authenticated call.

@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder/backup"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // clientListener is an open listener for Kafka clients.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 // TestClientsNeverGetOwnCertificate checks which principal a broker sees on a client's connection.

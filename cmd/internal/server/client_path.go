@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/cmd/internal/account"
-	"github.com/kcoord/kcoord/cmd/internal/clientpath"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/localuser"
+	"github.com/kcoord/kcoord/cmd/internal/server/clientpath"
+	"github.com/kcoord/kcoord/internal/net/localuser"
 )
 
 // watchClientPath tries the way of a client until the shutdown.

@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/kcoord/kcoord/internal/strangers"
+	"github.com/kcoord/kcoord/internal/net/strangers"
 )
 
 // limitConnections returns a listener that limits the number of open connections. If the parameter limit is 0, there is

@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/cmd/internal/guard/featureguard"
+	"github.com/kcoord/kcoord/cmd/internal/downgrades/featureguard"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
-	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/model/features"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 

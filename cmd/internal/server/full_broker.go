@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/brokersettings"
+	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
 )
 
 // connectionLimitKeys are the settings with which a broker limits its connections. They are among config.SharedKeys.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/internal/brokersettings"
+	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
 )
 
 func TestRefusalIsNoSignOfAFullBroker(t *testing.T) {

@@ -26,7 +26,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/extras/web"
 	"github.com/kcoord/kcoord/cmd/internal/health"
-	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
+	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/panics"
 )

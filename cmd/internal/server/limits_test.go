@@ -13,7 +13,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/internal/brokersettings"
+	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )

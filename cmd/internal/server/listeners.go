@@ -7,8 +7,8 @@ import (
 	"syscall"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/accept"
-	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/accept"
+	"github.com/kcoord/kcoord/internal/net/heldsocket"
 )
 
 // listeners are the open ports. All may be nil. kafka belongs to the first client listener. kcoord dev and kcoord watch

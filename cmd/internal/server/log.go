@@ -11,8 +11,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/processlog"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/cmd/internal/server/processlog"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // newLog returns a log that writes to stderr. The default format is readable text on a terminal, and JSON otherwise.

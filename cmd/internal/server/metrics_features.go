@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kcoord/kcoord/internal/features"
+	"github.com/kcoord/kcoord/internal/model/features"
 )
 
 // featureMetrics collects the metric about the cluster's features.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
 // layoutMetrics collects the metrics about brokers without a sidecar.

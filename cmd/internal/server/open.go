@@ -10,12 +10,12 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/kafka"
+	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/cmd/internal/guard/featureguard"
-	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
+	"github.com/kcoord/kcoord/cmd/internal/downgrades/featureguard"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/kcoord/kcoord/internal/splice"
+import "github.com/kcoord/kcoord/internal/net/splice"
 
 // fileLimits divides the process's limit of open files. Clients get most of it, but never the part that the log needs.
 // 0 means no limit, except for pipes.

@@ -17,11 +17,11 @@ import (
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/cmd/internal/clientpath"
-	"github.com/kcoord/kcoord/cmd/internal/quorumsetup"
+	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
+	"github.com/kcoord/kcoord/cmd/internal/server/clientpath"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/nodekey"
-	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+	"github.com/kcoord/kcoord/internal/peer/nodekey"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/nodekey"
+	"github.com/kcoord/kcoord/internal/peer/nodekey"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 

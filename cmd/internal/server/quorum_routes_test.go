@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/internal/handover"
+	"github.com/kcoord/kcoord/internal/peer/handover"
 	"github.com/kcoord/kcoord/storage/quorum"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )

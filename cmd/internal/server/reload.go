@@ -12,12 +12,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/clients"
 	"github.com/kcoord/kcoord/api/kafka"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/clienthost"
+	"github.com/kcoord/kcoord/internal/model/clients"
+	"github.com/kcoord/kcoord/internal/net/clienthost"
 )
 
 // requestReload lets the goroutine of Run reload the settings, and waits for the outcome.

@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kcoord/kcoord/cmd/internal/account"
 	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/heldsocket"
-	"github.com/kcoord/kcoord/internal/localuser"
-	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+	"github.com/kcoord/kcoord/internal/net/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/localuser"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/kcoord/kcoord/cmd/internal/account"
-	"github.com/kcoord/kcoord/cmd/internal/clientpath"
-	"github.com/kcoord/kcoord/internal/sidecars"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
+	"github.com/kcoord/kcoord/cmd/internal/server/clientpath"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
 func (s *server) isSidecar() bool { return !s.isEmbedded && !s.isGateway() && !s.config.WatchesOnly }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kcoord/kcoord/api/ssl"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // reloadInterval is how often kcoord looks for changes of certificates and tokens.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/heldsocket"
 )
 
 // adoptSockets takes the listening sockets that systemd has passed (see sd_listen_fds(3)).

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 // Topics returns the topics to which the members subscribe. The second result is false if the protocol type has no

@@ -3,7 +3,7 @@ package classic
 import (
 	"time"
 
-	"github.com/kcoord/kcoord/internal/timerheap"
+	"github.com/kcoord/kcoord/coordinator/internal/timerheap"
 )
 
 // Timers contains the timers of all classic groups of a shard.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 // offsetEncoder encodes committed offsets. Most records of one request differ only in the partition and the offset. The

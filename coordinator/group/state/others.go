@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 	"github.com/kcoord/kcoord/storage"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/storage"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/codec/varint"
 	"github.com/kcoord/kcoord/internal/diskspace"
-	"github.com/kcoord/kcoord/internal/varint"
 	"github.com/kcoord/kcoord/storage"
 )
 

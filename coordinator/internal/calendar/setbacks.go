@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // Setbacks returns the times whose dates may be too early, because the clock had gone back. The current clock counts as right.

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/shard"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage"
 )

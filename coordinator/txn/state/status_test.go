@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 // TestTransitions checks all pairs of states.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 	"github.com/kcoord/kcoord/storage"
 )
 

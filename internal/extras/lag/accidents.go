@@ -4,8 +4,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/extras/restore"
 )
 
 // Accident describes the recent changes of a group's offsets, as its history shows them. See diagnosis.Reset.

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // entry is a partition of a group during a computation. Until the lags are known, the data of a shard has for each group its

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 // Investigator is a Source that also provides the other facts for a diagnosis.

@@ -3,7 +3,7 @@ package lag
 import (
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Member says which topics a member of a group reads.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 // These addresses exist only in a Network.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 

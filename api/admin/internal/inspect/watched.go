@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // IsWatching reports whether a node follows the broker's groups. n may be nil.

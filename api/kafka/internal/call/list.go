@@ -3,8 +3,8 @@ package call
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // AddBrokersNames adds the groups or transactional ids of the port's broker to a listing, and returns an error code.

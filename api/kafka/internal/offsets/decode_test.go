@@ -9,7 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/calltest"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 // FuzzDecodeCommit compares the decoder with kmsg.

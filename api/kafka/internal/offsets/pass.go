@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // The first versions of OffsetCommit and OffsetFetch with topic ids, and of OffsetFetch with several groups.

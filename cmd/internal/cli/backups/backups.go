@@ -1,4 +1,4 @@
-// Package backups implements kcoord backup, which saves, verifies and restores backups. Package cmd/internal/backup
+// Package backups implements kcoord backup, which saves, verifies and restores backups. Package cmd/internal/datafolder/backup
 // defines their format.
 package backups
 
@@ -12,11 +12,11 @@ import (
 
 	"github.com/mattn/go-isatty"
 
-	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder/backup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/text/table"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // formatBlocking describes the open transactions that keep consumers from reading further. It returns "" if there are

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // maxListed limits the subscriptions of a group, the topics of a subscription, and the members that hold up a rebalance.

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // findDeletion returns the event in which a missing group was deleted or has expired. It returns nil if the history has

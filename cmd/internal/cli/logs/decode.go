@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kcoord/kcoord/cmd/internal/logdir"
+	"github.com/kcoord/kcoord/cmd/internal/cli/logdir"
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/storage"

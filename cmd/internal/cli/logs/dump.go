@@ -10,8 +10,8 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/logdir"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/cmd/internal/cli/logdir"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // flushAt is the size of the writes to stdout.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kcoord/kcoord/cmd/internal/logdir"
+	"github.com/kcoord/kcoord/cmd/internal/cli/logdir"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/storage"
 )

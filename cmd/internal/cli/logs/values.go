@@ -10,7 +10,7 @@ import (
 
 	txnstate "github.com/kcoord/kcoord/coordinator/txn/state"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/recordbin"
+	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
 func (d *decoded) appendKey(dst []byte) []byte {

@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/logdir"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/cmd/internal/cli/logdir"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // maxFindings limits the places of each kind that a result lists.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/textfile"
+	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // These limits leave room for a million partitions with long names. docs/reference/limits.md lists the main ones.

@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kcoord/kcoord/internal/textfile"
-	"github.com/kcoord/kcoord/internal/yamltext"
+	"github.com/kcoord/kcoord/internal/text/textfile"
+	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
 // The tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the first changes

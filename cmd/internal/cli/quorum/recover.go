@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kcoord/kcoord/cmd/internal/backup"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder/backup"
 	"github.com/kcoord/kcoord/storage"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/guard/rollback"
-	"github.com/kcoord/kcoord/cmd/internal/logdir"
+	"github.com/kcoord/kcoord/cmd/internal/cli/logdir"
+	"github.com/kcoord/kcoord/cmd/internal/downgrades/rollback"
 	mv "github.com/kcoord/kcoord/metadataversion"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/guard/rollback"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/cmd/internal/downgrades/rollback"
+	"github.com/kcoord/kcoord/internal/text/table"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 

@@ -1,5 +1,5 @@
 // Package rollback implements kcoord downgrade --source. It reads the folders of brokers or a running cluster, and prints
-// the report of package internal/guard/rollback.
+// the report of package cmd/internal/downgrades/rollback.
 package rollback
 
 import (
@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/guard/rollback"
+	"github.com/kcoord/kcoord/cmd/internal/downgrades/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	mv "github.com/kcoord/kcoord/metadataversion"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/health"
-	"github.com/kcoord/kcoord/internal/sidecars"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // report is the output of -o json. A nil pointer means that a value is unknown, or that a watch has no such thing.

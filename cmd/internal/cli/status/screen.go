@@ -10,8 +10,8 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/health"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 const (

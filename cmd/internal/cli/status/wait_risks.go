@@ -6,7 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.

@@ -15,9 +15,9 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/cli/rollback"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/table"
-	"github.com/kcoord/kcoord/internal/versionarg"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/table"
+	"github.com/kcoord/kcoord/internal/text/versionarg"
 )
 
 // DowngradeCommand is kcoord downgrade.

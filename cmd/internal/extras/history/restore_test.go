@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 func TestUndoAfterARestoreNamesNoReset(t *testing.T) {

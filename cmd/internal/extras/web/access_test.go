@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/admin"
-	"github.com/kcoord/kcoord/api/ssl"
-	"github.com/kcoord/kcoord/api/ssl/ssltest"
-	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
+	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
 var allPaths = []string{"/", "/group?id=a", "/events", "/transactions", "/versions", "/records?group=a", "/page.js", "/page.css", "/icon.svg"}

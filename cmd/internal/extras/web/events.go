@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // event is an event of a group, with the words that describe it.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // maxEntries limits the view Events. It has no pages, so that a rare event is never behind many frequent ones.

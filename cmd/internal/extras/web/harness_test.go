@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/health"
-	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
+	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
 )
 
 // answer is the fake of one method of the admin API.

@@ -20,9 +20,9 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
+	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
 	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // view is one request for a view. The data of each template embeds it.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/httpaccess"
+	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 

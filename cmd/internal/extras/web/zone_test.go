@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/cmd/internal/timearg"
+	"github.com/kcoord/kcoord/cmd/internal/config/timearg"
 )
 
 func TestCommandsAcceptShownTimes(t *testing.T) {

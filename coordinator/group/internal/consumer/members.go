@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/assignor"
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/timerheap"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/timerheap"
 )
 
 // Epochs with a special meaning in a heartbeat.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/timerheap"
+	"github.com/kcoord/kcoord/coordinator/internal/timerheap"
 )
 
 // Output takes the records and effects of a step. An effect is a Job or a kind.Refusal.

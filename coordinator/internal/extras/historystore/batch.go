@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // Batch is what one step adds to the history of a shard's groups. The zero value is empty.

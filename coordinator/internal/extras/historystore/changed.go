@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // maxChangeLogBytes limits the memory of a changeLog.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 func TestStoredEvents(t *testing.T) {

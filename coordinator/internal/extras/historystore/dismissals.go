@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // dismissalKind is the kind of the names that have the dismissals of a group. It is stored, so it never changes. With their own

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/varint"
+	"github.com/kcoord/kcoord/internal/codec/varint"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // event is an exact event as its machine has written it. The keeper never changes the value, so it keeps the fields of

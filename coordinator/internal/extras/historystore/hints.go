@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // hints remembers the groups with recent resets and rebalances, so that a diagnosis need not read the history of all groups.

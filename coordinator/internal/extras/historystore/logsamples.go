@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/kcoord/kcoord/internal/diskspace"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // topicKind is the kind of the names that have samples of logs. It is stored, so it never changes. In such a sample, the field

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 func TestLogSamplesAreThinnedAndExpire(t *testing.T) {

@@ -3,7 +3,7 @@ package historystore
 import (
 	"context"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // AddLogStarts stores the log starts that the commit with a key has passed, and waits until they are durable.

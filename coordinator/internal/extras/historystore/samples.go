@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/varint"
+	"github.com/kcoord/kcoord/internal/codec/varint"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // sample contains all offsets of a group at one time. The parts that rarely change stay encoded, and samples share them.

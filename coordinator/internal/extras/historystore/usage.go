@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // usage says how much a name stores, and what a rewrite would save. It follows from keys and headers, so a walk decodes only the

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // ScanWatched visits the records of the stream history.Watched in a shard of groups, including those of all earlier

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/internal/namefilter"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/storage"
 )
 

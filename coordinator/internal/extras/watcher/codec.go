@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/varint"
+	"github.com/kcoord/kcoord/internal/codec/varint"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // A value is this version, followed by varints and sized strings. A release that cannot read a record starts anew.

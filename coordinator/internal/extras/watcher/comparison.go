@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // comparison compares the copy of a group, as it was before the first question, with its coordinator's answers.

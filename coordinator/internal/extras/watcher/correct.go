@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // correct changes the copy of a group to its coordinator's answer, with events for the differences.

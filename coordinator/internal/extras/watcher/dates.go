@@ -3,7 +3,7 @@ package watcher
 import (
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // The watcher keeps dates from going back, and ignores records before some dates. The functions in this file keep one wrong

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )

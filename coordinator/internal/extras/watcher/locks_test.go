@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // step is one change of a group: a commit, or else deletions and changes of its members. Deletions and changes of members take

@@ -13,8 +13,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/internal/extras/historystore"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 

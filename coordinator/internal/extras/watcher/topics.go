@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
+	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Brokers before Kafka 4.2 store no topic ids with offsets. They delete the offsets of a deleted topic, so a current offset

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // isListed reports whether a group is the broker's, as far as its records show that.

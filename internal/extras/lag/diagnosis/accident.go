@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // ResetWindow is how long an accident is reported, so that one of the night is still there in the morning.

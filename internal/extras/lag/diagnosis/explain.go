@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // Explain returns the text and the next command for a result of Diagnose. The text continues a sentence that begins with the

@@ -22,7 +22,7 @@ package diagnosis
 import (
 	"time"
 
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 // Facts describe a group. A zero time is unknown.

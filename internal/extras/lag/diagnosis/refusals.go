@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/internal/membercheck"
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // The name of a transaction ends these sentences.

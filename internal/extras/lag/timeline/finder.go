@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 

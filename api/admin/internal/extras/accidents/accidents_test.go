@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 type fixedLogs struct {

@@ -3,7 +3,7 @@ package feed
 import (
 	"testing"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 func TestLaterRebalanceHidesNoDowngrade(t *testing.T) {

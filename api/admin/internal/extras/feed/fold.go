@@ -6,7 +6,7 @@ import (
 	"time"
 	"unique"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 const (

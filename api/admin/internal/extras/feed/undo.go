@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 var undoneKinds = []history.Kind{history.Reset, history.Rewind, history.OffsetsDeleted, history.GroupDeleted}

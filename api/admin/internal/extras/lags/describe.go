@@ -8,8 +8,8 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Details has the current lag of a group in each of its partitions.

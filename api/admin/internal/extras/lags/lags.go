@@ -21,11 +21,11 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/extras/accidents"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/admin/internal/topicinfo"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
-	"github.com/kcoord/kcoord/internal/entity"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Service answers the admin API's questions about lag. Its errors have a gRPC status.

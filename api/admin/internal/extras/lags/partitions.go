@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/cluster/topicinfo"
-	"github.com/kcoord/kcoord/internal/entity"
+	"github.com/kcoord/kcoord/api/admin/internal/topicinfo"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Partition is the position of a group in a partition.

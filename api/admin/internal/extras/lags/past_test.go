@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 func TestFindStanding(t *testing.T) {

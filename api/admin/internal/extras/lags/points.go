@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // A jump is a sudden change of offsets, such as a reset or a deletion. Only the latest maxJumps get points of their own.

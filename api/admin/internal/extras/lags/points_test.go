@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 func event(at int64, kind history.Kind, before, after int64) history.Event {

@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // storedLog has the history's samples of one log. The three lists have one item for each sample, and its times and ends ascend.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // CheckOptions turns some refusals of Check into warnings.

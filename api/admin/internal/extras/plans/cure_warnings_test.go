@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/membercheck"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 func TestCureWarnsOnlyOfRecordsThatItSkips(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
-	"github.com/kcoord/kcoord/internal/shell"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/text/shell"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // An omission is a selected group that gets no plan, although the accident may have changed it. A warning gives the reason.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/internal/entity"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
-	"github.com/kcoord/kcoord/internal/ownership"
+	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // Moment says which earlier offsets a Restore brings back.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // TestRisks plans for a group that is at the offset 30 of topic t. The broker also has g-new-changelog, and both topics have

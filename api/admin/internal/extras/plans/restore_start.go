@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/extras/history"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
-	"github.com/kcoord/kcoord/internal/shell"
+	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
 // A start of kcoord forgets who commits, so a small forward reset next to it can pass as a consumer's work. An undo says so.

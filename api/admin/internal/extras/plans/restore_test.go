@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/extras/history"
 	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/history"
 )
 
 // TestPlanAgainstTopics restores a deleted group with two topics. The broker has the offsets 10 to 20 of both.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/internal/extras/history/restore"
-	"github.com/kcoord/kcoord/internal/table"
+	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 func choiceWarnings(req *RestoreMany, c restore.Choice) (warnings []string) {

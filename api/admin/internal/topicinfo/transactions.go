@@ -1,0 +1,134 @@
+package topicinfo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+// StableOffsets returns the start of the first open transaction in those partitions that have one before the given end.
+// Read the ends first, because a later end exceeds the stable offset even without a transaction. After an error, some
+// partitions may be missing.
+func (c *Client) StableOffsets(ctx context.Context, ends map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error) {
+	if len(ends) == 0 {
+		return nil, nil
+	}
+	topics := map[string]bool{}
+	for p := range ends {
+		topics[p.Topic] = true
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	listed, err := c.client.ListCommittedOffsets(ctx, slices.Sorted(maps.Keys(topics))...)
+	err = Explain(err)
+	stable := map[entity.TopicPartition]int64{}
+	for p, end := range ends {
+		switch o, ok := listed.Lookup(p.Topic, p.Number); {
+		case ok && o.Err != nil:
+			err = cmp.Or(err, fmt.Errorf("%s: %w", p, o.Err))
+		case ok && o.Offset < end:
+			stable[p] = o.Offset
+		}
+	}
+	return stable, err
+}
+
+// OpenTxn identifies a transaction that is open in a partition.
+type OpenTxn struct {
+	entity.TopicPartition
+	Producer int64
+	Start    int64 // its first offset
+}
+
+// Coverage tells where a search has succeeded.
+type Coverage struct {
+	Answered map[entity.TopicPartition]bool
+	Failures []string // the other partitions or their brokers, with the reason
+}
+
+// OpenTxns returns the transactions that are open in the wanted partitions. If the argument wanted is empty, it
+// searches all partitions.
+func (c *Client) OpenTxns(ctx context.Context, wanted []entity.TopicPartitions) (map[OpenTxn]kadm.DescribedProducer, Coverage, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	set := kadm.TopicsSet{}
+	for _, t := range wanted {
+		set.Add(t.Topic, t.Partitions...)
+	}
+	described, err := c.client.DescribeProducers(ctx, set)
+	if err = Explain(err); err != nil && len(described) == 0 {
+		return nil, Coverage{}, err
+	}
+	open, covered := map[OpenTxn]kadm.DescribedProducer{}, Coverage{Answered: map[entity.TopicPartition]bool{}}
+	if err != nil { // some brokers did not answer
+		covered.Failures = append(covered.Failures, err.Error())
+	}
+	for _, p := range described.SortedPartitions() {
+		if p.Err != nil {
+			covered.Failures = append(covered.Failures, fmt.Sprintf("%s-%d: %v", p.Topic, p.Partition, p.Err))
+		}
+		covered.Answered[entity.PartitionOf(p.Topic, p.Partition)] = p.Err == nil
+		for _, d := range p.ActiveProducers {
+			if d.CurrentTxnStartOffset >= 0 {
+				open[OpenTxn{entity.PartitionOf(p.Topic, p.Partition), d.ProducerID, d.CurrentTxnStartOffset}] = d
+			}
+		}
+	}
+	return open, covered, nil
+}
+
+// DescribeTxns describes transactional ids at the brokers' own coordinators. Without ids, it describes all of them.
+func (c *Client) DescribeTxns(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	described, err := c.client.DescribeTransactions(ctx, ids...)
+	for tries := 1; tries < maxDescribeTries && ctx.Err() == nil && hasLostLookup(err); tries++ {
+		described, err = c.client.DescribeTransactions(ctx, ids...)
+	}
+	return described, Explain(err)
+}
+
+// maxDescribeTries allows for the idle connections that a rolling restart has closed. Each try can fail at one of them,
+// because franz-go does not repeat the lookup of the coordinator for this request.
+const maxDescribeTries = 6
+
+// hasLostLookup reports whether a connection has failed before a coordinator was found. franz-go itself repeats a request
+// that has failed at the coordinator.
+func hasLostLookup(err error) bool {
+	failed, ok := errors.AsType[*kadm.ShardErrors](err)
+	return ok && slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return e.Broker.NodeID < 0 && kgo.IsRetryableBrokerErr(e.Err) })
+}
+
+// WriteMarker writes a marker to the partition of a hanging transaction. It sends only one request, because a repeated
+// marker could arrive late.
+func (c *Client) WriteMarker(ctx context.Context, h kadm.DescribedProducer, commit bool) (mayArrive bool, err error) {
+	once, err := kadm.NewOptClient(append(slices.Clone(c.raw.Opts()), kgo.RequestRetries(0))...)
+	if err != nil {
+		return false, err
+	}
+	defer once.Close()
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	set := kadm.TopicsSet{}
+	set.Add(h.Topic, h.Partition)
+	written, err := once.WriteTxnMarkers(ctx, kadm.TxnMarkers{
+		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, Commit: commit, Topics: set,
+		CoordinatorEpoch: max(h.CoordinatorEpoch, 0), // -1 would say that the partition has never had a marker
+	})
+	if err = Explain(err); err != nil {
+		return true, err
+	}
+	p, ok := written[h.ProducerID].Topics[h.Topic].Partitions[h.Partition]
+	if !ok {
+		return false, errors.New("the broker's response does not mention the marker")
+	}
+	return false, p.Err
+}

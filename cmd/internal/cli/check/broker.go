@@ -1,0 +1,131 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+	"github.com/kcoord/kcoord/internal/text/table"
+)
+
+// settings checks the broker's configuration.
+func (c *checker) settings(ctx context.Context) {
+	configs, err := c.admin.DescribeBrokerConfigs(ctx, c.node)
+	var of kadm.ResourceConfig
+	if err == nil {
+		of, err = configs.On(strconv.Itoa(int(c.node)), nil)
+		err = errors.Join(err, of.Err)
+	}
+	if err != nil {
+		c.add(Warn, "The broker's settings cannot be read (%s), so kcoord cannot tell whether its limits are stricter than the broker's. "+
+			"Pass the broker's server.properties to kcoord serve with --properties. Make sure yourself that %s is %s. This check needs DescribeConfigs on the cluster.",
+			ShortError(err), verificationKey, c.layout.verification())
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			c.mayAllowEveryone = true
+			c.hiddenRetention(config.Brokers{IsRefused: true})
+		}
+		return
+	}
+	values := valuesOf(of)
+	for _, e := range of.Configs {
+		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka hides the values of its plugins' settings
+			c.mayAllowEveryone = e.MaybeValue() != "false"
+		}
+	}
+	if c.config.TakesPort {
+		c.brokersTLS(of)
+	}
+	c.protocolVersion(values)
+	c.hasAuthorizer = values["authorizer.class.name"] != ""
+	switch v, has := values[verificationKey]; {
+	case c.layout == coordinatorBrokers: // it has a check for all brokers
+	case !has:
+		c.add(OK, "The broker does not verify the partitions of transactions (Kafka before 3.6).")
+	case v == "false":
+		c.add(OK, "transaction.partition.verification.enable is false.")
+	case c.layout == undecided:
+		c.add(Warn, "%s is %s. Before transactions go through kcoord, it must be %s.", verificationKey, v, c.layout.verification())
+	default:
+		c.add(Warn, "transaction.partition.verification.enable is %s: the broker would ask its own coordinator about transactions that kcoord coordinates, and refuse their records. Set it to false before transactions go through kcoord.", v)
+	}
+	if v, has := values[shardsKey]; has && v != strconv.Itoa(c.config.Shards) {
+		c.add(Warn, "The broker has offsets.topic.num.partitions=%s, and kcoord must have the same value from its first start on. Pass the broker's server.properties to kcoord serve with --properties.", v)
+	}
+	c.differences(ctx, values)
+}
+
+// differences compares kcoord's settings with those of all brokers. The argument own has those of the broker c.node.
+func (c *checker) differences(ctx context.Context, own map[string]string) {
+	brokers := config.Brokers{Values: map[int32]map[string]string{c.node: own}}
+	var others []int32
+	for _, b := range c.conn.Metadata.Brokers {
+		if b.NodeID != c.node {
+			others = append(others, b.NodeID)
+		}
+	}
+	var configs kadm.ResourceConfigs
+	if len(others) > 0 {
+		configs, _ = c.admin.DescribeBrokerConfigs(ctx, others...) // the brokers that failed are missing
+	}
+	var silent []string
+	for _, node := range others {
+		name := strconv.Itoa(int(node))
+		if of, err := configs.On(name, nil); err == nil && of.Err == nil {
+			brokers.Values[node] = valuesOf(of)
+		} else {
+			silent = append(silent, name)
+			brokers.IsRefused = brokers.IsRefused || errors.Is(of.Err, kerr.ClusterAuthorizationFailed)
+		}
+	}
+	if silent != nil {
+		c.add(Warn, "The settings of some brokers cannot be read (%s), so kcoord cannot tell whether it is stricter than they are. Check that this machine can reach them.", firstNames(silent))
+	}
+	differences := c.config.Differences(brokers)
+	for _, d := range differences {
+		switch {
+		case d.Key == shardsKey && own[shardsKey] != strconv.Itoa(c.config.Shards): // it has its own warning
+		case d.IsStricter:
+			c.add(Warn, "%s.", d.Text)
+		default:
+			c.add(OK, "%s.", d.Text)
+		}
+	}
+	if !c.hiddenRetention(brokers) && differences == nil && silent == nil {
+		c.add(OK, "kcoord has the same limits and retention times as the brokers.")
+	}
+}
+
+// hiddenRetention warns of each retention time that the brokers do not show, and reports whether there is one.
+func (c *checker) hiddenRetention(brokers config.Brokers) bool {
+	hidden := c.config.HiddenRetention(brokers)
+	for _, d := range hidden {
+		c.add(Warn, "%s.", d.Text)
+	}
+	return hidden != nil
+}
+
+const (
+	shardsKey       = "offsets.topic.num.partitions"
+	verificationKey = sidecars.VerificationKey
+)
+
+// valuesOf returns the settings that a broker does not hide.
+func valuesOf(of kadm.ResourceConfig) map[string]string {
+	values := map[string]string{}
+	for _, e := range of.Configs {
+		if e.Value != nil {
+			values[e.Key] = *e.Value
+		}
+	}
+	return values
+}
+
+// firstNames returns the first few names of a list and the number of the others.
+func firstNames(names []string) string {
+	return table.FirstNames(names, 5)
+}

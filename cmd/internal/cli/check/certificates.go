@@ -1,0 +1,110 @@
+package check
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+)
+
+// expiryNotice is how long before its expiry a certificate causes a warning.
+const expiryNotice = 14 * 24 * time.Hour
+
+// keystores checks that the stores can be read, and that their certificates are valid.
+func (c *checker) keystores() {
+	all := []ssl.Settings{c.config.AdminSSL, c.config.Quorum.SSL}
+	if c.config.Account.Protocol.HasTLS() {
+		all = append(all, c.config.Account.SSL)
+	}
+	for _, l := range c.config.Listeners {
+		if l.Protocol.HasTLS() {
+			all = append(all, l.SSL)
+		}
+		if l.Upstream.Protocol.HasTLS() {
+			all = append(all, l.Upstream.SSL, l.Upstream.Issuer)
+		}
+	}
+	var seen []*x509.Certificate
+	for _, settings := range all {
+		if !settings.HasKeystore() {
+			continue
+		}
+		if stores, err := ssl.Open(settings); err != nil {
+			c.add(Fail, "%v.", c.config.Account.Spelling.Wrap(err))
+		} else if cert := stores.Certificate(); !slices.ContainsFunc(seen, cert.Equal) {
+			seen = append(seen, cert)
+			c.validity(c.config.Account.Spelling.Text(settings.Prefix+"ssl.keystore"), cert)
+		}
+	}
+}
+
+func (c *checker) validity(store string, cert *x509.Certificate) {
+	switch left, end := time.Until(cert.NotAfter), cert.NotAfter.UTC().Format(time.DateOnly); {
+	case left <= 0:
+		c.add(Fail, "The certificate in %s (%s) expired on %s. Replace it.", store, cert.Subject, end)
+	case time.Now().Before(cert.NotBefore):
+		c.add(Fail, "The certificate in %s (%s) is not valid before %s. Check the clock.", store, cert.Subject, cert.NotBefore.UTC().Format(time.RFC3339))
+	case left < expiryNotice:
+		c.add(Warn, "The certificate in %s (%s) expires on %s. Replace it in time; kcoord needs no restart.", store, cert.Subject, end)
+	default:
+		c.add(OK, "The certificate in %s (%s) is valid until %s.", store, cert.Subject, end)
+	}
+}
+
+// clientCertificates connects to the broker as kcoord would for a client: with an issued certificate, or without any.
+func (c *checker) clientCertificates(ctx context.Context, l config.Listener, addr string, a upstream.Account) {
+	var cert *tls.Certificate
+	stores, err := ssl.Open(l.Upstream.SSL)
+	if err == nil && l.Protocol.HasTLS() && l.SSL.ChecksClients() && l.Upstream.Issuer.HasKeystore() {
+		cert, err = issueSample(l.Upstream, stores.Certificate())
+	}
+	if err != nil {
+		c.add(Fail, "%v.", err)
+		return
+	}
+	if c.hasUnmovedListener { // only the move lets the broker trust the issuer
+		return
+	}
+	a.TLS = func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
+		return stores.ConnectAs(ctx, nc, addr, cert)
+	}
+	conn, err := upstream.Connect(ctx, addr, a)
+	if err == nil {
+		defer conn.Close()
+	}
+	switch {
+	case cert == nil && err != nil:
+		c.add(Fail, "The broker on %s refuses connections without a certificate, so the clients of listener %s cannot connect. Give this listener TLS, ssl.client.auth=required and upstream.issuer.ssl.keystore.location.", addr, l.Name)
+	case cert == nil:
+	case err != nil:
+		c.add(Fail, "The broker on %s refuses the certificates that kcoord issues for the clients of listener %s. Add the issuer (%s) to the trust store of the broker's listener.", addr, l.Name, cert.Leaf.Issuer)
+	case principalOf(conn) == ssl.Anonymous:
+		c.add(Fail, "The broker on %s ignores client certificates, so all clients of listener %s would be %s. Set ssl.client.auth=required for the broker's listener.", addr, l.Name, ssl.Anonymous)
+	default:
+		c.add(OK, "The broker on %s accepts the certificates that kcoord issues for the clients of listener %s.", addr, l.Name)
+	}
+}
+
+// issueSample issues a certificate like the account's own, because the broker's mapping rules may refuse other
+// subjects. The argument own may be nil.
+func issueSample(u config.Upstream, own *x509.Certificate) (*tls.Certificate, error) {
+	issuer, err := ssl.OpenIssuer(u.Issuer, u.IssuedValidity)
+	if err != nil {
+		return nil, err
+	}
+	if own == nil {
+		own = &x509.Certificate{NotAfter: time.Now().Add(time.Hour)}
+		if own.RawSubject, err = asn1.Marshal(pkix.Name{CommonName: "kcoord-check"}.ToRDNSequence()); err != nil {
+			return nil, err
+		}
+	}
+	return issuer.Issue(own)
+}

@@ -1,0 +1,174 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kcoord/kcoord/internal/net/clienthost"
+	"github.com/kcoord/kcoord/internal/text/shell"
+)
+
+// limits warns about the brokers' limits and quotas that work differently behind kcoord. A broker sees all clients at
+// kcoord's address, and kcoord's own connections and requests count too.
+func (c *checker) limits(ctx context.Context) {
+	own := c.conn.LocalIP
+	nodes := []int32{c.node}
+	for _, b := range c.conn.Metadata.Brokers {
+		if b.NodeID != c.node && !c.config.GatewayListen.Empty() {
+			nodes = append(nodes, b.NodeID)
+		}
+	}
+	before := len(c.found)
+	configs, _ := c.admin.DescribeBrokerConfigs(ctx, nodes...) // the check of the settings reports errors
+	isComplete := len(configs) == len(nodes)
+	for _, of := range configs {
+		isComplete = isComplete && of.Err == nil
+		c.connectionLimits(ctx, of.Name, valuesOf(of), own)
+	}
+	quotas, err := c.admin.DescribeClientQuotas(ctx, false, nil)
+	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) && isComplete {
+		c.add(Warn, "The brokers' quotas cannot be read: %s.", ShortError(err))
+	}
+	c.requestQuota(quotas)
+	c.addressQuota(quotas, own)
+	if len(c.found) == before && isComplete && err == nil {
+		c.add(OK, "No limit of connections and no request quota restricts kcoord.")
+	}
+}
+
+const unlimited = math.MaxInt32
+
+// connectionLimits checks the settings of one broker. The argument own is kcoord's address.
+func (c *checker) connectionLimits(ctx context.Context, broker string, values map[string]string, own netip.Addr) {
+	const perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
+	key, value := perIP, values[perIP]
+	for entry := range strings.SplitSeq(values[overrides], ",") {
+		if i := strings.LastIndexByte(entry, ':'); i > 0 && isAddressOf(ctx, entry[:i], own) {
+			key, value = overrides, entry[i+1:]
+		}
+	}
+	if n, ok := limitOf(value); ok {
+		c.add(Warn, "Broker %s allows %d connections from kcoord's address (%s), and all clients arrive from there. "+
+			"Put %s:%d into the broker's %s. To limit single clients, set %s in kcoord.", broker, n, key, own, unlimited, overrides, perIP)
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		n, ok := limitOf(values[key])
+		switch {
+		case !ok:
+		case strings.HasSuffix(key, "max.connections"):
+			c.checkRoom(broker, key, n)
+		case strings.HasSuffix(key, "max.connection.creation.rate"):
+			c.add(Warn, "Broker %s has %s=%d. When kcoord restarts, all of its clients connect at once, and wait for this rate. "+
+				"Raise it to the number of connections that you expect.", broker, key, n)
+		}
+	}
+}
+
+// ownConnections is the room that a node needs at a broker: about 25 connections that stay open, and up to 64 of a busy mirror.
+const ownConnections = 100
+
+// checkRoom warns if clients can take all connections that a broker accepts. A gateway always gets the warning,
+// because check cannot see the other gateways' limits.
+func (c *checker) checkRoom(broker, key string, limit int) {
+	isSidecar := c.config.GatewayListen.Empty()
+	if isSidecar && c.config.MaxConnections <= limit-ownConnections {
+		return
+	}
+	advice := "Remove this limit, or keep it at least %d above max.connections in kcoord."
+	if !isSidecar {
+		advice = "Remove this limit, or keep it at least %d per gateway above the sum of their max.connections. This check cannot see that sum, so it keeps warning."
+	}
+	c.add(Warn, "Broker %s has %s=%d. If clients take all these connections, kcoord gets none for itself, and transactions and new groups wait. "+
+		advice, broker, key, limit, ownConnections)
+}
+
+// limitOf returns the number in a setting, unless it means no limit.
+func limitOf(value string) (int, bool) {
+	n, err := strconv.Atoi(strings.TrimSpace(value))
+	return n, err == nil && n < unlimited
+}
+
+func isAddressOf(ctx context.Context, host string, addr netip.Addr) bool {
+	found, err := clienthost.Resolve(ctx, strings.TrimSpace(host))
+	return err == nil && found == addr
+}
+
+// addressQuota checks the rate of new connections from kcoord's address.
+func (c *checker) addressQuota(quotas kadm.DescribedClientQuotas, own netip.Addr) {
+	const key = "connection_creation_rate"
+	for _, entity := range []string{"ip=" + own.String(), "ip=" + defaultEntity} {
+		if rate, ok := quotaOf(quotas, entity, key); ok {
+			if rate < unlimited {
+				c.add(Warn, "The quota %s=%g for %s applies to all clients together, because they arrive from kcoord's address. Exempt this address.", key, rate, entity)
+				c.addQuotaCommand(key, unlimited, "--entity-type", "ips", "--entity-name", own.String())
+			}
+			return
+		}
+	}
+}
+
+const (
+	ownClientID = "kcoord"
+	// enoughRequestTime is the request_percentage that kcoord's own requests do not reach: one thread of the broker.
+	enoughRequestTime = 100
+)
+
+// requestQuota checks the quota that applies to kcoord's own requests.
+func (c *checker) requestQuota(quotas kadm.DescribedClientQuotas) {
+	const key = "request_percentage"
+	name := strings.TrimPrefix(cmp.Or(c.principal, "ANONYMOUS"), "User:")
+	user, anyUser, client, anyClient := "user="+name, "user="+defaultEntity, "client-id="+ownClientID, "client-id="+defaultEntity
+	// The first quota in Kafka's order applies.
+	for _, entity := range []string{
+		client + "," + user, anyClient + "," + user, user, client + "," + anyUser, anyClient + "," + anyUser, anyUser, client, anyClient,
+	} {
+		percentage, ok := quotaOf(quotas, entity, key)
+		if !ok {
+			continue
+		}
+		if percentage < enoughRequestTime {
+			c.add(Warn, "The quota %s=%g for %s also throttles kcoord's own requests, so new topics and new transactional producers may wait. Give kcoord its own quota.",
+				key, percentage, entity)
+			c.addQuotaCommand(key, enoughRequestTime, "--entity-type", "users", "--entity-name", name, "--entity-type", "clients", "--entity-name", ownClientID)
+		}
+		return
+	}
+}
+
+const defaultEntity = "<default>"
+
+// quotaOf returns a quota of an entity. The entity is a sorted list such as "client-id=a,user=<default>".
+func quotaOf(quotas kadm.DescribedClientQuotas, entity, key string) (float64, bool) {
+	for _, q := range quotas {
+		var parts []string
+		for _, e := range q.Entity {
+			name := *cmp.Or(e.Name, new(defaultEntity))
+			if ip, err := netip.ParseAddr(name); err == nil && e.Type == "ip" {
+				name = ip.String()
+			}
+			parts = append(parts, e.Type+"="+name)
+		}
+		slices.Sort(parts)
+		i := slices.IndexFunc(q.Values, func(v kadm.ClientQuotaValue) bool { return v.Key == key })
+		if i >= 0 && strings.Join(parts, ",") == entity {
+			return q.Values[i].Value, true
+		}
+	}
+	return 0, false
+}
+
+// addQuotaCommand adds the command that sets a quota to the latest finding.
+func (c *checker) addQuotaCommand(key string, value int, entity ...string) {
+	c.found[len(c.found)-1].Command = shell.Command("kafka-configs.sh --bootstrap-server %s --command-config admin.properties --alter --add-config %s %s",
+		c.toolsAddress(), key+"="+strconv.Itoa(value), entity)
+}

@@ -1,0 +1,190 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+)
+
+const toFindLeader = "Start a majority of the voters. If they run, check the network between the quorum ports, quorum.ssl.* and quorum.node.principals."
+
+// port checks that kcoord can listen, and that clients can connect to the advertised address.
+func (c *checker) port(ctx context.Context, l config.Listener) {
+	if c.config.TakesPort && c.leavesPortToBroker(ctx, l) {
+		return
+	}
+	socket, err := net.Listen("tcp", l.Listen)
+	var running answer
+	if err != nil {
+		running = probe(ctx, l.Listen, account.ThroughSidecar(l.Upstream, l))
+	}
+	switch {
+	case err == nil:
+		socket.Close()
+		c.add(OK, "kcoord can listen on %s.", l.Listen)
+	case running.isKcoord():
+		c.isRunning = true
+		c.add(OK, "kcoord is already running on %s.", l.Listen)
+		if running.lacksLeader && l.GatewayListen.Empty() {
+			c.add(Fail, "This sidecar reaches no leader of its quorum, so it cannot serve groups and transactions. %s", toFindLeader)
+		}
+	default:
+		if op, ok := errors.AsType[*net.OpError](err); ok {
+			err = op.Err
+		}
+		c.add(Fail, "kcoord cannot listen on %s: %v. Choose another port with --listen, or stop the process or the systemd socket that uses it.", l.Listen, err)
+	}
+	if host, _, err := net.SplitHostPort(advertisedBy(l)); l.GatewayListen.Empty() && (err != nil || host == "" || net.ParseIP(host).IsUnspecified()) {
+		c.add(Fail, "Clients cannot connect to %s. Set the address at which they reach this machine with --advertise HOST:PORT.", advertisedBy(l))
+	}
+}
+
+// instanceAt returns the instance of the kcoord on an address, or "" if there is none.
+func instanceAt(ctx context.Context, address string, u config.Upstream) string {
+	return probe(ctx, address, u).instance
+}
+
+// answer tells who responds on an address.
+type answer struct {
+	instance    string // empty unless it is a kcoord
+	lacksLeader bool
+	err         error // nil if a broker or a kcoord responds
+}
+
+func (a answer) isKcoord() bool { return a.instance != "" }
+
+func probe(ctx context.Context, address string, u config.Upstream) answer {
+	r, err := account.Probe(ctx, address, u)
+	return answer{instance: r.Instance, lacksLeader: r.LacksLeader, err: err}
+}
+
+// listener checks the brokers' listener behind one of kcoord's.
+func (c *checker) listener(ctx context.Context, l config.Listener) {
+	refusal := Fail
+	if l.GatewayListen.Empty() { // a sidecar logs in only at the account's listener
+		refusal = Warn
+	}
+	conn, a := c.logIn(ctx, l.Upstream, refusal)
+	if conn == nil {
+		return
+	}
+	defer conn.Close()
+	if clusterOf(conn) != clusterOf(c.conn) {
+		c.add(Fail, "The broker on %s belongs to another cluster, %s. Correct the upstream of listener %s.", conn.Addr, clusterOf(conn), l.Name)
+		return
+	}
+	if l.Upstream.Protocol.HasTLS() {
+		c.clientCertificates(ctx, l, conn.Addr, a)
+	}
+	if l.GatewayListen.Empty() {
+		c.fronts = append(c.fronts, front{l, conn.Metadata.Brokers})
+	}
+}
+
+// nodeID checks that a sidecar can identify its broker if the account has a listener of its own.
+func (c *checker) nodeID(context.Context) {
+	brokers := c.conn.Metadata.Brokers
+	if _, isShared := account.SharedListener(c.config); isShared || !c.config.GatewayListen.Empty() || c.config.NodeID >= 0 || len(brokers) == 1 {
+		return
+	}
+	if !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return addressOf(b) == c.conn.Addr }) {
+		c.add(Fail, "No broker advertises %s, so kcoord cannot tell which broker is behind it. Set node.id to that broker's id.", c.conn.Addr)
+	}
+}
+
+// advertised checks the address to which clients connect. They look up the coordinator's node id in Metadata and
+// connect to that node's address.
+func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []kmsg.MetadataResponseBroker) {
+	var at []string
+	for _, b := range brokers {
+		if addressOf(b) == advertisedBy(l) {
+			c.add(OK, "Broker %d advertises kcoord's address, %s.", b.NodeID, addressOf(b))
+			c.node = b.NodeID
+			c.otherSidecars(ctx, l, brokers)
+			return
+		}
+		at = append(at, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
+	}
+	if len(at) == 1 && instanceAt(ctx, addressOf(brokers[0]), account.ThroughSidecar(l.Upstream, l)) != "" {
+		c.add(Warn, "The broker already advertises a sidecar (broker %s), so clients would not find this one at %s. Give each sidecar its own broker, or run gateways (gateway.listen). "+
+			"If both addresses lead to this kcoord, set advertise to the broker's.", at[0], advertisedBy(l))
+		return
+	}
+	if len(at) == 1 {
+		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
+		return
+	}
+	if leavesNewNames(c.config) { // kcoord starts before its broker advertises it
+		c.add(Warn, "No broker advertises kcoord's address yet, so clients still bypass kcoord. When kcoord runs, put %s into advertised.listeners of the broker behind it, and restart that broker.", advertisedBy(l))
+		return
+	}
+	c.add(Fail, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. Set advertised.listeners of the broker behind kcoord to this address, or run kcoord as a gateway (gateway.listen).",
+		strings.Join(at, ", "), advertisedBy(l))
+}
+
+const notOneQuorum = "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Keep their data folders, give their groups and transactional ids back to the brokers, and then form one quorum with one --cluster-id."
+
+// otherSidecars checks that all other brokers have a sidecar, and that the sidecars are one quorum.
+func (c *checker) otherSidecars(ctx context.Context, l config.Listener, brokers []kmsg.MetadataResponseBroker) {
+	if len(brokers) == 1 {
+		return
+	}
+	var without []string
+	quorum, isOneQuorum := "", true
+	for _, b := range brokers {
+		if instance := instanceAt(ctx, addressOf(b), account.ThroughSidecar(l.Upstream, l)); instance != "" {
+			quorum = cmp.Or(quorum, instance)
+			isOneQuorum = isOneQuorum && instance == quorum && strings.HasPrefix(instance, upstream.QuorumPrefix)
+			c.markersThrough(ctx, l, addressOf(b))
+		} else if addressOf(b) != advertisedBy(l) {
+			without = append(without, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
+		}
+	}
+	switch {
+	case !isOneQuorum:
+		c.add(Fail, notOneQuorum)
+	case len(without) > 0 && c.layout == undecided:
+		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. %s", firstNames(without), twoLayouts)
+	case len(without) > 0:
+		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. Give each broker a sidecar of the same quorum before clients connect.", firstNames(without))
+	default:
+		c.add(OK, "All other brokers have sidecars of one quorum.")
+	}
+}
+
+// markersThrough checks that kcoord's account keeps its identity if it sends markers through a sidecar.
+func (c *checker) markersThrough(ctx context.Context, l config.Listener, sidecar string) {
+	if shared, ok := account.SharedListener(c.config); !ok || shared.Name != l.Name {
+		return
+	}
+	const ownAddresses = "Set upstream.bootstrap.servers to a listener on which the brokers advertise their own addresses"
+	toConnect, toKeepPrincipal := ownAddresses+", or correct upstream.ssl.*", ownAddresses
+	if c.layout == coordinatorBrokers {
+		toConnect = "Let upstream.ssl.truststore.* trust the sidecars, and let the sidecars trust the account's certificate"
+		toKeepPrincipal = "Give each sidecar ssl.client.auth=required and upstream.issuer.ssl.keystore.location"
+	}
+	var conn *upstream.Conn
+	a, err := account.Open(account.ThroughSidecar(c.config.Account, l), ssl.Open)
+	if err == nil {
+		conn, err = upstream.Connect(ctx, sidecar, a)
+	}
+	if err != nil {
+		c.add(Fail, "kcoord cannot send transaction markers through the sidecar on %s: %s. %s.", sidecar, ShortError(err), toConnect)
+		return
+	}
+	defer conn.Close()
+	if principal := principalOf(conn); principal != c.principal {
+		c.add(Warn, "Through the sidecar on %s, kcoord's account is %s instead of %s, so its transaction markers may be refused. %s.", sidecar, principal, c.principal, toKeepPrincipal)
+	}
+}

@@ -1,0 +1,98 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+)
+
+// leavesPortToBroker checks a listener with sidecar.takes.port. It reports whether kcoord need not listen yet.
+func (c *checker) leavesPortToBroker(ctx context.Context, l config.Listener) bool {
+	p, err := account.OpenSharedPort(l)
+	if err != nil {
+		c.add(Fail, "%v.", err)
+		return true
+	}
+	f := p.Inspect(ctx)
+	c.hasUnmovedListener = c.hasUnmovedListener || !f.HasMoved
+	switch {
+	case f.Mistake != nil:
+		c.add(Fail, "kcoord cannot take the port %s: %v.", l.Listen, f.Mistake)
+	case f.HasMoved:
+		return false
+	default:
+		if err := couldListen(l.Listen); err != nil {
+			c.add(Fail, "kcoord could not listen on %s after the broker's move: %v.", l.Listen, err)
+		} else {
+			c.add(OK, "kcoord takes the port %s once the broker listens on %s.", l.Listen, l.Upstream.Servers[0])
+		}
+	}
+	return true
+}
+
+// couldListen tests an address without taking it, because the broker has it or may be about to start.
+func couldListen(address string) error {
+	host, port, _ := net.SplitHostPort(address) // config has validated it
+	socket, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return fmt.Errorf("%s: correct kcoord's listeners", ShortError(err))
+	}
+	socket.Close()
+	first, _ := os.ReadFile("/proc/sys/net/ipv4/ip_unprivileged_port_start") // empty after an error
+	firstFree, _ := strconv.Atoi(strings.TrimSpace(string(first)))
+	if number, _ := strconv.Atoi(port); number < firstFree && os.Geteuid() != 0 {
+		return errors.New("only root may use this port: lower the kernel's net.ipv4.ip_unprivileged_port_start")
+	}
+	return nil
+}
+
+// movedBrokers checks which brokers have left their ports to sidecars. Their advertised addresses do not show that.
+func (c *checker) movedBrokers(ctx context.Context, s *survey) {
+	unmoved := s.brokers.where(func(b *broker) bool { return b.isOwn && c.hasUnmovedListener || isDataBroker(b) })
+	isInUse := func(b *broker) bool { // a new machine needs kcoord init before its move
+		return (hasInternalReplica(b) || hasUserPartitions(b)) && (!b.isOwn || datafolder.IsUsed(c.config.Data))
+	}
+	if unmoved != nil {
+		level := Warn
+		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // the roll-out has ended
+			level = Fail
+		}
+		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. Run kcoord init on their machines if they have no sidecar yet. Then move these brokers to loopback, one at a time.", unmoved)
+		return
+	}
+	for _, f := range c.fronts {
+		c.advertised(ctx, f.Listener, f.brokers)
+	}
+}
+
+// toolsAddress returns where Kafka's tools can bootstrap. A broker's port on loopback lacks the TLS that they need for the other brokers.
+func (c *checker) toolsAddress() string {
+	if l := c.config.Account.Shared; l != nil {
+		return advertisedBy(*l)
+	}
+	return c.conn.Addr
+}
+
+// unservedListeners warns of the broker's listeners for clients that this sidecar lacks.
+func (c *checker) unservedListeners(own *broker) {
+	var addresses []string
+	for _, l := range c.config.Listeners {
+		addresses = append(addresses, advertisedBy(l))
+	}
+	if !c.config.TakesPort {
+		addresses = append(addresses, c.config.Upstreams...) // the account may have a listener of its own
+	}
+	if names := sidecars.Unserved(own.settings, addresses); names != nil {
+		c.add(Warn, "Some listeners of broker %d do not lead through its sidecar: %s. Their clients bypass the member check, and nothing verifies their transactions. "+
+			"Add these listeners to kcoord's listeners, unless no application uses them.", own.id, strings.Join(names, ", "))
+	}
+}

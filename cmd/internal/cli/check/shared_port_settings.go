@@ -1,0 +1,43 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+)
+
+// brokersTLS checks that kcoord's listeners can stand in for those of the running broker, which may have other settings than its file.
+func (c *checker) brokersTLS(of kadm.ResourceConfig) {
+	values, isDynamic := valuesOf(of), map[string]bool{}
+	for _, e := range of.Configs {
+		isDynamic[e.Key] = e.Source == kmsg.ConfigSourceDynamicBrokerConfig || e.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	overriding := []string{"listeners", "listener.security.protocol.map"}
+	for name, address := range sidecars.ListenersOf(values).Advertised {
+		i := slices.IndexFunc(c.config.Listeners, func(l config.Listener) bool { return advertisedBy(l) == address || l.Name == name })
+		if i < 0 || !c.config.Listeners[i].Protocol.HasTLS() {
+			continue
+		}
+		l, prefix := c.config.Listeners[i], "listener.name."+strings.ToLower(name)+"."
+		if err := l.CheckClientAuth(name, values); err != nil {
+			c.add(Fail, "kcoord admits clients without a certificate: %v. Set up mutual TLS in kcoord (%s#set-up-mutual-tls).", err, securityPage)
+		}
+		if key := prefix + "ssl.keystore.location"; values[key] != l.SSL.KeystoreLocation {
+			overriding = append(overriding, key)
+		}
+		if l.SSL.ChecksClients() {
+			overriding = append(overriding, prefix+"ssl.truststore.location")
+		}
+	}
+	overriding = slices.DeleteFunc(overriding, func(key string) bool { return !isDynamic[key] })
+	if c.hasUnmovedListener && len(overriding) > 0 {
+		slices.Sort(overriding)
+		c.add(Fail, "These settings of the broker were changed with kafka-configs, so its move would cut off its clients: %s. "+
+			"Put their values into server.properties, restart the broker, and delete them with kafka-configs.", strings.Join(overriding, ", "))
+	}
+}

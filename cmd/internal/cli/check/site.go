@@ -1,0 +1,126 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/cli/placement"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
+)
+
+// Site is the cluster around a sidecar. It tells kcoord place-topics where the two topics can go.
+type Site struct {
+	c *checker
+	s *survey
+}
+
+// OpenSite surveys the cluster with kcoord's account.
+func OpenSite(ctx context.Context, sidecar config.Config) (*Site, error) {
+	c := &checker{config: sidecar, layout: coordinatorBrokers}
+	if !c.connect(ctx) {
+		return nil, c.problem()
+	}
+	for _, l := range sidecar.Listeners {
+		c.listener(ctx, l)
+	}
+	site := &Site{c, c.survey(ctx)}
+	if site.s == nil {
+		c.add(Fail, "kcoord finds no broker that advertises this sidecar. Use the settings of a coordinator broker's sidecar, and run kcoord check.")
+	} else {
+		c.allBrokersListed(site.s)
+	}
+	if slices.ContainsFunc(c.found, isFailure) {
+		site.Close()
+		return nil, c.problem()
+	}
+	c.found = nil
+	return site, nil
+}
+
+// problem returns the first failure, or else the first warning.
+func (c *checker) problem() error {
+	for _, level := range []Level{Fail, Warn} {
+		if i := slices.IndexFunc(c.found, func(f Finding) bool { return f.Level == level }); i >= 0 {
+			return errors.New(c.found[i].Text)
+		}
+	}
+	return nil
+}
+
+// Close closes the connections.
+func (site *Site) Close() {
+	site.c.conn.Close()
+	site.c.client.Close()
+}
+
+// Client returns a client for the whole cluster.
+func (site *Site) Client() kmsg.Requestor { return site.c.client }
+
+// Address returns where clients reach the listener of kcoord's account.
+func (site *Site) Address() string {
+	if l, isShared := account.SharedListener(site.c.config); isShared {
+		return advertisedBy(l)
+	}
+	return site.c.conn.Addr
+}
+
+// UseAccount gives Client another identity than kcoord's account. It bootstraps from the address of conn.
+func (site *Site) UseAccount(conn *upstream.Conn, a upstream.Account) error {
+	if clusterOf(conn) != clusterOf(site.c.conn) {
+		return fmt.Errorf("%s belongs to another cluster than the sidecar: correct --bootstrap-server", conn.Addr)
+	}
+	client, err := kgo.NewClient(a.ClientOptions(conn.Addr, a.Dial)...)
+	if err != nil {
+		return err
+	}
+	site.c.client.Close()
+	site.c.client = client
+	return nil
+}
+
+// CoordinatorBrokers returns the goal that puts the topics on the coordinator brokers. It fails unless their sidecars are ready.
+func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error) {
+	c, s := site.c, site.s
+	if s.brokers.except(hasSidecar) == nil || !s.brokers.any(isDataBroker) && !c.hasCoordinatorBrokers(s) {
+		return placement.Goal{}, errors.New("all running brokers have a sidecar: this command is only for coordinator brokers beside data brokers")
+	}
+	if !c.sidecarsAreReady(ctx, s) {
+		return placement.Goal{}, fmt.Errorf("the sidecars are not ready (see kcoord check): %w", c.problem())
+	}
+	coordinators := s.brokers.where(hasSidecar)
+	g := site.goal(coordinators)
+	g.NeedsCordon, g.Cordoned, g.Settings = c.obeysCordons(), coordinators.where(isCordoned).ids(), s.own.settings
+	return g, nil
+}
+
+// DataBrokers returns the goal that puts the topics on the data brokers that accept partitions.
+func (site *Site) DataBrokers() (placement.Goal, error) {
+	others := site.s.brokers.except(hasSidecar)
+	targets, absent := others.where(isDataBroker).except(isCordoned), others.except(isDataBroker).where(hasUserPartitions)
+	switch {
+	case !leavesNewNames(site.c.config):
+		return placement.Goal{}, errors.New("new groups could get two coordinators: set broker.groups=.* and broker.transactional.ids=.* in each kcoord, and run kcoord config reload")
+	case absent != nil:
+		return placement.Goal{}, fmt.Errorf("some brokers (%s) are down or do not respond, so they would get no replicas: start them", absent)
+	case targets == nil:
+		return placement.Goal{}, errors.New("all running brokers have a sidecar or a cordon: start a data broker, or lift its cordon")
+	}
+	return site.goal(targets), nil
+}
+
+func (site *Site) goal(targets brokers) placement.Goal {
+	g := placement.Goal{Brokers: targets.ids(), Racks: map[int32]string{}}
+	for _, b := range site.c.conn.Metadata.Brokers {
+		if b.Rack != nil {
+			g.Racks[b.NodeID] = *b.Rack
+		}
+	}
+	return g
+}

@@ -1,0 +1,230 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+)
+
+// front is a listener of the sidecar, with the addresses that the brokers advertise on the listener behind it.
+type front struct {
+	config.Listener
+	brokers []kmsg.MetadataResponseBroker
+}
+
+// own returns the broker that advertises the listener.
+func (f front) own() (id int32, ok bool) {
+	i := slices.IndexFunc(f.brokers, func(b kmsg.MetadataResponseBroker) bool { return addressOf(b) == advertisedBy(f.Listener) })
+	if i < 0 {
+		return 0, false
+	}
+	return f.brokers[i].NodeID, true
+}
+
+// survey has the facts from which the layout follows.
+type survey struct {
+	own      *broker // behind this sidecar
+	brokers  brokers // sorted; also those that are down, if they have a replica
+	topics   []internalTopic
+	unlisted []int32 // see unlistedBrokers
+	// topicsErr tells why the brokers' userTopics are unknown, or is nil.
+	topicsErr error
+}
+
+var internalTopics = []string{sidecars.OffsetsTopic, sidecars.TransactionsTopic}
+
+const bothTopics = sidecars.OffsetsTopic + " and " + sidecars.TransactionsTopic
+
+type internalTopic struct {
+	name     string
+	replicas map[int32][]int32 // by partition; nil if the topic does not exist, or after an error
+	err      error
+}
+
+type broker struct {
+	id                 int32
+	host               string // empty if the broker is down
+	isOwn              bool
+	answer             answer            // at its advertised addresses
+	settings           map[string]string // nil if they cannot be read
+	hasInternalReplica bool
+	userTopics         []string // sorted
+}
+
+func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
+
+// Each broker has exactly one of these four properties. The checked sidecar counts before it runs. A silent broker
+// advertises a sidecar that does not run, or this machine cannot reach it.
+
+func hasSidecar(b *broker) bool   { return b.isOwn || b.answer.isKcoord() }
+func isDataBroker(b *broker) bool { return !hasSidecar(b) && !isDown(b) && b.answer.err == nil }
+func isSilent(b *broker) bool     { return !hasSidecar(b) && b.answer.err != nil }
+func isDown(b *broker) bool       { return b.host == "" }
+
+func lacksLeader(b *broker) bool        { return b.answer.lacksLeader }
+func hasSettings(b *broker) bool        { return b.settings != nil }
+func hasInternalReplica(b *broker) bool { return b.hasInternalReplica }
+func hasUserPartitions(b *broker) bool  { return b.userTopics != nil }
+
+type brokers []*broker
+
+func (all brokers) any(holds func(*broker) bool) bool { return slices.ContainsFunc(all, holds) }
+
+// where returns nil if no broker matches.
+func (all brokers) where(holds func(*broker) bool) (found brokers) {
+	for _, b := range all {
+		if holds(b) {
+			found = append(found, b)
+		}
+	}
+	return found
+}
+
+func (all brokers) except(holds func(*broker) bool) brokers {
+	return all.where(func(b *broker) bool { return !holds(b) })
+}
+
+func (all brokers) ids() (ids []int32) {
+	for _, b := range all {
+		ids = append(ids, b.id)
+	}
+	return ids
+}
+
+func (all brokers) String() string { return firstNames(numbers(all.ids())) }
+
+func numbers(all []int32) (texts []string) {
+	for _, n := range all {
+		texts = append(texts, strconv.Itoa(int(n)))
+	}
+	return texts
+}
+
+// survey returns nil unless a broker advertises this sidecar. It adds no findings.
+func (c *checker) survey(ctx context.Context) *survey {
+	s, byID := &survey{}, map[int32]*broker{}
+	get := func(id int32) *broker {
+		if byID[id] == nil {
+			byID[id] = &broker{id: id}
+		}
+		return byID[id]
+	}
+	for _, f := range c.fronts {
+		id, ok := f.own()
+		if !ok {
+			continue
+		}
+		s.own = cmp.Or(s.own, get(id))
+		for i, a := range f.probeAll(ctx) {
+			b := get(f.brokers[i].NodeID)
+			b.host = f.brokers[i].Host
+			// A broker's own answer on one listener does not rule out a sidecar on another one.
+			if !b.answer.isKcoord() && (a.isKcoord() || a.err != nil) {
+				b.answer = a
+			}
+		}
+	}
+	if s.own == nil {
+		return nil
+	}
+	s.own.isOwn = true
+	live := slices.Sorted(maps.Keys(byID))
+	c.readReplicas(s, get)
+	s.brokers = slices.SortedFunc(maps.Values(byID), func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	configs, _ := c.admin.DescribeBrokerConfigs(ctx, live...) // the brokers that failed are missing
+	for _, id := range live {
+		if of, err := configs.On(strconv.Itoa(int(id)), nil); err == nil && of.Err == nil {
+			byID[id].settings = valuesOf(of)
+		}
+	}
+	return s
+}
+
+// probeAll returns an answer for each broker.
+func (f front) probeAll(ctx context.Context) []answer {
+	answers := make([]answer, len(f.brokers))
+	var probes sync.WaitGroup
+	for i, b := range f.brokers {
+		probes.Go(func() { answers[i] = probe(ctx, addressOf(b), account.ThroughSidecar(f.Upstream, f.Listener)) })
+	}
+	probes.Wait()
+	return answers
+}
+
+// readReplicas asks for the internal topics by name, because the list of all topics hides those that the account may
+// not describe.
+func (c *checker) readReplicas(s *survey, get func(id int32) *broker) {
+	for _, name := range internalTopics {
+		t := c.readInternalTopic(name)
+		for _, replicas := range t.replicas {
+			for _, id := range replicas {
+				get(id).hasInternalReplica = true
+			}
+		}
+		s.topics = append(s.topics, t)
+	}
+	m, err := c.metadata(nil)
+	if err != nil {
+		s.topicsErr = err
+		return
+	}
+	s.unlisted = c.unlistedBrokers(m)
+	all := slices.DeleteFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return t.Topic == nil || slices.Contains(internalTopics, *t.Topic)
+	})
+	slices.SortFunc(all, func(a, b kmsg.MetadataResponseTopic) int { return cmp.Compare(*a.Topic, *b.Topic) })
+	for _, t := range all {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				if b := get(id); b.userTopics == nil || b.userTopics[len(b.userTopics)-1] != *t.Topic {
+					b.userTopics = append(b.userTopics, *t.Topic)
+				}
+			}
+		}
+	}
+}
+
+func (c *checker) readInternalTopic(name string) internalTopic {
+	t := internalTopic{name: name}
+	switch found, err := c.metadata([]kmsg.MetadataRequestTopic{{Topic: &name}}); {
+	case err != nil:
+		t.err = err
+	case len(found.Topics) != 1:
+		t.err = errors.New("the broker's metadata is incomplete")
+	case found.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code:
+	case len(found.Topics[0].Partitions) == 0:
+		t.err = cmp.Or(kerr.ErrorForCode(found.Topics[0].ErrorCode), error(kerr.LeaderNotAvailable))
+	default:
+		t.replicas = map[int32][]int32{}
+		for _, p := range found.Topics[0].Partitions {
+			t.replicas[p.Partition] = p.Replicas
+		}
+	}
+	return t
+}
+
+// metadata describes some topics, or all for nil. Version 4 is the first that can do so without creating them, and
+// version 6 the first with LISTENER_NOT_FOUND.
+func (c *checker) metadata(topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
+	version := min(max(cluster.MaxVersion(c.conn.Versions, kmsg.Metadata), 4), 6)
+	resp, err := c.conn.Ask(&kmsg.MetadataRequest{Version: version, Topics: topics})
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.MetadataResponse), nil
+}

@@ -1,0 +1,114 @@
+package setup
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/text/textfile"
+)
+
+// paths are the folders of the packages.
+type paths struct{ etc, data, dropIns, units string }
+
+func pathsBelow(root string) paths {
+	return paths{root + "/etc/kcoord", root + "/var/lib/kcoord", root + "/usr/share/kcoord/sidecar", root + "/etc/systemd/system"}
+}
+
+func (p paths) own(name string) string { return filepath.Join(p.etc, name) }
+
+// The files in /etc/kcoord.
+const (
+	settingsFile = "kcoord.yaml"
+	tokensFile   = "tokens"
+	nodeFile     = "node.pem"
+	quorumCAFile = "quorum-ca.pem"
+	brokerCAFile = "broker-ca.pem"
+	accountFile  = "account.pem"
+	issuerFile   = "issuer.pem"
+	moveFile     = "move.properties"
+	backFile     = "back.properties"
+	recordFile   = "init.json"
+)
+
+// packagedSettings is the checksum of the kcoord.yaml that the packages install.
+const packagedSettings = "3bb5256be0252c2278e5c59250cc1111080d616ab47dda1945d33c9667dfc698"
+
+// file is a file that init installs.
+type file struct {
+	path     string
+	content  []byte
+	uid, gid int // -1: root's
+	mode     fs.FileMode
+}
+
+// write replaces the file atomically. It sets the owner and the mode first, so that no other user can ever read a secret.
+func (f file) write() error {
+	temporary, err := os.CreateTemp(filepath.Dir(f.path), ".kcoord-init-*")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(temporary.Name()) }() // needed only after an error
+	_, err = temporary.Write(f.content)
+	if err := errors.Join(err, temporary.Chown(f.uid, f.gid), temporary.Chmod(f.mode), temporary.Sync(), temporary.Close()); err != nil {
+		return err
+	}
+	return os.Rename(temporary.Name(), f.path)
+}
+
+// readIfExists returns nil only for a missing file.
+func readIfExists(path string) ([]byte, error) {
+	content, err := textfile.Keys.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, usererror.Mark(err)
+	}
+	return append([]byte{}, content...), nil
+}
+
+// record is what a run leaves for later runs.
+type record struct {
+	Checksums  map[string][]string `json:"checksums"` // of all that init has written to a path
+	Lines      []line              `json:"lines"`
+	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
+	Joined     *joined             `json:"joined,omitempty"`
+}
+
+func readRecord(at paths) (r record, _ error) {
+	r.Checksums = map[string][]string{}
+	text, err := readIfExists(at.own(recordFile))
+	if text == nil {
+		return r, err
+	}
+	if err := json.Unmarshal(text, &r); err != nil || r.Checksums == nil {
+		return r, usererror.Errorf("%s is damaged: restore it, or make further changes by hand", at.own(recordFile))
+	}
+	return r, nil
+}
+
+func (r record) add(f file) {
+	if sum := checksum(f.content); !slices.Contains(r.Checksums[f.path], sum) {
+		r.Checksums[f.path] = append(r.Checksums[f.path], sum)
+	}
+}
+
+// write lets only root read the record, because one checksum covers a password.
+func (r record) write(at paths) error {
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return file{at.own(recordFile), text, -1, -1, 0o600}.write()
+}
+
+func checksum(content []byte) string {
+	sum := sha256.Sum256(content)
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,144 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/properties"
+)
+
+// line is an entry of server.properties that the move changes.
+type line struct {
+	Key    string `json:"key"`
+	Move   string `json:"move"`
+	Back   string `json:"back"`
+	WasSet bool   `json:"wasSet"` // otherwise Back spells out what applied without the key
+}
+
+// lines returns the changes that move the listeners for clients to loopback. issuer is a certificate as PEM text.
+func (b *broker) lines(issuer string) (all []line) {
+	add := func(key, move, implied string) {
+		v := b.get(key)
+		all = append(all, line{Key: key, Move: move, Back: cmp.Or(strings.TrimSpace(v.Value), implied), WasSet: v.Line != 0})
+	}
+	bound, advertised, protocols := slices.Clone(b.listeners), slices.Clone(b.advertised), slices.Clone(b.protocols)
+	for _, l := range b.clients {
+		hasName := func(e endpoint) bool { return e.name == l.name }
+		bound[slices.IndexFunc(bound, hasName)].text = l.name + "://" + l.loopback.String()
+		full := endpoint{l.name, l.advertised, l.name + "://" + l.advertised.String()}
+		if i := slices.IndexFunc(advertised, hasName); i < 0 {
+			advertised = append(advertised, full)
+		} else if advertised[i].Host == "" {
+			advertised[i] = full
+		}
+		protocols[slices.IndexFunc(protocols, func(p [2]string) bool { return p[0] == l.name })][1] = string(l.hop())
+	}
+	add(listenersKey, joinEndpoints(bound), "")
+	if b.get(advertisedKey).text == "" || !slices.Equal(advertised, b.advertised) {
+		add(advertisedKey, joinEndpoints(advertised), joinEndpoints(b.advertised))
+	}
+	if !slices.Equal(protocols, b.protocols) {
+		add(protocolsKey, joinProtocols(protocols), joinProtocols(b.protocols))
+	}
+	if overrides := b.overridesAfterMove(); overrides != "" {
+		add(overridesKey, overrides, "")
+	}
+	for _, l := range b.clients {
+		if file := l.tlsValue(truststoreKey); file.text != "" {
+			add(l.ownKey(truststoreKey), b.loopbackTruststore(l), file.Value)
+		} else if text := l.tlsValue(trustedTextKey); text.text != "" {
+			add(l.ownKey(trustedTextKey), text.Value+"\n"+strings.TrimSpace(issuer), text.Value)
+		}
+	}
+	return all
+}
+
+const overridesKey = "max.connections.per.ip.overrides"
+
+// overridesAfterMove lifts the broker's limit for loopback, from which all clients will come. kcoord applies the limits
+// for their own addresses. The result is empty if loopback has no limit.
+func (b *broker) overridesAfterMove() string {
+	all := list(b.get(overridesKey).text)
+	others := slices.DeleteFunc(slices.Clone(all), func(entry string) bool {
+		host, _, _ := strings.Cut(entry, ":")
+		return isLoopback(strings.TrimSpace(host))
+	})
+	if b.get("max.connections.per.ip").text == "" && len(others) == len(all) {
+		return ""
+	}
+	return strings.Join(append(others, "127.0.0.1:2147483647"), ",")
+}
+
+// loopbackTruststore returns the path of the store that also trusts the issuer. The broker cannot read /etc/kcoord.
+func (b *broker) loopbackTruststore(l listener) string {
+	return filepath.Join(filepath.Dir(b.file.Name), "kcoord-"+strings.ToLower(l.name)+".truststore")
+}
+
+func joinEndpoints(all []endpoint) string {
+	return join(all, ",", func(e endpoint) string { return e.text })
+}
+
+func joinProtocols(all [][2]string) string {
+	return join(all, ",", func(p [2]string) string { return p[0] + ":" + p[1] })
+}
+
+func join[T any](all []T, separator string, text func(T) string) string {
+	var texts []string
+	for _, item := range all {
+		texts = append(texts, text(item))
+	}
+	return strings.Join(texts, separator)
+}
+
+// undoMove gives the entries of a moved broker their earlier values, so that a later run derives the same as the first.
+// It reports whether the file has a line of the move.
+func undoMove(file *config.PropertiesFile, lines []line) (hasMoved bool) {
+	withoutSpaces := func(text string) string { return strings.Join(strings.Fields(text), "") }
+	for _, l := range lines {
+		i := slices.IndexFunc(file.Entries, func(e properties.Entry) bool {
+			text := withoutSpaces(e.Value)
+			return e.Key == l.Key && (text == withoutSpaces(l.Move) || text == withoutSpaces(l.Back))
+		})
+		if i < 0 {
+			continue
+		}
+		hasMoved = hasMoved || withoutSpaces(file.Entries[i].Value) != withoutSpaces(l.Back)
+		if l.WasSet {
+			file.Entries[i].Value = l.Back
+		} else {
+			file.Entries = slices.Delete(file.Entries, i, i+1)
+		}
+	}
+	return hasMoved
+}
+
+func moveText(lines []line) string {
+	return join(lines, "", func(l line) string { return l.Key + "=" + escape(l.Move) + "\n" })
+}
+
+func backText(lines []line) string {
+	return join(lines, "", func(l line) string { return l.Key + "=" + escape(l.Back) + "\n" })
+}
+
+// escape returns a value as one line of printable ASCII.
+func escape(text string) string {
+	var escaped strings.Builder
+	for _, unit := range utf16.Encode([]rune(text)) {
+		switch {
+		case unit == '\\':
+			escaped.WriteString(`\\`)
+		case unit == '\n':
+			escaped.WriteString(`\n`)
+		case unit < ' ' || unit > '~':
+			fmt.Fprintf(&escaped, `\u%04x`, unit)
+		default:
+			escaped.WriteByte(byte(unit))
+		}
+	}
+	return escaped.String()
+}

@@ -1,0 +1,418 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
+	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/text/textfile"
+)
+
+// Options are the operator's part of a set-up.
+type Options struct {
+	Nodes      []string
+	Join       bool // the quorum exists
+	Properties string
+	Unit       string
+	CA         string
+	QuorumPort int // 0: init chooses it
+	ClusterID  string
+
+	Account             string
+	AccountPasswordFile string
+	AccountCertificate  string
+	AskPassword         func() (string, error)
+}
+
+// Plan has the steps that a machine still needs.
+type Plan struct {
+	machine Machine
+	options Options
+	paths   paths
+	record  record
+
+	kcoord, brokerUser *syscall.Credential
+	service, brokers   unit // kcoord's, and the broker's
+
+	broker       *broker
+	isFormatted  bool
+	hasMoved     bool
+	node         node
+	certificates ssl.Settings // the node's files, before they are installed
+
+	steps    []step
+	changed  []string // the files that the steps write
+	replaced []file   // those of them that exist, with their present content
+	kept     []string // the files that differ from init's, because a person has edited them
+	err      error    // the first file that could not be read
+}
+
+type step struct {
+	text string // for the plan
+	run  func(ctx context.Context, out io.Writer) error
+}
+
+// Prepare returns the plan for a machine. It changes nothing.
+func Prepare(ctx context.Context, m Machine, o Options) (p *Plan, err error) {
+	p = &Plan{machine: m, options: o, paths: pathsBelow(m.root)}
+	for _, stage := range []func(context.Context) error{p.readMachine, p.readBroker, p.planGroups, p.planFiles, p.planService} {
+		if err := cmp.Or(stage(ctx), p.err); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// IsEmpty reports whether the machine is already set up.
+func (p *Plan) IsEmpty() bool { return p.steps == nil }
+
+// Apply runs the steps, and stops at the first that fails. The output of kcoord's commands goes to out.
+func (p *Plan) Apply(ctx context.Context, out io.Writer) error {
+	if err := p.record.write(p.paths); err != nil { // first, so that the next run recognizes the files of an interrupted one
+		return err
+	}
+	for _, s := range p.steps {
+		if err := s.run(ctx, out); ctx.Err() != nil {
+			return fmt.Errorf("%w: to continue, run kcoord init again", context.Cause(ctx))
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Plan) readMachine(ctx context.Context) (err error) {
+	if firstFile(p.paths.dropIns) == "" || firstFile(p.paths.etc) == "" {
+		return refuse(manual+"start/install.md#packages", "kcoord init needs %s and %s: install kcoord's deb or rpm", p.paths.dropIns, p.paths.etc)
+	}
+	if p.record, err = readRecord(p.paths); err != nil {
+		return err
+	}
+	if p.service, err = p.machine.unit(ctx, kcoordUnit); err != nil {
+		return err
+	}
+	membership, err := datafolder.ReadMembership(p.paths.data)
+	if err != nil {
+		return err
+	}
+	p.isFormatted = membership != nil
+	if err := p.checkEarlierSetUp(ctx); err != nil {
+		return err
+	}
+	if p.brokers, err = p.machine.brokerUnit(ctx, p.options.Unit); err != nil {
+		return err
+	}
+	if p.kcoord, err = p.machine.user(ctx, "kcoord"); err != nil {
+		return err
+	}
+	p.brokerUser, err = p.machine.user(ctx, cmp.Or(p.brokers["User"], "root"))
+	return err
+}
+
+// checkEarlierSetUp refuses a machine on which kcoord was set up without init.
+func (p *Plan) checkEarlierSetUp(ctx context.Context) error {
+	path := p.paths.own(settingsFile)
+	text, err := readIfExists(path)
+	if err != nil || p.record.Checksums[path] != nil {
+		return err
+	}
+	if text != nil && checksum(text) != packagedSettings {
+		return refuse(ownPortPage, "%s has your own settings, so kcoord init changes nothing: follow the manual's steps to take the broker's port", path)
+	}
+	watch, err := p.machine.unit(ctx, "kcoord-watch.service")
+	if err == nil && (p.isFormatted || datafolder.IsUsed(p.paths.data) || p.service.isActive() || watch.isActive()) {
+		return refuse(growPage, "kcoord has already run with the data in %s, so kcoord init changes nothing: follow the manual's steps to form a quorum", p.paths.data)
+	}
+	return err
+}
+
+func (p *Plan) readBroker(context.Context) error {
+	path, err := filepath.Abs(p.options.Properties)
+	if err != nil {
+		return err
+	}
+	if firstFile(path) == "" {
+		return usererror.Errorf("%s does not exist: name the broker's file with --properties", path)
+	}
+	file, err := config.OpenProperties(path, p.machine.environment(p.brokers))
+	if err != nil {
+		return usererror.Mark(err)
+	}
+	p.hasMoved = undoMove(file, p.record.Lines)
+	if p.broker, err = readBroker(file, p.machine.names[0]); err != nil {
+		return err
+	}
+	p.record.QuorumPort = cmp.Or(p.options.QuorumPort, p.record.QuorumPort)
+	joins := p.options.Join || (p.isFormatted && p.record.Joined != nil)
+	p.node, err = newNode(p.broker, list(strings.Join(p.options.Nodes, ",")), slices.Clone(p.machine.names), p.record.QuorumPort, joins)
+	p.node.brokerUser = nameOrID(cmp.Or(p.brokers["User"], "root"), p.brokerUser.Uid)
+	return err
+}
+
+// planGroups lets kcoord read the broker's files, and lets the operator use kcoord's commands.
+func (p *Plan) planGroups(ctx context.Context) error {
+	needed := append([]string{p.broker.file.Name}, p.broker.file.ProviderFiles()...)
+	for _, l := range p.broker.clients {
+		needed = append(needed, l.tlsValue("ssl.keystore.location").text, l.tlsValue(truststoreKey).text)
+	}
+	for _, path := range slices.DeleteFunc(needed, func(path string) bool { return path == "" }) {
+		groups, err := p.machine.groupsToRead(ctx, *p.kcoord, path)
+		if err != nil {
+			return err
+		}
+		for _, id := range groups {
+			group, err := user.LookupGroupId(strconv.Itoa(int(id)))
+			if err != nil {
+				return usererror.Errorf("the user kcoord cannot read %s: add it to the group %d, which is not in /etc/group", path, id)
+			}
+			// The broker's user may be able to name any file in its settings.
+			if p.brokerUser.Uid != 0 && id != p.brokerUser.Gid && !slices.Contains(p.brokerUser.Groups, id) {
+				return usererror.Errorf("the user kcoord cannot read %s, and the broker is not in the group %s: give the file the broker's group, or add kcoord to that group yourself", path, group.Name)
+			}
+			p.kcoord.Groups = append(p.kcoord.Groups, id)
+			p.join("kcoord", group.Name, "read "+path)
+		}
+	}
+	if p.machine.operator == "" {
+		return nil
+	}
+	operator, err := p.machine.user(ctx, p.machine.operator)
+	if err == nil && operator.Uid != 0 && !slices.Contains(operator.Groups, p.kcoord.Gid) {
+		p.join(p.machine.operator, "kcoord", "use kcoord's commands and read "+p.paths.etc)
+	}
+	return err
+}
+
+func (p *Plan) join(user, group, purpose string) {
+	p.steps = append(p.steps, step{fmt.Sprintf("Add the user %s to the group %s, to %s.", user, group, purpose), func(ctx context.Context, _ io.Writer) error {
+		_, err := p.machine.run(ctx, nil, nil, "gpasswd", "--add", user, group)
+		return err
+	}})
+}
+
+func (p *Plan) planFiles(ctx context.Context) (err error) {
+	if err := p.planCertificates(); err != nil {
+		return err
+	}
+	if err := p.findQuorum(ctx); err != nil {
+		return err
+	}
+	var issuer string
+	if p.broker.hasMutualTLS() {
+		if issuer, err = p.planIssuer(); err != nil {
+			return err
+		}
+	}
+	// A moved broker's file no longer shows what its clients use. For example, it has no TLS.
+	lines := p.broker.lines(issuer)
+	if p.hasMoved && !slices.Equal(lines, p.record.Lines) {
+		return refuse(ownPortPage, "the listeners in %s have changed since the broker's move: edit kcoord's settings by hand, and copy a new certificate to %s",
+			p.broker.file.Name, p.paths.own(nodeFile))
+	}
+	p.record.Lines = lines
+	path := p.paths.own(settingsFile)
+	existing, loadErr := config.Load(config.Sources{YAML: path})
+	if p.broker.account().mechanism != "" {
+		p.node.account = cmp.Or(p.options.Account, existing.Account.SASL.Username, "kcoord")
+		if p.node.password, err = p.password(existing.Account.SASL.Password); err != nil {
+			return err
+		}
+	}
+	p.install(p.ownFile(settingsFile, settings(p.broker, p.node, p.paths)))
+	if slices.Contains(p.kept, path) {
+		if loadErr != nil {
+			return usererror.Mark(loadErr)
+		}
+		if err := checkFit(existing, p.broker); err != nil {
+			return refuse(ownPortPage, "%s was edited, and %w: correct that file and the broker's by hand", path, err)
+		}
+		if login := existing.Account.SASL; p.node.password != "" && (login.Username != p.node.account || login.Password != p.node.password) {
+			return refuse(passwordPage, "%s was edited, so kcoord init does not change its login: set upstream.sasl.username and upstream.sasl.password there", path)
+		}
+	}
+	if firstFile(p.paths.own(tokensFile)) == "" {
+		p.install(p.ownFile(tokensFile, ""))
+	}
+	// The empty line ends the last line of server.properties, if that lacks a line break.
+	p.install(p.ownFile(moveFile, "\n# kcoord has the ports for clients. These lines override those above.\n"+moveText(p.record.Lines)))
+	p.install(p.ownFile(backFile, "\n# The broker has its ports again. These lines override those above.\n"+backText(p.record.Lines)))
+	return nil
+}
+
+// checkFit fails if the broker would cut off its clients by the move, because kcoord's settings expect another one.
+func checkFit(c config.Config, b *broker) error {
+	for _, l := range b.clients {
+		fits := func(own config.Listener) bool {
+			return own.Name == l.name && own.Protocol == l.protocol && own.Upstream.Protocol == l.hop() && slices.Equal(own.Upstream.Servers, []string{l.loopback.String()})
+		}
+		if !c.TakesPort || !slices.ContainsFunc(c.Listeners, fits) {
+			return fmt.Errorf("does not take the port of the %s listener %s with the %s upstream %s", l.protocol, l.name, l.hop(), l.loopback)
+		}
+	}
+	return nil
+}
+
+// password returns the one in the operator's file, or else the installed one, or else asks.
+func (p *Plan) password(installed string) (password string, err error) {
+	where := p.options.AccountPasswordFile
+	switch {
+	case where != "":
+		password, err = textfile.Read(where)
+	case installed != "" && p.isFormatted: // otherwise it may have failed the check
+		return installed, nil
+	default:
+		where = "your answer"
+		password, err = p.options.AskPassword()
+	}
+	switch password = strings.TrimSpace(password); { // kcoord's settings have no spaces around their values
+	case err != nil && installed != "" && p.isFormatted:
+		return "", usererror.Errorf("cannot read the account's password: %w: to keep the installed one, leave out --account-password-file", err)
+	case err != nil:
+		return "", usererror.Errorf("cannot read the account's password: %w", err)
+	case password == "" || strings.Contains(password, "\n"):
+		return "", usererror.Errorf("%s must be one line with only the account's password", where)
+	case strings.ContainsAny(password, textfile.Invalid+"\x00"):
+		return "", usererror.Errorf("%s is not valid UTF-8: save the password in this encoding", where)
+	}
+	return password, nil
+}
+
+func (p *Plan) ownFile(name, content string) file {
+	return file{p.paths.own(name), []byte(content), -1, int(p.kcoord.Gid), 0o640}
+}
+
+// copy installs one of the operator's files in /etc/kcoord.
+func (p *Plan) copy(source, name string) {
+	content, err := readIfExists(source)
+	p.err = cmp.Or(p.err, err)
+	p.install(p.ownFile(name, string(content)))
+}
+
+// install adds the step that writes a file, unless the file is up to date or a person has edited it.
+func (p *Plan) install(f file) {
+	old, err := readIfExists(f.path)
+	p.err = cmp.Or(p.err, err)
+	verb := "Write"
+	switch sum := checksum(old); {
+	case old == nil:
+	case bytes.Equal(old, f.content):
+		p.record.add(f)
+		return
+	case sum == packagedSettings || slices.Contains(p.record.Checksums[f.path], sum):
+		verb = "Replace"
+		p.replaced = append(p.replaced, file{f.path, old, f.uid, f.gid, f.mode})
+	default:
+		p.kept = append(p.kept, f.path)
+		return
+	}
+	p.record.add(f)
+	p.changed = append(p.changed, f.path)
+	p.steps = append(p.steps, step{verb + " " + f.path + ".", func(context.Context, io.Writer) error {
+		if folder := filepath.Dir(f.path); firstFile(folder) == "" { // that of a drop-in; kcoord's umask would hide it from other users
+			if err := cmp.Or(os.Mkdir(folder, 0o755), os.Chmod(folder, 0o755)); err != nil {
+				return err
+			}
+		}
+		return f.write()
+	}})
+}
+
+// planService starts kcoord, and ties the broker to it.
+func (p *Plan) planService(context.Context) error {
+	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
+	if !p.awaitsMove() && (p.steps != nil || !p.isFormatted || !p.service.isActive()) { // the check needs the broker
+		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed (`kcoord rights` prints the commands for all rights)", kcoord)
+		if p.isFormatted && p.replaced != nil {
+			p.steps[len(p.steps)-1].restoreOnFailure(p.replaced)
+		}
+	}
+	if !p.isFormatted {
+		text, voters := "Format "+p.paths.data+".", "--auto"
+		if p.node.joined != nil || !p.node.isVoter() {
+			voters = "--no-initial-controllers"
+		} else if p.node.host == p.node.hosts[0] && len(p.node.hosts) > 1 {
+			text += " This waits until kcoord init has finished on " + strings.Join(p.node.voters()[1:], ", ") + "."
+		}
+		p.command(text, p.kcoord, "correct that", []string{p.machine.program, "storage", "format", "--config", p.paths.own(settingsFile), "--cluster-id=" + p.options.ClusterID, voters})
+	}
+	reload := []string{"systemctl", "daemon-reload"}
+	before := len(p.changed)
+	p.installDropIns(kcoordUnit) // before the start, which reads them
+	switch isEnabled := p.service["UnitFileState"] == "enabled"; {
+	case p.awaitsMove() && !isEnabled:
+		p.command("Enable kcoord.", nil, "correct that", reload, []string{"systemctl", "enable", kcoordUnit})
+	case !p.awaitsMove() && (!isEnabled || !p.service.isActive()):
+		p.command("Enable and start kcoord.", nil, "see `journalctl -u kcoord`", reload, []string{"systemctl", "enable", "--now", kcoordUnit})
+	}
+	// systemd stops a broker that is tied to an inactive kcoord, and kcoord may have exited since its start.
+	isTied := slices.Contains(strings.Fields(p.brokers["BindsTo"]), kcoordUnit)
+	if !isTied && !p.awaitsMove() {
+		p.command("", nil, "see `journalctl -u kcoord`", []string{"systemctl", "is-active", kcoordUnit})
+	}
+	p.installDropIns(packagedUnit)
+	if !isTied || len(p.changed) > before {
+		p.command("Let "+p.brokers["Id"]+" stop and start with kcoord.", nil, "correct that", reload)
+	}
+	return nil
+}
+
+// restoreOnFailure keeps a node that has worked from restarting with files that have failed the step.
+func (s *step) restoreOnFailure(files []file) {
+	run := s.run
+	s.run = func(ctx context.Context, out io.Writer) error {
+		failure := run(ctx, out)
+		if failure == nil {
+			return nil
+		}
+		for _, f := range files {
+			if err := f.write(); err != nil {
+				return fmt.Errorf("%w; the earlier %s could not be restored: %w", failure, f.path, err)
+			}
+		}
+		return fmt.Errorf("%w; the earlier files are back in place", failure)
+	}
+}
+
+// command adds a step that runs commands. It shows the output of those that run as kcoord.
+func (p *Plan) command(text string, as *syscall.Credential, advice string, commands ...[]string) {
+	p.steps = append(p.steps, step{text, func(ctx context.Context, out io.Writer) error {
+		if as == nil {
+			out = nil
+		}
+		for _, command := range commands {
+			if _, err := p.machine.run(ctx, as, out, command...); err != nil {
+				return fmt.Errorf("%w: %s, and run kcoord init again", err, advice)
+			}
+		}
+		return nil
+	}})
+}
+
+// packagedUnit is the broker's unit in the packages' drop-ins.
+const packagedUnit = "kafka.service"
+
+func (p *Plan) installDropIns(unit string) {
+	rename := strings.NewReplacer(packagedUnit, p.brokers["Id"]).Replace
+	folder := os.DirFS(filepath.Join(p.paths.dropIns, unit+".d"))
+	entries, err := fs.ReadDir(folder, ".")
+	p.err = cmp.Or(p.err, err)
+	for _, e := range entries {
+		text, err := fs.ReadFile(folder, e.Name())
+		p.err = cmp.Or(p.err, err)
+		p.install(file{filepath.Join(p.paths.units, rename(unit)+".d", e.Name()), []byte(rename(string(text))), -1, -1, 0o644})
+	}
+}

@@ -1,0 +1,94 @@
+package account
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/internal/net/localuser"
+)
+
+// SharedPort is the port of a listener with sidecar.takes.port. The broker has it until it moves to the listener's upstream.
+type SharedPort struct {
+	l        config.Listener
+	upstream string
+	user     localuser.User
+
+	// Only Inspect uses these fields. A socket keeps its protocol, and the broker logs each probe with the wrong one.
+	probed  localuser.Socket
+	mistake error
+}
+
+// OpenSharedPort fails if the broker's user does not exist.
+func OpenSharedPort(l config.Listener) (*SharedPort, error) {
+	g, err := guard(l.Upstream)
+	return &SharedPort{l: l, upstream: l.Upstream.Servers[0], user: g.User}, err
+}
+
+// Moved returns the broker's socket at the upstream, or false if the broker's user has none there. It opens no connection.
+func (p *SharedPort) Moved() (localuser.Socket, bool) {
+	s, exists := localuser.ListeningAt(p.upstream)
+	return s, exists && s.BelongsTo(p.user) == nil
+}
+
+// Finding tells where the broker listens. Both booleans are false while it is down.
+type Finding struct {
+	HasMoved, BrokerHasPort bool
+	// Mistake is a problem that only the operator can correct, or nil.
+	Mistake error
+}
+
+// Inspect finds the broker, and checks that server.properties has both edits of the move or neither. It is not safe for
+// concurrent use.
+func (p *SharedPort) Inspect(ctx context.Context) (f Finding) {
+	behind, hasBehind := localuser.ListeningAt(p.upstream)
+	front, hasFront := localuser.ListeningAt(p.l.Listen)
+	f.HasMoved = hasBehind && behind.BelongsTo(p.user) == nil
+	f.BrokerHasPort = !f.HasMoved && hasFront && front.BelongsTo(p.user) == nil
+	moved, unmoved := p.l.Upstream, ThroughSidecar(p.l.Upstream, p.l)
+	switch name := p.l.Name; {
+	case hasBehind && !f.HasMoved:
+		f.Mistake = strangerAt(p.upstream, behind.BelongsTo(p.user))
+	case hasFront && front.BelongsTo(p.user) != nil && !f.HasMoved && front.BelongsTo(localuser.User{ID: os.Geteuid()}) != nil:
+		f.Mistake = strangerAt(p.l.Listen, front.BelongsTo(p.user))
+	case f.HasMoved && behind.IsWildcard:
+		f.Mistake = fmt.Errorf("the broker's listener %s is open to the network, so clients can bypass kcoord: "+
+			"set %[1]s://%s in the line listeners of server.properties, and restart the broker", name, p.upstream)
+	case f.HasMoved:
+		f.Mistake = p.probe(ctx, behind, p.upstream, moved, unmoved, fmt.Errorf("the broker's listener %s has moved to %s, but still uses %s: "+
+			"set %[1]s:%[4]s in the line listener.security.protocol.map of server.properties, and restart the broker", name, p.upstream, unmoved.Protocol, moved.Protocol))
+	case f.BrokerHasPort:
+		f.Mistake = p.probe(ctx, front, p.l.Listen, unmoved, moved, fmt.Errorf("the broker's listener %s uses %s, but is not on %s: "+
+			"set %[1]s://%[3]s in the line listeners of server.properties, and restart the broker. "+
+			"To undo the move instead, set %[1]s:%[4]s in listener.security.protocol.map",
+			name, moved.Protocol, p.upstream, unmoved.Protocol))
+	}
+	return f
+}
+
+func strangerAt(address string, cause error) error {
+	return fmt.Errorf("%s: %w: stop the process that listens there, or correct sidecar.broker.user", address, cause)
+}
+
+// probe returns the mistake if a socket of the broker answers only with the wrong protocol.
+func (p *SharedPort) probe(ctx context.Context, s localuser.Socket, address string, right, wrong config.Upstream, mistake error) error {
+	if right.Protocol == wrong.Protocol {
+		return nil
+	}
+	answers := func(u config.Upstream) bool {
+		u.BrokerAddresses = []string{address}
+		_, err := Probe(ctx, address, u)
+		return err == nil
+	}
+	switch {
+	case s == p.probed:
+	case answers(right):
+		p.probed, p.mistake = s, nil
+	case answers(wrong):
+		p.probed, p.mistake = s, mistake
+	default: // the broker does not serve yet
+		return nil
+	}
+	return p.mistake
+}

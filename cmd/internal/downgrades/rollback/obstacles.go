@@ -1,0 +1,89 @@
+package rollback
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/model/features"
+	mv "github.com/kcoord/kcoord/metadataversion"
+)
+
+// groupFeatures has the features whose level 0 turns off a kind of group. Their other levels do not affect groups.
+var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
+
+// A take leaves records at the broker, and the clients of kcoord do not rewrite them.
+const (
+	giveBackGroups = "If kcoord's mirror is off, also run kcoord groups give-back for each listed group that kcoord owns"
+	giveBackIDs    = "Before you restart the producer of an id that kcoord has taken, run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
+)
+
+// RetireIDs is the advice for the transactional ids with which no producer will commit again.
+const RetireIDs = "If an id will not be used again, such as an old one of Kafka Streams, run kcoord txns retire PATTERN"
+
+// remedies has the short forms of clientSteps.
+var remedies = map[Effect]string{
+	consumerGroupsStop: "Restart their consumers with group.protocol=classic, and start one classic consumer in each empty group. " + giveBackGroups + ".",
+	streamsGroupsStop:  "Stop their applications, and start them with group.protocol=classic when the groups are empty.",
+	shareGroupsStop:    "Stop their consumers, and delete the groups.",
+	idsTooNew:          "Go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + giveBackIDs + ". " + RetireIDs + ".",
+}
+
+// Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose
+// or stop. Without results and without an error, the change is safe.
+//
+// The brokers keep running their release. If metadata.version goes back to an older release, the records must also suit
+// that release. Obstacles sends no request if the change cannot affect the records.
+func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target) ([]features.Obstacle, error) {
+	turnsOff := func(f mv.Feature) bool { return from.Levels[f] > 0 && to.Levels[f] == 0 }
+	// A version that kcoord does not know is newer than all others.
+	isOlder := to.Version.Known() && (!from.Version.Known() || to.Version < from.Version && to.Version.Release() != from.Version.Release())
+
+	target := mv.TargetOf(mv.Latest) // with all features, so that those that were off before do not count
+	if isOlder {
+		target.Version, target.Release = to.Version, mv.ReleaseOf(to.Version)
+		if to.Release != (mv.Release{}) {
+			target.Release = to.Release
+		}
+	}
+	var caused []Effect
+	reads := map[mv.Log]bool{mv.GroupLog: isOlder, mv.TransactionsLog: isOlder}
+	for f, effect := range groupFeatures {
+		if turnsOff(f) {
+			target.Levels[f], reads[mv.GroupLog], caused = 0, true, append(caused, effect)
+		}
+	}
+	s := NewSurvey(target)
+	if turnsOff(mv.TransactionVersion) {
+		// An id whose record is too new to decode may have used any version.
+		s.judge.writesVersion0, reads[mv.TransactionsLog], caused = true, true, append(caused, idsTooNew, idsLoseData)
+	}
+	// A follower differs from its leader only in superseded records. They stop only releases without KIP-915.
+	s.skipsFollowers = target.Release.Tolerates()
+
+	for _, log := range Logs {
+		if !reads[log] {
+			continue
+		}
+		unchecked, err := s.ReadTopic(ctx, brokers, log, func(float64) {})
+		if err != nil {
+			return nil, err
+		}
+		if len(unchecked) > 0 {
+			return nil, fmt.Errorf("cannot read all followers of %s-%d", log, unchecked[0])
+		}
+	}
+	var obstacles []features.Obstacle
+	for _, a := range s.listAffected() {
+		if !isOlder && !slices.Contains(caused, a.Effect) {
+			continue
+		}
+		o := features.Obstacle{IsAtBrokers: true, Reason: string(a.Reason), HasMore: a.AtLeast, Remedy: remedies[a.Effect]}
+		for _, name := range a.Names {
+			o.Names = append(o.Names, string(name))
+		}
+		obstacles = append(obstacles, o)
+	}
+	return obstacles, nil
+}

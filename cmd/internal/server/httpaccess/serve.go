@@ -1,0 +1,39 @@
+package httpaccess
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"log" //nolint:depguard // http.Server takes no other logger
+	"net"
+	"net/http"
+
+	"github.com/soheilhy/cmux"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kcoord/kcoord/internal/net/localuser"
+)
+
+// remoteKey is the key of a connection's own remote address in its context. A request has only the text of that address.
+type remoteKey struct{}
+
+// Serve is like s.Serve, but lets the guards ask the kernel for the user of a connection. If the admin API has TLS, the port accepts
+// both HTTPS and HTTP. So scrapers and probes need no change.
+func (a Access) Serve(s *http.Server, l net.Listener) error {
+	l = localuser.Listen(l)
+	s.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
+		return context.WithValue(ctx, remoteKey{}, nc.RemoteAddr())
+	}
+	if a.TLS == nil {
+		return s.Serve(l)
+	}
+	s.ErrorLog = log.New(io.Discard, "", 0) // anyone can fail a handshake
+	port := cmux.New(l)
+	port.SetReadTimeout(s.ReadTimeout)
+	var serving errgroup.Group
+	for _, part := range []net.Listener{tls.NewListener(port.Match(cmux.TLS()), a.TLS), port.Match(cmux.Any())} {
+		serving.Go(func() error { return s.Serve(part) })
+	}
+	go port.Serve() //nolint:errcheck // its error ends both parts
+	return serving.Wait()
+}

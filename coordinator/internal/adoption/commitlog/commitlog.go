@@ -1,0 +1,152 @@
+// Package commitlog finds the latest commit of a group in the brokers' __consumer_offsets.
+package commitlog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/storage"
+	"github.com/kcoord/kcoord/storage/recordbatch"
+)
+
+// keepFor is how long a partition's commits stay in memory after their latest use. They include all groups of the broker.
+const keepFor = time.Minute
+
+// maxStall is how long after its latest progress an interrupted read still counts as advancing.
+const maxStall = 30 * time.Second
+
+// ErrStillReading means that the context has ended while the reading advances. Call again.
+var ErrStillReading = errors.New("the broker's " + txn.OffsetsTopic + " is not read to its end yet")
+
+// ErrNoCommit means that the log has no commit of a group.
+var ErrNoCommit = errors.New("the broker's " + txn.OffsetsTopic + " has no commit of the group")
+
+// Commit is a commit at the broker.
+type Commit struct {
+	Time             time.Time // by the broker's clock
+	PrecedesElection bool      // the partition has a higher leader epoch now
+}
+
+// Log is safe for concurrent use. All calls together read each record once.
+type Log struct {
+	brokers    topiclog.Brokers
+	topic      atomic.Pointer[topiclog.Topic]
+	partitions sync.Map // by number: a *partition
+	// advancedAt is when an interrupted read last made progress. It covers all partitions, because a caller may spend all
+	// its time on some of them before it gets to the others.
+	advancedAt atomic.Pointer[time.Time]
+}
+
+type partition struct {
+	busy    chan struct{} // a lock whose waiters can give up
+	reader  *topiclog.Reader
+	byGroup map[string]position
+	unused  *time.Timer
+}
+
+type position struct {
+	millis      int64
+	leaderEpoch int32
+}
+
+// New returns a log. It sends no request yet.
+func New(brokers topiclog.Brokers) *Log { return &Log{brokers: brokers} }
+
+// Latest returns the latest commit of a group. If the context ends, the next call continues to read.
+func (l *Log) Latest(ctx context.Context, group string) (Commit, error) {
+	c, err := l.find(ctx, group, func(time.Time) bool { return false })
+	if err != nil && hasEnded(ctx) && l.isAdvancing() {
+		return c, fmt.Errorf("%w: %w", ErrStillReading, err)
+	}
+	return c, err
+}
+
+func (l *Log) isAdvancing() bool {
+	at := l.advancedAt.Load()
+	return at != nil && time.Since(*at) < maxStall
+}
+
+// LatestTime returns when a group last committed. To save reading, it may return any commit at or after the argument since.
+func (l *Log) LatestTime(ctx context.Context, group string, since time.Time) (time.Time, error) {
+	c, err := l.find(ctx, group, func(at time.Time) bool { return !at.Before(since) })
+	return c.Time, err
+}
+
+func (l *Log) find(ctx context.Context, group string, isEnough func(time.Time) bool) (Commit, error) {
+	topic := l.topic.Load()
+	if topic == nil {
+		opened, err := topiclog.Open(ctx, l.brokers, txn.OffsetsTopic)
+		if err != nil || opened.Partitions == 0 {
+			return Commit{}, cmp.Or(err, ErrNoCommit)
+		}
+		topic = &opened
+		l.topic.Store(topic)
+	}
+	number := entity.Partition(group, topic.Partitions)
+	stored, _ := l.partitions.LoadOrStore(number, &partition{busy: make(chan struct{}, 1), reader: topic.Reader(number), byGroup: map[string]position{}})
+	p := stored.(*partition)
+	select {
+	case p.busy <- struct{}{}:
+		defer func() { <-p.busy }()
+	case <-ctx.Done():
+		return Commit{}, ctx.Err()
+	}
+	if p.unused != nil {
+		p.unused.Stop()
+	}
+	defer func() { p.unused = time.AfterFunc(keepFor, func() { l.partitions.CompareAndDelete(number, p) }) }()
+	if c, err := p.commitOf(group); err == nil && isEnough(c.Time) {
+		return c, nil
+	}
+	from := p.reader.Next()
+	if err := p.catchUp(ctx); err != nil {
+		if !hasEnded(ctx) { // the log may have been truncated, or the topic replaced
+			l.partitions.CompareAndDelete(number, p)
+			l.topic.CompareAndSwap(topic, nil)
+		} else if p.reader.Next() > from {
+			l.advancedAt.Store(new(time.Now()))
+		}
+		return Commit{}, err
+	}
+	return p.commitOf(group)
+}
+
+// hasEnded also looks at the deadline, because a connection can time out just before its context.
+func hasEnded(ctx context.Context) bool {
+	deadline, hasDeadline := ctx.Deadline()
+	return ctx.Err() != nil || hasDeadline && time.Until(deadline) <= 0
+}
+
+func (p *partition) commitOf(group string) (Commit, error) {
+	at, has := p.byGroup[group]
+	if !has {
+		return Commit{}, ErrNoCommit
+	}
+	return Commit{Time: time.UnixMilli(at.millis), PrecedesElection: 0 <= at.leaderEpoch && at.leaderEpoch < p.reader.LeaderEpoch()}, nil
+}
+
+func (p *partition) catchUp(ctx context.Context) error {
+	scanner := recordbatch.Scanner{Streaming: true}
+	var codec state.Codec
+	return p.reader.CatchUp(ctx, scanner.Fetches(func(b *recordbatch.Scanned) error {
+		for r := range b.All {
+			in, err := b.Txn(r)
+			if err != nil {
+				return err
+			}
+			if rec := codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Txn: in}); rec.Kind == state.KindOffset && !rec.Tombstone {
+				p.byGroup[rec.Group] = position{max(p.byGroup[rec.Group].millis, rec.Offset.Committed.UnixMilli()), b.LeaderEpoch}
+			}
+		}
+		return nil
+	}))
+}

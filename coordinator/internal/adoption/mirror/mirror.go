@@ -1,0 +1,294 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/wait"
+)
+
+// maxAwait is the time after which a command starts no further round. It also limits each round.
+const maxAwait = 5 * time.Second
+
+// Config contains the settings of the mirror. The zero value turns it off.
+type Config struct {
+	Enabled  bool
+	Interval time.Duration // how long a change waits for later changes of its group
+	Rate     int           // groups per second; a large group counts once for each 100 offsets
+}
+
+// Group is the durable state of a group in kcoord.
+type Group struct {
+	Offsets []cluster.Offset // committed, never pending
+	Note    []byte           // nil: none
+	Exists  bool             // false: the group was deleted, and at most its note is left
+	IsNew   bool             // the broker did not have the name when kcoord created the group
+	IsHeld  bool             // a move is unfinished
+
+	Committed  time.Time           // of the latest offset
+	IsConsumer bool                // it is a consumer group of KIP-848
+	TopicIDs   map[string][16]byte // of the topics to which the offsets belong, as far as they are known
+
+	// These fields are only set for a consumer group.
+	Epoch   int32
+	Members int
+}
+
+// Commit is a committed transaction that still lacks markers.
+type Commit struct {
+	TransactionalID string
+	Decided         time.Time               // identifies the transaction
+	Concerns        func(group string) bool // reports whether a group may have its offsets
+	// Missing has the partitions that the brokers no longer list, if the transaction has completed without their markers.
+	Missing []string
+}
+
+// Store gives access to kcoord's groups. Its methods wait until their results are durable.
+type Store interface {
+	// IsActive reports whether the node may store notes.
+	IsActive() bool
+	// Groups returns the ids of all stored groups, including those that have only a note. They come in parts, to save memory.
+	Groups() iter.Seq2[[]string, error]
+	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
+	Read(group string) (Group, error)
+	// Note replaces the note of a group; nil deletes it. It fails if kcoord no longer has the name.
+	Note(group string, note []byte) error
+	// Committing returns the commits that still lack markers.
+	Committing() ([]Commit, error)
+	// Retention returns kcoord's offsets.retention.minutes.
+	Retention() time.Duration
+}
+
+// Brokers reaches the brokers with kcoord's account. It is a *cluster.Client.
+type Brokers interface {
+	cluster.Sender
+	Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
+}
+
+// sources answer the questions of a batch.
+type sources struct {
+	brokers    Brokers
+	committing func() ([]Commit, error)
+}
+
+// ErrBypassed is wrapped by the error for a group that another client uses at the broker.
+var ErrBypassed = errors.New("a client bypasses kcoord")
+
+// The values of Status.Bypass.
+const (
+	BypassMembers = "members" // the group has members at the broker
+	BypassOffsets = "offsets" // the broker has offsets that the mirror did not write
+)
+
+// Status is the state of one group's mirror. The zero value means that the broker is up to date.
+type Status struct {
+	Age     time.Duration // of the oldest change that may be missing at the broker
+	Bypass  string        // BypassMembers, BypassOffsets or empty
+	Problem string        // describes the bypass or the latest error
+}
+
+// Stats describes the mirror of all groups. Age, Backlog and Stalled do not include bypassed groups.
+type Stats struct {
+	Enabled  bool
+	Age      time.Duration // of the oldest change that may be missing at the broker
+	Backlog  int           // groups with such changes
+	Bypassed int           // groups
+	Writes   int64         // rounds that changed a group at the broker
+	Errors   int64         // rounds that failed
+	// Stalled is how long attempts have kept failing or have been slow. It does not grow while groups only wait because of the rate.
+	Stalled time.Duration
+}
+
+// Mirror is the mirror of one node. Its methods are safe for concurrent use.
+type Mirror struct {
+	store       Store
+	own, shared sources // see runNow
+	commitLog   CommitLog
+	started     time.Time
+	log         zerolog.Logger
+	config      atomic.Pointer[Config]
+
+	queue      queue
+	pacer      pacer
+	commands   wait.Batcher[string, []*round]
+	committing wait.Batcher[struct{}, commits]
+	alone      atomic.Int32 // the running calls of runNow
+	slow       sync.Map     // by node id: whether the broker's latest batch was slow
+	settings   cluster.SettingsCache
+
+	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
+	unswept atomic.Pointer[time.Time]
+	// overflowed is the time of the first change that the full queue has refused since the latest sweep began, or nil.
+	overflowed atomic.Pointer[time.Time]
+	// sweepFailed is when a sweep for unswept changes first failed, or nil.
+	sweepFailed atomic.Pointer[time.Time]
+	// missed is the latest time, in Unix milliseconds, at which the queue may have missed a reset.
+	missed atomic.Int64
+
+	mustSweep      atomic.Bool // changes may be missing from the queue
+	writes, errors atomic.Int64
+	failedAt       atomic.Int64 // the latest repeated failure, in Unix milliseconds
+}
+
+// New returns a mirror that is turned off.
+func New(store Store, brokers Brokers, commitLog CommitLog, log zerolog.Logger) *Mirror {
+	m := &Mirror{store: store, commitLog: commitLog, started: time.Now(), log: log}
+	m.own, m.shared = sources{brokers, store.Committing}, sources{cluster.New(brokers).Shared(), m.shareCommitting}
+	m.commands.Gather, m.committing.Gather = wait.Gather, wait.Gather
+	m.queue.entries, m.queue.running = map[string]*entry{}, map[string]chan struct{}{}
+	m.config.Store(&Config{})
+	m.unswept.Store(new(time.Now()))
+	m.missed.Store(time.Now().UnixMilli())
+	return m
+}
+
+// Configure changes the settings.
+func (m *Mirror) Configure(c Config) { m.config.Store(&c) }
+
+func (m *Mirror) isOn() bool { return m.config.Load().Enabled && m.store.IsActive() }
+
+// Run mirrors groups until the context ends.
+func (m *Mirror) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { m.drain(ctx, &m.queue.urgent, reset) })
+	loops.Go(func() { m.drain(ctx, &m.queue.changed, update) })
+	loops.Go(func() { m.drain(ctx, &m.queue.retries, retry) })
+	loops.Go(func() { m.drain(ctx, &m.queue.urgentRetries, retry) })
+	m.runSweeps(ctx)
+	loops.Wait()
+}
+
+// Changed notes that a group's offsets have changed. An urgent change, such as a reset, overtakes the others.
+// Changed does not block.
+func (m *Mirror) Changed(group string, isUrgent bool) {
+	if c := m.config.Load(); !c.Enabled || !m.queue.add(group, isUrgent, c.Interval) {
+		if isUrgent {
+			m.missed.Store(time.Now().UnixMilli())
+		}
+		if c.Enabled && m.overflowed.Load() == nil {
+			m.overflowed.CompareAndSwap(nil, new(time.Now()))
+		}
+		m.mustSweep.Store(true)
+	}
+}
+
+// Await mirrors a group now, after an operator has changed it. It fails if the broker may still have older offsets. If the
+// mirror is off, Await only notes the broker's offsets of an imported group, so that they do not return after a deletion.
+func (m *Mirror) Await(ctx context.Context, group string) error {
+	if !m.store.IsActive() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxAwait)
+	defer cancel()
+	for {
+		switch err := m.runCommand(ctx, group); {
+		case !m.isOn():
+			return nil
+		case !kerr.IsRetriable(err) || wait.Sleep(ctx, poll) != nil:
+			return err
+		}
+	}
+}
+
+var errBatchPanicked = errors.New("a round of the mirror has panicked: see kcoord's log")
+
+// runCommand is like runNow, but shares a batch with concurrent commands. The batch goes on if one of them is canceled.
+func (m *Mirror) runCommand(ctx context.Context, group string) error {
+	if err := m.queue.await(ctx, group); err != nil {
+		return err
+	}
+	rounds, ok := m.commands.Do(group, func(groups []string) []*round {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxAwait)
+		defer cancel()
+		return m.run(ctx, groups, command, m.own)
+	})
+	if !ok {
+		return errBatchPanicked
+	}
+	return rounds[slices.IndexFunc(rounds, func(r *round) bool { return r.id == group })].err
+}
+
+// Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off or
+// a move holds the group. Afterwards no request of the mirror can change the group at the broker.
+func (m *Mirror) Flush(ctx context.Context, group string) error {
+	return m.runNow(ctx, group, flush, false)
+}
+
+// FlushStopped is Flush for a group that had no members at its plan. It needs fewer requests, but may take longer.
+func (m *Mirror) FlushStopped(ctx context.Context, group string) error {
+	return m.runNow(ctx, group, flush, true)
+}
+
+// Check returns the error that Flush would probably return. It writes nothing.
+func (m *Mirror) Check(ctx context.Context, group string) error {
+	return m.runNow(ctx, group, check, true)
+}
+
+// IsLasting reports whether an error of Flush or Check will not end within seconds.
+func IsLasting(err error) bool {
+	_, isLate := errors.AsType[LateWrite](err)
+	_, isLarge := errors.AsType[largeMetadata](err)
+	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, errOwedMarker)
+}
+
+// Resume ends a bypass: it replaces or deletes the offsets that the broker has now. It fails while the group has members there. If the
+// mirror is off, Resume only allows a later Flush to replace them.
+func (m *Mirror) Resume(ctx context.Context, group string) error {
+	if !m.store.IsActive() {
+		return nil
+	}
+	return m.runNow(ctx, group, resume, false)
+}
+
+// runNow runs a round in its own batch, so that it waits neither for the markers nor for the brokers of other groups. With
+// mayShare, many such rounds share their reads, as in a give-back of many groups.
+func (m *Mirror) runNow(ctx context.Context, group string, p purpose, mayShare bool) error {
+	if err := m.queue.await(ctx, group); err != nil {
+		return err
+	}
+	isCrowded := m.alone.Add(1) > cluster.FewCallers
+	defer m.alone.Add(-1)
+	if isCrowded && mayShare {
+		return m.run(ctx, []string{group}, p, m.shared)[0].err
+	}
+	return m.run(ctx, []string{group}, p, m.own)[0].err
+}
+
+// Status returns the state of a group's mirror.
+func (m *Mirror) Status(group string) Status {
+	if !m.isOn() {
+		return Status{}
+	}
+	return m.queue.status(group)
+}
+
+// Stats returns the state of the mirror.
+func (m *Mirror) Stats() Stats {
+	var s Stats
+	if m.isOn() {
+		s = m.queue.stats()
+		s.Enabled = true
+		for _, since := range []*time.Time{m.overflowed.Load(), m.unswept.Load()} { // a sweep moves the first to the second
+			if since != nil {
+				s.Age = max(s.Age, time.Since(*since))
+			}
+		}
+		if since := m.sweepFailed.Load(); since != nil {
+			s.Stalled = max(s.Stalled, time.Since(*since))
+		}
+		s.Stalled = min(s.Stalled, s.Age)
+	}
+	s.Writes, s.Errors = m.writes.Load(), m.errors.Load()
+	return s
+}

@@ -1,0 +1,164 @@
+package mirror
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/codec/varint"
+)
+
+// find returns the entry of a list for the partition of o. All lists of offsets in this package are sorted.
+func find(list []cluster.Offset, o cluster.Offset) (cluster.Offset, bool) {
+	if i, ok := slices.BinarySearchFunc(list, o, cluster.ByPartition); ok {
+		return list[i], true
+	}
+	return cluster.Offset{}, false
+}
+
+// contains reports whether a list has the same offset for the partition of o. It ignores leader epoch and metadata.
+func contains(list []cluster.Offset, o cluster.Offset) bool {
+	found, ok := find(list, o)
+	return ok && found.Offset == o.Offset
+}
+
+// Label is the label of the note among a group's private records.
+const Label = "mirror"
+
+// note is the mirror's record of a group. It stores neither leader epochs nor metadata.
+type note struct {
+	copies []cluster.Offset // at the broker; the mirror may replace or delete them
+	left   []cluster.Offset // found at the broker for partitions that kcoord lacked; ordinary rounds do not delete them
+	sent   []write          // whose result is unknown, the latest last
+	atTake []cluster.Offset // the broker's offsets at the take, while late requests are expected
+
+	// These fields tell a restore that the operator has not chosen a side yet. Each round detects a bypass again.
+	isBypassed bool
+	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
+
+	// The times are in Unix milliseconds; 0: never.
+	taken     int64 // the group came from the broker; cleared with atTake
+	refreshed int64 // all offsets were written, which restarts the broker's retention time
+	written   int64 // the broker last acknowledged a commit of the mirror
+	deleted   int64 // a round first saw that kcoord has deleted the group
+	// unanswered is the time of the latest request that changes the group and got no response.
+	unanswered int64
+}
+
+// write is a commit that may have reached the broker, or may still reach it.
+type write struct {
+	at      int64
+	offsets []cluster.Offset
+}
+
+// Taken returns the note for a group that kcoord takes from the broker, with the offsets that the broker has.
+func Taken(offsets []cluster.Offset, now time.Time) []byte {
+	copies := slices.SortedFunc(slices.Values(offsets), cluster.ByPartition)
+	return note{copies: copies, atTake: copies, taken: now.UnixMilli()}.encode()
+}
+
+// covers reports whether the mirror may replace an offset at the broker.
+func (n note) covers(o cluster.Offset) bool {
+	return contains(n.copies, o) || contains(n.left, o) ||
+		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
+}
+
+// lastInSync returns the latest time at which the broker is known to have had no foreign offset, or 0.
+func (n note) lastInSync() int64 { return max(n.written, n.refreshed, n.taken) }
+
+// forgetOldWrites drops the requests that can no longer arrive.
+func (n *note) forgetOldWrites(now time.Time) {
+	isOld := func(at int64) bool { return now.Sub(time.UnixMilli(at)).Abs() > lateWrites }
+	n.sent = slices.DeleteFunc(n.sent, func(w write) bool { return isOld(w.at) })
+	if isOld(n.unanswered) {
+		n.unanswered = 0
+	}
+}
+
+// mayOvertake reports whether a late commit could put the broker ahead of the given offsets.
+func (n note) mayOvertake(offsets []cluster.Offset) bool {
+	isAhead := func(o cluster.Offset) bool {
+		own, hasOwn := find(offsets, o)
+		return !hasOwn || o.Offset > own.Offset
+	}
+	return n.unanswered != 0 && slices.ContainsFunc(n.sent, func(w write) bool { return slices.ContainsFunc(w.offsets, isAhead) })
+}
+
+// isBlank reports whether the mirror has neither written nor adopted anything at the broker.
+func (n note) isBlank() bool {
+	return len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 && n.unanswered == 0
+}
+
+// encode returns nil if the broker cannot have the group. Later releases may append fields.
+func (n note) encode() []byte {
+	if n.isBlank() && !n.isBypassed {
+		return nil
+	}
+	b := make([]byte, 0, 128+12*len(n.copies)*(1+len(n.sent)))
+	for _, v := range []int64{n.taken, n.refreshed, n.deleted, int64(len(n.sent))} {
+		b = binary.AppendVarint(b, v)
+	}
+	for _, w := range n.sent {
+		b = appendOffsets(binary.AppendVarint(b, w.at), w.offsets)
+	}
+	b = binary.AppendVarint(appendOffsets(appendOffsets(appendOffsets(b, n.copies), n.left), n.atTake), n.unanswered)
+	var isBypassed int64
+	if n.isBypassed {
+		isBypassed = 1
+	}
+	return binary.AppendVarint(appendOffsets(binary.AppendVarint(b, isBypassed), n.atBypass), n.written)
+}
+
+// appendOffsets writes a topic's name only for its first partition.
+func appendOffsets(b []byte, offsets []cluster.Offset) []byte {
+	b = binary.AppendVarint(b, int64(len(offsets)))
+	topic := ""
+	for _, o := range offsets {
+		if o.Topic == topic {
+			b = append(b, 0)
+		} else {
+			topic = o.Topic
+			b = varint.AppendSized(b, topic)
+		}
+		b = binary.AppendVarint(binary.AppendVarint(b, int64(o.Partition)), o.Offset)
+	}
+	return b
+}
+
+// decodeNote returns an empty note for damaged bytes. Then the broker's offsets count as foreign.
+func decodeNote(b []byte) note {
+	r := &varint.Reader{Rest: b}
+	n := note{taken: r.Int(), refreshed: r.Int(), deleted: r.Int()}
+	for range r.Count() {
+		n.sent = append(n.sent, write{at: r.Int(), offsets: readOffsets(r)})
+	}
+	n.copies, n.left, n.atTake = readOffsets(r), readOffsets(r), readOffsets(r)
+	if len(r.Rest) > 0 {
+		n.unanswered = r.Int()
+	} else if len(n.sent) > 0 { // release e65fcdbe has written the note
+		n.unanswered = n.sent[len(n.sent)-1].at
+	}
+	if len(r.Rest) > 0 {
+		n.isBypassed = r.Int() != 0
+		n.atBypass = readOffsets(r)
+	}
+	if len(r.Rest) > 0 {
+		n.written = r.Int()
+	}
+	if r.IsDamaged {
+		return note{}
+	}
+	return n
+}
+
+func readOffsets(r *varint.Reader) []cluster.Offset {
+	offsets, topic := make([]cluster.Offset, r.Count()), ""
+	for i := range offsets {
+		if name := r.Sized(); len(name) > 0 {
+			topic = string(name)
+		}
+		offsets[i] = cluster.Offset{Topic: topic, Partition: int32(r.Int()), Offset: r.Int()}
+	}
+	return offsets
+}

@@ -1,0 +1,387 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/mirror"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+const (
+	// A take works on partitionsAtOnce partitions. In each, it moves either one group that is in use, or a batch of idle groups.
+	partitionsAtOnce, idleAtOnce = cluster.FewCallers, 32
+	// patience is how long a take waits for a rebalance, a transaction or a member's heartbeat. It is longer than the
+	// longest heartbeat interval that Kafka's defaults allow.
+	patience = 20 * time.Second
+	// idleAfter is the time without requests after which a group counts as idle.
+	idleAfter = time.Minute
+	// While requests wait, a take waits maxPending for transactions, and maxCopy for the broker.
+	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
+	// A move waits maxFirstRead for the watcher before it begins, and maxWatch while requests wait.
+	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
+	// maxAttempts limits how often one command makes the requests of a group wait. An attempt fails if it begins while a
+	// TxnOffsetCommit is in flight: the producer gets no response, so its offsets stay pending.
+	maxAttempts = 5
+	// maxRelease limits the attempts to remove the members at the broker. By then most sessions have ended anyway.
+	maxRelease = time.Minute
+)
+
+// GroupCommand is an operator's request.
+type GroupCommand struct {
+	DryRun bool
+	Force  bool // accept the risks of checkTxnCommits and checkRefused
+
+	cause string // see ownership.Move.Cause
+}
+
+// Take moves groups from the broker to kcoord. It reads each partition of __consumer_offsets once.
+func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report func(Report)) error {
+	if err := m.Owners.Check(); err != nil || len(ids) == 0 {
+		return err
+	}
+	r := &reporter{report: report}
+	defer r.close()
+	topic, topicErr := topiclog.Open(ctx, m.Owners.Cluster, txn.OffsetsTopic)
+	byPartition, gate := map[int32][]string{}, newGate()
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		switch _, err := m.inspect(ctx, id); {
+		case err != nil:
+			r.refuse(Report{Name: id}, err)
+		case topicErr != nil:
+			r.refuse(Report{Name: id}, topicErr)
+		case topic.Partitions == 0:
+			r.refuse(Report{Name: id}, errNoOffsetsTopic)
+		default:
+			p := entity.Partition(id, topic.Partitions)
+			byPartition[p] = append(byPartition[p], id)
+		}
+	}
+	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
+		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r, gate: gate}
+		return t.run(ctx, byPartition[p])
+	})
+}
+
+// inspect returns what kcoord has seen of a broker's group. It fails if the group cannot be taken.
+func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, error) {
+	if !m.Owners.Covers(groupName(id)) {
+		return ownership.Status{}, errNotAtBroker
+	}
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	switch {
+	case err != nil:
+		return status, err
+	case status.Move != nil:
+		return status, ownership.ErrMoving
+	case status.Owner != ownership.Kcoord:
+		return status, nil
+	}
+	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || d.Type != "" || len(status.Records) > 0 {
+		return status, cmp.Or(err, errUnchanged)
+	}
+	return status, nil // the name counts as new for a moment
+}
+
+// taking is the work of one call of Take in one partition.
+type taking struct {
+	*Groups
+	*reporter
+	GroupCommand
+	source *source
+	gate   *gate // of the whole call
+
+	hasBatch atomic.Bool // several groups share the source right now
+}
+
+// candidate is a group that a take works on. Only one goroutine uses it at a time.
+type candidate struct {
+	id        string
+	attempts  int
+	isDone    bool // it has its last report
+	wasUndone bool // by the latest round
+
+	report   Report
+	obstacle error
+}
+
+// round is one attempt for each remaining group of a partition.
+type round struct {
+	older  storage.Offset // see check
+	isLast bool
+}
+
+// run takes groups. Those that are not ready yet get another round.
+func (t *taking) run(ctx context.Context, ids []string) error {
+	left := make([]*candidate, len(ids))
+	for i, id := range ids {
+		left[i] = &candidate{id: id}
+		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
+	}
+	err := t.source.catchUp(ctx)
+	if err == nil && !t.DryRun {
+		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
+	}
+	deadline, older := time.Now().Add(patience), t.source.reader.Next()
+	backoff := wait.Backoff{Pause: 50 * time.Millisecond, Max: time.Second}
+	for err == nil {
+		r, position := round{storage.Offset(older), time.Now().After(deadline)}, t.source.reader.Next()
+		for batch, areIdle := range t.batches(ctx, left) {
+			if err := t.runBatch(ctx, batch, areIdle, r); err != nil {
+				return err
+			}
+			for _, c := range batch {
+				if c.isDone {
+					t.source.forget(c.id)
+				} else if c.wasUndone {
+					position = t.source.reader.Next() // an interrupted transaction must end before the next attempt
+				}
+			}
+		}
+		left, older = slices.DeleteFunc(left, func(c *candidate) bool { return c.isDone }), position
+		if len(left) == 0 {
+			return nil
+		}
+		if err = backoff.Sleep(ctx); err == nil {
+			err = t.source.catchUp(ctx)
+		}
+	}
+	if ctx.Err() == nil {
+		for _, c := range left {
+			t.refuse(Report{Name: c.id}, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// batches yields the groups that move together, and whether they are idle. A batch needs far less work for each group, but
+// holds its requests for longer. So a group in use moves alone, and so does a second attempt. A dry run holds no requests.
+func (t *taking) batches(ctx context.Context, all []*candidate) iter.Seq2[[]*candidate, bool] {
+	return func(yield func([]*candidate, bool) bool) {
+		var idle, used []*candidate
+		for i, c := range all {
+			if !t.DryRun && (c.attempts > 0 || t.isUsed(ctx, c.id)) {
+				used = append(used, c)
+			} else {
+				idle = append(idle, c)
+			}
+			if len(idle) == idleAtOnce || len(idle) > 0 && i == len(all)-1 {
+				if !yield(idle, true) {
+					return
+				}
+				idle = nil
+			}
+		}
+		for _, c := range used {
+			if !yield([]*candidate{c}, false) {
+				return
+			}
+		}
+	}
+}
+
+// isUsed reports whether a member or a commit of a group may have passed through kcoord lately.
+func (t *taking) isUsed(ctx context.Context, id string) bool {
+	status, err := t.Owners.Inspect(ctx, groupName(id))
+	return err != nil || time.Since(status.Passed) < idleAfter
+}
+
+// runBatch checks groups, and then takes those without an obstacle. Only the takes change the source.
+func (t *taking) runBatch(ctx context.Context, batch []*candidate, areIdle bool, r round) error {
+	defer t.gate.begin(areIdle)()
+	t.hasBatch.Store(len(batch) > 1)
+	t.atWork.Add(int32(len(batch)))
+	defer t.atWork.Add(-int32(len(batch)))
+	err := each(ctx, batch, len(batch), func(ctx context.Context, c *candidate) error {
+		c.report, c.obstacle = t.check(ctx, c.id, r.older)
+		if c.obstacle == nil && areIdle && !t.DryRun && !r.isLast && t.isUsed(ctx, c.id) {
+			c.obstacle = notYet{errors.New("a client has just begun to use it")}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return each(ctx, batch, len(batch), func(ctx context.Context, c *candidate) error { return t.decide(ctx, c, r) })
+}
+
+// decide acts on the result of a group's check.
+func (t *taking) decide(ctx context.Context, c *candidate, r round) error {
+	c.isDone, c.wasUndone = true, false
+	switch _, mayPass := errors.AsType[notYet](c.obstacle); {
+	case mayPass && !r.isLast:
+		c.isDone = false
+	case errors.Is(c.obstacle, errOnlyGuard):
+		t.changeGuard(c.report, true, t.DryRun, t.reporter)
+	case c.obstacle != nil:
+		t.refuse(c.report, c.obstacle)
+	case t.DryRun:
+		t.send(c.report, Planned, "no rebalance"+c.report.Detail)
+	default:
+		c.attempts++
+		err := t.take(ctx, c.report, !r.isLast && c.attempts < maxAttempts)
+		if !errors.Is(err, errRepeat) {
+			return err
+		}
+		c.isDone, c.wasUndone = false, true
+	}
+	return nil
+}
+
+// take lends the source to the phase copy. After an error, that phase may still use it.
+func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
+	m := t.Groups
+	m.mu.Lock()
+	isBusy := m.takes[rep.Name] != nil
+	if !isBusy {
+		m.takes[rep.Name] = t
+	}
+	m.mu.Unlock()
+	if isBusy {
+		t.refuse(rep, ownership.ErrMoving)
+		return nil
+	}
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.takes, rep.Name)
+	}()
+	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
+}
+
+// copy is the phase that stores the group. It is undone instead of repeated, because requests wait.
+func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) ownership.Move {
+	m.mu.Lock()
+	t := m.takes[id]
+	m.mu.Unlock()
+	err := errors.New("the take was interrupted: run it again")
+	if t != nil && !move.IsResumed {
+		ctx, cancel := context.WithTimeout(ctx, maxCopy)
+		defer cancel()
+		if err = t.store(ctx, id); err != nil && ctx.Err() != nil && t.hasBatch.Load() {
+			err = notYet{err} // another group of the batch may have used up the time
+		}
+	}
+	if err != nil {
+		undo := ownership.Move{Phase: undoing, Serves: ownership.Nobody, Problem: refusalText(err)}
+		if _, mayPass := errors.AsType[notYet](err); mayPass {
+			undo.Data = []byte(wasEarly)
+		}
+		return undo
+	}
+	return ownership.Move{Phase: releasing, Serves: ownership.Kcoord}
+}
+
+func (t *taking) store(ctx context.Context, id string) error {
+	m, s := t.Groups, t.source
+	// A classic group is Stable only when its generation is in the log. So the state is asked for before the log is read.
+	began := time.Now()
+	described, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
+	if err != nil {
+		return err
+	}
+	for {
+		if err := s.catchUp(ctx); errors.Is(err, topiclog.ErrThrottled) {
+			return notYet{err} // undo the copy and retry, so that clients do not wait for the quota
+		} else if err != nil {
+			return err
+		}
+		var pending error
+		err := s.freeze(ctx, func() error {
+			records, err := m.records(ctx, s, id, described)
+			switch {
+			case err != nil:
+				return err
+			case records.Pending() > 0:
+				pending = errPending(records.Transactions()[0])
+				return nil
+			}
+			return t.storeRecords(ctx, records, described)
+		})
+		if pending == nil {
+			return err
+		}
+		if time.Since(began) > maxPending || wait.Sleep(ctx, 5*time.Millisecond) != nil {
+			return pending
+		}
+	}
+}
+
+// storeRecords checks the final records of a group, and stores them.
+func (t *taking) storeRecords(ctx context.Context, records *state.Group, described cluster.Presence) error {
+	m, id := t.Groups, records.ID()
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err == nil {
+		err = m.checkCured(id, status)
+	}
+	if err != nil {
+		return err
+	}
+	taken, err := m.checkRecords(records, described, status.Askers)
+	if err == nil {
+		_, err = t.checkTxnCommits(id, taken, status.TxnCommits)
+	}
+	if err == nil && taken.Consumer != nil {
+		err = m.CheckConsumerGroups()
+	}
+	if err != nil {
+		return err
+	}
+	awaitWatcher(ctx, m.Watcher.Sync, id, maxWatch)
+	if taken, err = askGroup[group.Taken](m, group.Take{Group: id, Records: records, By: m.actor(id)}); err != nil || taken.Obstacle != "" {
+		return cmp.Or(err, errors.New(taken.Obstacle))
+	}
+	var offsets []cluster.Offset
+	records.EachOffset(func(topic string, partition int32, o state.Offset) {
+		offsets = append(offsets, cluster.Offset{Topic: topic, Partition: partition, Offset: o.Offset})
+	})
+	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: mirror.Taken(offsets, time.Now())})
+}
+
+// release is the phase that removes the members at the broker. That also fences their requests that are still in flight.
+func (m *Groups) release(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	err := m.removeMembers(ctx, id)
+	if move.IsResumed || errors.Is(err, cluster.ErrUnanswered) {
+		if err := m.expectLateLeave(ctx, id); err != nil {
+			return move, err
+		}
+	}
+	if err != nil && time.Since(move.Began).Abs() < maxRelease {
+		return move, err
+	}
+	if err != nil {
+		m.Log.Warn().Err(err).Str("group", id).Msg("the members of a taken group stay at the broker until their sessions end, and delay its mirror")
+	}
+	awaitWatcher(ctx, m.Watcher.Taken, id, maxWatch)
+	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord}, nil
+}
+
+// expectLateLeave makes a give-back wait for a LeaveGroup that may still arrive. The broker cannot fence it, and a member of
+// a consumer group joins with the same id again. It would lose its partitions without knowing.
+func (m *Groups) expectLateLeave(ctx context.Context, id string) error {
+	status, err := m.Owners.Inspect(ctx, groupName(id))
+	if err != nil {
+		return err
+	}
+	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // the mirror leaves the note alone during a move
+	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: note})
+}
+
+func errPending(t state.OpenTransaction) error {
+	return notYet{fmt.Errorf("producer %d has pending offsets in it: wait until its transaction ends", t.Producer)}
+}

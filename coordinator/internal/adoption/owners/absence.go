@@ -1,0 +1,85 @@
+package owners
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+const (
+	// absentFor is how long the result of a list of all topics is reused. That list can be long, and brokers log each
+	// refusal to show their disks.
+	absentFor = 10 * time.Second
+	// probedPartitions is Kafka's default number of partitions of an internal topic.
+	probedPartitions = 50
+)
+
+// confirmAbsence reports whether the internal topic that Metadata lacks is really missing. A broker with ZooKeeper lists no
+// topics for a while after its start. Its groups would then count as new, and their consumers would get no offsets.
+//
+// The brokers' disks decide. If those are unknown, the brokers must at least list another topic.
+func (l *lookup) confirmAbsence(ctx context.Context, live []int32) (bool, error) {
+	if time.Now().Before(l.absentUntil) {
+		return true, nil
+	}
+	topic := entity.Topic(l.kind)
+	switch isStored, isKnown := findOnDisks(ctx, l.cluster, topic, live); {
+	case isStored:
+		return false, nil
+	case isKnown:
+		return true, nil
+	}
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cluster.Broker(l.cluster, cluster.AnyBroker))
+	if err != nil || len(all.Topics) == 0 {
+		return false, err
+	}
+	for _, t := range all.Topics { // they may have arrived just now
+		if t.Topic != nil && *t.Topic == topic {
+			return false, nil
+		}
+	}
+	l.absentUntil = time.Now().Add(absentFor)
+	return true, nil
+}
+
+// findOnDisks reports whether a broker has a log of a topic, and whether all have answered. That needs Describe on the
+// cluster, which is optional.
+func findOnDisks(ctx context.Context, s cluster.Sender, topic string, live []int32) (isStored, isKnown bool) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	wanted := kmsg.DescribeLogDirsRequestTopic{Topic: topic}
+	for p := range int32(probedPartitions) {
+		wanted.Partitions = append(wanted.Partitions, p)
+	}
+	var hasFound, hasFailed atomic.Bool
+	var asking sync.WaitGroup
+	for _, node := range live {
+		asking.Go(func() {
+			req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{wanted}}
+			resp, err := req.RequestWith(ctx, cluster.Broker(s, node))
+			if errors.Is(err, cluster.ErrUnsupported) { // not Kafka, so its lists decide
+				return
+			}
+			if err != nil || len(resp.Dirs) == 0 { // a refusal has no folders
+				hasFailed.Store(true)
+				return
+			}
+			for _, dir := range resp.Dirs {
+				for _, t := range dir.Topics {
+					if t.Topic == topic && len(t.Partitions) > 0 {
+						hasFound.Store(true)
+					}
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return hasFound.Load(), !hasFailed.Load()
+}

@@ -1,0 +1,35 @@
+package owners
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+// listTimeout limits a question to all brokers, because a client waits.
+const listTimeout = 500 * time.Millisecond
+
+// list returns the names that brokers without the internal topic list. Kafka has none then, so errors do not count. Other
+// implementations of its protocol keep their names elsewhere.
+func list(ctx context.Context, s cluster.Sender, kind entity.Kind, live []int32) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	listed := map[string]bool{}
+	for _, node := range live {
+		asking.Go(func() {
+			resp, _ := s.Send(ctx, node, cluster.ListRequest(kind))
+			mu.Lock()
+			defer mu.Unlock()
+			for _, id := range cluster.ListedIDs(resp) {
+				listed[id] = true
+			}
+		})
+	}
+	asking.Wait()
+	return listed
+}

@@ -1,0 +1,309 @@
+// Package owners is the node's part of package ownership. It asks the brokers about unknown names, lets requests wait
+// while a move holds their name, and drives the moves.
+package owners
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/coordinator/shard"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
+)
+
+const (
+	// maxHold limits how long a request waits for a move. It is below the shortest session timeout of Kafka's defaults.
+	maxHold = 5 * time.Second
+	// maxID is the length of the longest id that a record can hold.
+	maxID = 1<<15 - 1
+	// questionsAtOnce is how many questions of a batch are in flight together.
+	questionsAtOnce = 256
+)
+
+// Shards are the shards of both kinds.
+type Shards interface {
+	// Offer is shard.Shard.Offer at the shard of a name.
+	Offer(name entity.Name, req ownership.Request, reply func(any, error)) error
+	// Keys returns shard.Shard.PrivateKeys of each shard of a kind.
+	Keys(kind entity.Kind) []Keys
+}
+
+// Keys visits the keys of a shard's durable private records that have a prefix.
+type Keys func(prefix string, visit func(key []byte)) error
+
+// Options are the parts that Owners uses.
+type Options struct {
+	Shards Shards
+	// NoteMoves is upgrade.Versions.NoteMoves.
+	NoteMoves func() error
+	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
+	Connect func() (s cluster.Sender, disconnect func())
+	// LogHasOffsets reports whether the broker may have offsets of a group that its coordinator does not find. The
+	// answer includes all that the broker had acknowledged before the time since.
+	LogHasOffsets func(ctx context.Context, group string, since time.Time) (bool, error)
+	Log           zerolog.Logger
+}
+
+// Owners finds and changes the owners of names.
+type Owners struct {
+	// Cluster reaches the brokers. It is nil if kcoord owns all names.
+	Cluster *cluster.Client
+
+	o       Options
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	stamps  atomic.Uint64
+	left    atomic.Pointer[[2]*regexp.Regexp] // by kind: new names that are left to the broker
+	lookups [2]*lookup                        // by kind
+	driver  driver
+}
+
+// New returns Owners that do nothing in the background until Start.
+func New(o Options) *Owners {
+	w := &Owners{o: o}
+	w.ctx, w.cancel = context.WithCancel(context.Background())
+	w.stamps.Store(rand.Uint64() >> 1) // so that the stamps of two terms differ
+	w.driver.running = map[entity.Name]*run{}
+	w.Leave(nil, nil)
+	if o.Connect != nil {
+		connect := func() *cluster.Client {
+			s, disconnect := o.Connect()
+			context.AfterFunc(w.ctx, disconnect)
+			return cluster.New(s)
+		}
+		w.Cluster = connect()
+		own := connect() // clients wait for lookups, so they must not queue behind other requests
+		for kind := range w.lookups {
+			w.lookups[kind] = newLookup(w.ctx, entity.Kind(kind), own, o.Log)
+		}
+	}
+	return w
+}
+
+// Close ends all waits and moves. The next start resumes the moves.
+func (w *Owners) Close() {
+	w.driver.mu.Lock()
+	defer w.driver.mu.Unlock()
+	w.cancel()
+}
+
+// Wait returns when all moves have stopped. A move may wait for a shard, so close the shards first.
+func (w *Owners) Wait() { w.driver.done.Wait() }
+
+// Leave sets the patterns of new names that are left to the broker. They may be nil.
+func (w *Owners) Leave(groups, txns *regexp.Regexp) {
+	w.left.Store(&[2]*regexp.Regexp{entity.Group: groups, entity.Txn: txns})
+}
+
+// Check returns nil if the broker can own names. Otherwise kcoord owns all.
+func (w *Owners) Check() error {
+	if w.Cluster == nil {
+		return ownership.ErrOff
+	}
+	return nil
+}
+
+func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Add(1)) }
+
+// Await is called after a shard has put off a request with the error why. It finds the owner of the name or waits for its
+// move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord owns the name without
+// asking. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
+func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer func() error) error {
+	return w.awaitUntil(ctx, time.Now().Add(maxHold), name, why, offer)
+}
+
+func (w *Owners) awaitUntil(ctx context.Context, deadline time.Time, name entity.Name, why error, offer func() error) error {
+	if !w.Covers(name) {
+		return ownership.ErrOff
+	}
+	var logged <-chan struct{} // nil in the first round, because a phase may have been logged since the first offer
+	for why != nil {
+		var err error
+		switch {
+		case errors.Is(why, ownership.ErrUnknown):
+			err = w.find(ctx, deadline, name)
+		case logged != nil:
+			select {
+			case <-logged:
+			case <-time.After(time.Until(deadline)):
+			case <-ctx.Done():
+			case <-w.ctx.Done():
+			}
+		}
+		if err == nil && (ctx.Err() != nil || w.ctx.Err() != nil || time.Until(deadline) <= 0) {
+			err = why
+		}
+		if err != nil {
+			return retriable{err}
+		}
+		logged = w.driver.nextPhase(name)
+		why = offer()
+	}
+	return nil
+}
+
+// retriable is an error after which the client must look for the coordinator again.
+type retriable struct{ error }
+
+func (r retriable) Unwrap() []error { return []error{r.error, shard.ErrFailed} }
+
+// Covers reports whether the broker can own a name. kcoord refuses invalid names itself.
+func (w *Owners) Covers(name entity.Name) bool {
+	isValid := name.Kind == entity.Group || name.Kind == entity.Txn && name.ID != ""
+	return isValid && len(name.ID) <= maxID && w.Check() == nil
+}
+
+// find finds out who gets a name that kcoord does not have, and tells its shard.
+func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name) error {
+	left := w.left.Load()[name.Kind]
+	atBroker := left != nil && left.MatchString(name.ID)
+	if !atBroker {
+		var err error
+		if atBroker, err = w.brokerHas(ctx, deadline, name); err != nil {
+			return fmt.Errorf("%w: %w", ownership.ErrUnknown, err)
+		}
+	}
+	if atBroker {
+		return w.learn(name, ownership.Answer{Owner: ownership.Broker})
+	}
+	return w.learn(name, ownership.Answer{Owner: ownership.Kcoord})
+}
+
+func (w *Owners) brokerHas(ctx context.Context, deadline time.Time, name entity.Name) (bool, error) {
+	began := time.Now()
+	has, err := w.lookups[name.Kind].has(ctx, deadline, name.ID)
+	if has || err != nil || name.Kind != entity.Group {
+		return has, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if has, err = w.o.LogHasOffsets(ctx, name.ID, began); err != nil {
+		w.lookups[name.Kind].warn(name.ID, err, "new groups wait until kcoord has read the broker's "+entity.Topic(name.Kind))
+	}
+	return has, err
+}
+
+// learn tells a shard who gets a name that kcoord does not have.
+func (w *Owners) learn(name entity.Name, a ownership.Answer) error {
+	if a.Owner == ownership.Broker {
+		a.Stamp = w.newStamp()
+	}
+	return w.o.Shards.Offer(name, ownership.Learn{Name: name, Answer: a}, func(any, error) {})
+}
+
+// ask sends a request to the shard of a name, and waits for the response.
+func (w *Owners) ask(ctx context.Context, name entity.Name, req ownership.Request) (any, error) {
+	return w.askUntil(ctx, time.Now().Add(maxHold), name, req)
+}
+
+// askUntil is ask with a deadline for the broker and for a move. The deadline does not apply to the disk.
+func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.Name, req ownership.Request) (any, error) {
+	type result struct {
+		resp any
+		err  error
+	}
+	done := make(chan result, 1)
+	reply := func(resp any, err error) { done <- result{resp, err} }
+	if why := w.o.Shards.Offer(name, req, reply); why != nil {
+		if q, is := req.(ownership.Ask); is {
+			q.Recheck = false // it would discard the broker's answer
+			req = q
+		}
+		if err := w.awaitUntil(ctx, deadline, name, why, func() error { return w.o.Shards.Offer(name, req, reply) }); err != nil {
+			return nil, err
+		}
+	}
+	select {
+	case r := <-done:
+		return r.resp, r.err
+	case <-ctx.Done():
+		return nil, retriable{ctx.Err()}
+	}
+}
+
+// Owner answers a question.
+func (w *Owners) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
+	return w.owner(ctx, time.Now().Add(maxHold), q)
+}
+
+func (w *Owners) owner(ctx context.Context, deadline time.Time, q ownership.Question) (ownership.Answer, error) {
+	if !w.Covers(q.Name) {
+		return ownership.Answer{Owner: ownership.Kcoord}, nil
+	}
+	if q.Found != ownership.Nobody {
+		if err := w.learn(q.Name, ownership.Answer{Owner: q.Found, IsHidden: true}); err != nil {
+			return ownership.Answer{}, retriable{err}
+		}
+	}
+	resp, err := w.askUntil(ctx, deadline, q.Name, ownership.Ask{Question: q, Fresh: w.newStamp()})
+	if errors.Is(err, ownership.ErrHidden) {
+		return ownership.Answer{IsHidden: true}, err
+	}
+	a, _ := resp.(ownership.Answer)
+	return a, err
+}
+
+// Owners answers several questions at the same time, so that they share the requests to the brokers. The owner is
+// Nobody if a question has failed.
+func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
+	deadline := time.Now().Add(maxHold)
+	answers := make([]ownership.Answer, len(questions))
+	var next atomic.Int64
+	work := func() {
+		for i := next.Add(1) - 1; i < int64(len(questions)); i = next.Add(1) - 1 {
+			answers[i], _ = w.owner(ctx, deadline, questions[i])
+		}
+	}
+	var others sync.WaitGroup
+	for range min(len(questions), questionsAtOnce) - 1 {
+		others.Go(work)
+	}
+	work()
+	others.Wait()
+	return answers
+}
+
+// Inspect returns the state of a name. It does not ask the broker, and does not wait for a move.
+func (w *Owners) Inspect(ctx context.Context, name entity.Name) (ownership.Status, error) {
+	resp, err := w.ask(ctx, name, ownership.Inspect{Name: name})
+	status, _ := resp.(ownership.Status)
+	return status, err
+}
+
+// Write writes private records, and waits until they are durable. It fails with ownership.ErrWrongOwner if kcoord does not
+// have the name.
+func (w *Owners) Write(ctx context.Context, name entity.Name, records ...ownership.Record) error {
+	resp, err := w.ask(ctx, name, ownership.Write{Name: name, Records: records})
+	if isWritten, _ := resp.(bool); err == nil && !isWritten {
+		return ownership.ErrWrongOwner
+	}
+	return err
+}
+
+// EachRecord visits the id and the label of all private records of a kind, except moves. It reads them from the disk. It
+// returns only the first error, because shards usually fail for one reason.
+func (w *Owners) EachRecord(kind entity.Kind, visit func(id, label string)) (err error) {
+	for _, keys := range w.o.Shards.Keys(kind) {
+		err = cmp.Or(err, keys.Parse(ownership.RecordPrefix, visit))
+	}
+	return err
+}
+
+// Parse visits the id and the label of each key with a prefix.
+func (k Keys) Parse(prefix string, visit func(id, label string)) error {
+	return k(prefix, func(key []byte) {
+		if id, label, ok := ownership.ParseKey(key); ok {
+			visit(id, label)
+		}
+	})
+}

@@ -1,0 +1,74 @@
+package drain
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/kcoord/kcoord/coordinator/internal/room"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/coordinator/upgrade"
+	"github.com/kcoord/kcoord/internal/codec/varint"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// proofShard holds one record. Earlier releases replicate it, but do not read it.
+const proofShard = upgrade.LedgerShard - 9
+
+// proofKey does not begin with a type of Kafka's records, so indexes treat the record as an orphan.
+const proofKey = "kcoord.drain"
+
+// proof names the producers whose records may still arrive after a drain. It is stored as varints: the epoch, the number of
+// producers, and their ids. A later release may append more.
+type proof struct {
+	epoch      int32
+	unanswered map[txn.ProducerID]bool
+}
+
+func (p proof) encode() []byte {
+	value := binary.AppendVarint(nil, int64(p.epoch))
+	value = binary.AppendVarint(value, int64(len(p.unanswered)))
+	for id := range p.unanswered {
+		value = binary.AppendVarint(value, int64(id))
+	}
+	return value
+}
+
+// decode returns nil for a tombstone, and for a damaged value.
+func decode(value []byte) *proof {
+	r := varint.Reader{Rest: value}
+	p := &proof{epoch: int32(r.Int()), unanswered: map[txn.ProducerID]bool{}}
+	for range r.Count() {
+		p.unanswered[txn.ProducerID(r.Int())] = true
+	}
+	if r.IsDamaged {
+		return nil
+	}
+	return p
+}
+
+func recordOf(value []byte) storage.Record {
+	return storage.Record{Key: []byte(proofKey), Value: value, Time: time.Now()}
+}
+
+// take returns the stored proof, or nil. The raised epoch has already used it up. It is also deleted, without a sync,
+// because epochs can repeat after the loss of their file.
+func (d *Drainer) take() (p *proof, _ error) {
+	log, err := d.o.Backend.Open(proofShard, func(storage.Offset, error) {})
+	if err != nil {
+		return nil, err
+	}
+	err = log.Read(max(log.End()-1, 0), func(_ storage.Offset, r storage.Record) error {
+		p = decode(r.Value)
+		return nil
+	})
+	if p != nil && err == nil && room.CheckReserve(d.o.Space) == nil {
+		err = log.Append([]storage.Record{recordOf(nil)})
+	}
+	return p, err
+}
+
+// store durably replaces the proof. The value nil deletes it.
+func (d *Drainer) store(value []byte) error {
+	return wait.Store(d.closing, d.o.Backend.Open, proofShard, []storage.Record{recordOf(value)})
+}

@@ -1,0 +1,180 @@
+package restored
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/commitlog"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/mirror"
+	"github.com/kcoord/kcoord/coordinator/internal/adoption/owners"
+	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
+)
+
+// Options are the parts of the node that a Comparer uses. Its functions wait for their results.
+type Options struct {
+	Commits *commitlog.Log
+	Owners  *owners.Owners
+	Mirror  *mirror.Mirror
+	// Group and Txn send a request to the shard of its name, even if the broker owns the name.
+	Group func(group.Request) (group.Response, error)
+	Txn   func(txn.Request) (txn.Response, error)
+	// AwaitTopics fails while groups have offsets of earlier topics with the names in a request.
+	AwaitTopics func(group.Request) error
+	Log         zerolog.Logger
+}
+
+// Comparer carries out the phase ownership.Restored. It is safe for concurrent use.
+type Comparer struct {
+	Options
+
+	// These fields are by kind: see mayHaveNames.
+	hasNames [2]atomic.Bool
+	lackedAt [2]atomic.Pointer[time.Time]
+
+	warnedAt sync.Map // by message: a time.Time
+}
+
+// Around returns a Mover for the names of a kind. It leaves all other phases to moves.
+func (c *Comparer) Around(kind entity.Kind, moves ownership.Mover) ownership.Mover {
+	return mover{c, kind, moves}
+}
+
+type mover struct {
+	*Comparer
+	kind  entity.Kind
+	moves ownership.Mover
+}
+
+// past is what a mark says about its name.
+type past struct {
+	wasMoving   bool
+	servedUntil time.Time
+	isLatest    bool // see coordinator.Options.RestoredIsLatest
+}
+
+// Step implements ownership.Mover.
+func (m mover) Step(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
+	name, compare := entity.Name{Kind: m.kind, ID: id}, m.compareGroup
+	switch {
+	case move.Phase == quarantined:
+		return ownership.Move{Phase: ownership.Restored, Data: move.Data}, m.awaitReadable(ctx, name, move.IsResumed)
+	case move.Phase != ownership.Restored:
+		return m.moves.Step(ctx, id, move)
+	case m.kind == entity.Txn:
+		compare = m.compareTxn
+	}
+	owner, err := compare(ctx, name, past{string(move.Data) == wasMoving, servedUntil(move.Data), bytes.HasPrefix(move.Data, []byte(latestPrefix))})
+	switch {
+	case err == nil || ctx.Err() != nil:
+	case errors.Is(err, errUnreadable):
+		return ownership.Move{Phase: quarantined, Data: move.Data}, nil
+	case isDenied(err):
+		m.warn(name, err, "a restored group waits, because kcoord's account may no longer read it at the broker: grant the right that kcoord check names; "+
+			"to serve the restored offsets instead, which can skip records, set offsets.mirror.enable=false")
+	default:
+		m.warn(name, err, "a restored "+m.kind.String()+" waits until it can be compared with the broker")
+	}
+	return ownership.Move{Phase: ownership.Done, Serves: owner}, err
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) ||
+		errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+}
+
+// warnEvery is the time between two equal warnings, each of which may stand for many names.
+const warnEvery = time.Minute
+
+func (c *Comparer) warn(name entity.Name, err error, message string) {
+	if at, ok := c.warnedAt.Load(message); !ok || time.Since(at.(time.Time)) > warnEvery {
+		c.warnedAt.Store(message, time.Now())
+		c.Log.Warn().Err(err).Str("id", name.ID).Msg(message)
+	}
+}
+
+// audit begins the line about a name that is not served as it was restored.
+func (c *Comparer) audit(level zerolog.Level, name entity.Name) *zerolog.Event {
+	return c.Log.WithLevel(level).Str("audit", "restore").Stringer("kind", name.Kind).Str("id", name.ID)
+}
+
+// uncompared says that the restored log counts for a name, although the broker has not answered.
+func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
+	c.warn(name, why, "kcoord cannot ask the broker about this restored "+name.Kind.String()+" and maybe others, and serves them as they were restored: run kcoord check")
+	return ownership.Kcoord
+}
+
+var errUnreadable = errors.New("it has records that cannot be read")
+
+// mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
+// their internal topic, which may never succeed. That answer is kept only briefly, because a broker may be starting.
+func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, error) {
+	if c.hasNames[kind].Load() {
+		return true, nil
+	}
+	if at := c.lackedAt[kind].Load(); at != nil && time.Since(*at) < time.Second {
+		return false, nil
+	}
+	_, live, err := c.Owners.Cluster.Topic(ctx, entity.Topic(kind))
+	if live == nil {
+		return false, err
+	}
+	may := !errors.Is(err, kerr.UnknownTopicOrPartition)
+	if !may { // other implementations of Kafka's protocol keep their names elsewhere
+		all, err := c.Owners.Cluster.Each(ctx, cluster.ListRequest(kind))
+		if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
+			return false, err
+		}
+		may = len(cluster.ListedIDs(all...)) > 0
+	}
+	c.hasNames[kind].Store(may)
+	if !may {
+		c.lackedAt[kind].Store(new(time.Now()))
+	}
+	return may, nil
+}
+
+// requestTimeout limits each request to a broker. The driver repeats the whole phase.
+const requestTimeout = 10 * time.Second
+
+// coordinatorOf returns a name's coordinator, or nil if the brokers cannot have the name. With mustAsk, a missing
+// internal topic does not prove that.
+func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name, mustAsk bool) (kmsg.Requestor, error) {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if !mustAsk {
+		if may, err := c.mayHaveNames(limited, name.Kind); !may {
+			return nil, err
+		}
+	}
+	found, err := c.Owners.Cluster.Locate(limited, name.Kind, []string{name.ID})
+	if err == nil {
+		err = kerr.ErrorForCode(found[0].ErrorCode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return cluster.Broker(c.Owners.Cluster, found[0].NodeID).WithTimeout(requestTimeout), nil
+}
+
+// as returns a response with its type. A shard answers with another type if it cannot read the name.
+func as[T any](resp any, err error) (T, error) {
+	typed, ok := resp.(T)
+	if err == nil && !ok {
+		err = errUnreadable
+	}
+	return typed, err
+}
+
+var errNoAnswer = errors.New("the broker's response lacks the name")

@@ -1,0 +1,95 @@
+package restored
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/ownership"
+	"github.com/kcoord/kcoord/internal/wait"
+	"github.com/kcoord/kcoord/storage"
+)
+
+// wasMoving is the Data of a mark that has replaced a phase in which kcoord did not serve the name.
+const wasMoving = "moving"
+
+// latestPrefix precedes the time in the Data of a mark if the log is the latest one. For older releases, the time is then unknown.
+const latestPrefix = "latest "
+
+// servedUntil reads the Data of a mark for a name without a move: a time at which kcoord still served it. The zero value
+// means unknown.
+func servedUntil(data []byte) (until time.Time) {
+	_ = until.UnmarshalText(bytes.TrimPrefix(data, []byte(latestPrefix)))
+	return until
+}
+
+// maxStep is the size in bytes from which marks are appended in several steps.
+const maxStep = 256 << 10
+
+// Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The log is
+// complete up to the time until, which may be zero. The function prepare must succeed before the first mark is written.
+func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bool, prepare func() error) (names int, err error) {
+	durable := wait.NewDurable[storage.Offset]()
+	log, err := b.Open(shard, durable.Report)
+	if err != nil {
+		return 0, err
+	}
+	var prefix []byte
+	if isLatest {
+		prefix = []byte(latestPrefix)
+	}
+	all, err := namesOf(log, until.UTC().AppendFormat(prefix, time.RFC3339Nano))
+	if err == nil && len(all) > 0 {
+		err = prepare()
+	}
+	if err != nil || len(all) == 0 {
+		return 0, err
+	}
+	now := time.Now()
+	var step []storage.Record
+	size, end := 0, log.End()+storage.Offset(len(all))
+	for i, id := range slices.Sorted(maps.Keys(all)) {
+		key, value := ownership.Move{To: ownership.Kcoord, Phase: ownership.Restored, Data: all[id], Began: now}.Record(id)
+		step = append(step, storage.Record{Key: key, Value: value, Time: now})
+		if size += len(key) + len(value); size < maxStep && i < len(all)-1 {
+			continue
+		}
+		if err := log.Append(step); err != nil {
+			return 0, err
+		}
+		step, size = step[:0], 0
+	}
+	return len(all), durable.Await(context.Background(), end)
+}
+
+// namesOf returns the names that a log keeps from the broker, with the Data of their marks.
+func namesOf(log storage.Log, served []byte) (map[string][]byte, error) {
+	all := map[string][]byte{}
+	err := log.Entities(func(id []byte, _ []storage.Located, _ bool) error {
+		all[string(id)] = served
+		return nil
+	})
+	orphans, hasOrphans := log.(storage.OrphanLoader)
+	if err != nil || !hasOrphans {
+		return all, err
+	}
+	prefixes := [][]byte{[]byte(ownership.RecordPrefix), []byte(ownership.MovePrefix)}
+	return all, orphans.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
+		var m ownership.Move
+		switch id, label, ok := ownership.ParseKey(r.Key); {
+		case !ok, label == ownership.Handover:
+		case label != "":
+			all[id] = served
+		case json.Unmarshal(r.Value, &m) == nil && (m.Phase == ownership.Restored || m.Phase == quarantined):
+			all[id] = m.Data
+		case m.Serves == ownership.Kcoord:
+			all[id] = nil
+		default:
+			all[id] = []byte(wasMoving)
+		}
+		return nil
+	})
+}

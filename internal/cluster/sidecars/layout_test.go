@@ -1,0 +1,232 @@
+package sidecars
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+func TestOnlyAFreshViewSendsClientsOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, leader := &Layout{}, int32(2)
+		l.look = func() {
+			l.readAt.Store(new(time.Now()))
+			l.facts.Store(&Facts{
+				Placement: Placement{Leaders: map[string]map[int32]int32{OffsetsTopic: {0: leader}}},
+				Sidecars:  map[int32][]string{2: nil, 3: nil},
+			})
+		}
+		for _, tc := range []struct {
+			name        string
+			seen, is    int32
+			age         time.Duration
+			wantsSentOn bool
+		}{
+			{"its broker leads", 2, 2, leaderInterval, false},
+			{"another sidecar's broker leads", 3, 3, leaderInterval, true},
+			{"its broker has just been elected", 3, 2, leaderInterval, false},
+			{"a broker without a sidecar leads", 1, 1, leaderInterval, false},
+			{"no broker leads", -1, -1, leaderInterval, false},
+			{"the view is old", 3, 3, maxLeadersAge, false},
+		} {
+			leader = tc.seen
+			l.look()
+			time.Sleep(tc.age)
+			leader = tc.is
+			if got := l.NamesOtherSidecar(entity.Name{Kind: entity.Group, ID: "g"}, 2); got != tc.wantsSentOn {
+				t.Errorf("%s: sent on: %t", tc.name, got)
+			}
+		}
+	})
+}
+
+// A sidecar names its broker a moment after its start.
+func TestStartingSidecarIsNotReportedMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := []Node{{ID: 1, Broker: -1}}
+		l := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop()), Nodes: func() []Node { return nodes }}}
+		look := l.newLook(t.Context(), func(context.Context, kmsg.Request) (kmsg.Response, error) {
+			topic := kmsg.MetadataResponseTopic{Topic: new(OffsetsTopic), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 2, Replicas: []int32{2, 3}}}}
+			other := kmsg.MetadataResponseTopic{Topic: new(TransactionsTopic), Partitions: topic.Partitions}
+			return &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}, {NodeID: 3}}, Topics: []kmsg.MetadataResponseTopic{topic, other}}, nil
+		})
+		expect := func(when, want string) {
+			t.Helper()
+			look()
+			if without, _ := l.Facts().ReplicasWithoutSidecar(); fmt.Sprint(without) != want {
+				t.Errorf("%s: brokers %v have no sidecar, want %s", when, without, want)
+			}
+		}
+		time.Sleep(time.Minute) // the broker starts slowly
+		expect("at the start", "[]")
+		nodes[0].Broker = 2
+		expect("when all have named their brokers", "[3]")
+		nodes = append(nodes, Node{ID: 2, Broker: -1})
+		time.Sleep(startDelay)
+		expect("when a sidecar has not found its broker", "[3]")
+	})
+}
+
+func TestTakeLooksAtTheBrokersItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, live := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop())}}, []int32{1}
+		l.askSettings = newAskSettings(t.Context(), &settingsCounter{})
+		l.look = func() {
+			l.setFacts(&Facts{Placement: Placement{Live: live, Replicas: map[string][]int32{OffsetsTopic: live}}}, false)
+		}
+		if err := l.CheckOffsetsReplicas(); err != nil {
+			t.Errorf("with a single broker: %v", err)
+		}
+		live = []int32{1, 2}
+		time.Sleep(layoutInterval / 10)
+		if l.CheckOffsetsReplicas() == nil {
+			t.Error("a group may be taken, although a broker without a sidecar has come")
+		}
+	})
+}
+
+func TestTakeOfManyGroupsWaitsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, began := &Layout{}, time.Now()
+		l.look = func() { time.Sleep(lookTimeout) }
+		for range 100 {
+			if l.CheckOffsetsReplicas() == nil {
+				t.Fatal("a group may be taken, although the brokers are unknown")
+			}
+		}
+		if waited := time.Since(began); waited > lookTimeout {
+			t.Errorf("the refusals took %s", waited)
+		}
+	})
+}
+
+func TestTakeReadsTheSettingsItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		advertising := func(between string) map[string]string {
+			return map[string]string{"advertised.listeners": "CLIENT://k:9192,INTERNAL://" + between, "inter.broker.listener.name": "INTERNAL"}
+		}
+		right, wrong, both, sidecar := advertising("k:9191"), advertising("k:9091"), []int32{1, 2}, []string{"k:9191", "k:9192"}
+		for name, c := range map[string]struct {
+			live        []int32
+			before, now map[string]string
+			err         error
+			want        string
+		}{
+			"back, and wrong":     {both, right, wrong, nil, "does not advertise its sidecar at k:9191"},
+			"back, and corrected": {both, wrong, right, nil, "<nil>"},
+			"silent":              {both, right, nil, errors.New("timeout"), "does not report its settings (timeout)"},
+			"hidden now":          {both, wrong, nil, cluster.ErrUnsupported, "<nil>"},
+			"hidden elsewhere":    {both, right, wrong, nil, "does not advertise its sidecar at k:9191"},
+			"down":                {[]int32{1}, right, nil, errors.New("timeout"), "<nil>"},
+		} {
+			l, reads := &Layout{}, 0
+			l.hasDataBrokers.Store(name != "silent")
+			l.facts.Store(&Facts{
+				Placement: Placement{Live: c.live, Replicas: map[string][]int32{OffsetsTopic: both, TransactionsTopic: both}},
+				Sidecars:  map[int32][]string{1: sidecar, 2: sidecar}, Settings: map[int32]map[string]string{1: right, 2: c.before},
+				HidesSettings: name == "hidden elsewhere",
+			})
+			second := cluster.KnownSettings{Values: c.before}
+			l.askSettings = newAskSettings(t.Context(), settingsFunc(func(broker int32) (map[string]string, error) {
+				if broker == 1 {
+					reads++
+					return right, nil
+				}
+				return second.Values, second.Err
+			}))
+			l.askSettings(both) // an earlier take
+			time.Sleep(settingsFreshness)
+			second, reads = cluster.KnownSettings{Values: c.now, Err: c.err}, 0
+			for range 2 {
+				if got := fmt.Sprint(l.CheckOffsetsReplicas()); !strings.Contains(got, c.want) {
+					t.Errorf("%s, a group: got %s, want %s", name, got, c.want)
+				}
+				if _, err := l.CheckVerification(); name != "hidden now" && !strings.Contains(fmt.Sprint(err), c.want) {
+					t.Errorf("%s, a transactional id: got %v, want %s", name, err, c.want)
+				}
+				time.Sleep(settingsFreshness)
+			}
+			if reads != 2 {
+				t.Errorf("%s: the settings were read %d times, want once a second", name, reads)
+			}
+		}
+	})
+}
+
+// settingsFunc is a cluster.Sender that answers only DescribeConfigs.
+type settingsFunc func(broker int32) (map[string]string, error)
+
+func (f settingsFunc) Send(_ context.Context, broker int32, _ kmsg.Request) (kmsg.Response, error) {
+	values, err := f(broker)
+	var r kmsg.DescribeConfigsResponseResource
+	for name, value := range values {
+		r.Configs = append(r.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
+	}
+	return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{r}}, err
+}
+
+// settingsCounter is a broker that counts how often its settings are read.
+type settingsCounter struct{ atomic.Int32 }
+
+func (c *settingsCounter) Send(_ context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.Metadata.Int16() {
+		return &kmsg.MetadataResponse{Brokers: make([]kmsg.MetadataResponseBroker, 1)}, nil
+	}
+	if req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker {
+		c.Add(1)
+	}
+	return &kmsg.DescribeConfigsResponse{Resources: make([]kmsg.DescribeConfigsResponseResource, 1)}, nil
+}
+
+func TestSettingsAreReadWhenABrokerReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, reads := &Layout{o: Options{Settings: brokersettings.New(zerolog.Nop())}}, &settingsCounter{}
+		go l.o.Settings.Run(t.Context(), reads)
+		for _, step := range []struct {
+			live  []int32
+			reads int32
+		}{{[]int32{1, 2}, 1}, {[]int32{1, 2}, 1}, {[]int32{1}, 1}, {[]int32{1, 2}, 2}} {
+			l.setFacts(&Facts{Placement: Placement{Live: step.live}}, false)
+			synctest.Wait()
+			if reads.Load() != step.reads {
+				t.Errorf("with the brokers %v, the settings were read %d times, want %d", step.live, reads.Load(), step.reads)
+			}
+		}
+	})
+}
+
+func addressesByBroker(nodes []Node, brokerOf map[int32]int32) map[int32][]string {
+	var f Facts
+	f.addSidecars(nodes, brokerOf)
+	return f.Sidecars
+}
+
+func TestRestartedSidecarKeepsItsBroker(t *testing.T) {
+	brokerOf := map[int32]int32{}
+	addressesByBroker([]Node{{ID: 1, Broker: 5}}, brokerOf)
+	got := addressesByBroker([]Node{{ID: 1, Broker: -1, Addresses: []string{"a:1"}}, {ID: 2, Broker: -1, Addresses: []string{"b:1"}}}, brokerOf)
+	if fmt.Sprint(got) != "map[5:[a:1]]" {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestSecondSidecarDoesNotCount(t *testing.T) {
+	first, second := Node{ID: 1, Broker: 5, Addresses: []string{"a:1"}}, Node{ID: 2, Broker: 5, Addresses: []string{"b:1"}, IsLost: true}
+	for _, nodes := range [][]Node{{first, second}, {second, first}} {
+		if got := addressesByBroker(nodes, map[int32]int32{}); fmt.Sprint(got) != "map[5:[a:1]]" {
+			t.Errorf("got %v", got)
+		}
+	}
+}

@@ -1,0 +1,143 @@
+// Package sidecars tells which brokers of a cluster have a sidecar, and whether that is enough.
+//
+// A broker without a sidecar is a data broker. It names the leaders of two internal topics as the coordinators, and asks
+// them about transactions. So all replicas of these topics need a sidecar, also on the listener between brokers. Any other
+// replica could take over, with only the mirror's offsets and none of the transactions.
+//
+// A [Layout] follows a running cluster, knows each broker's [State], and guards each take.
+// [Handover] decides when a sidecar gives up the leadership of
+// its quorum, and [Isolation] decides when its broker must stop.
+package sidecars
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+// The topics whose leaders are the coordinators.
+const (
+	OffsetsTopic      = "__consumer_offsets"
+	TransactionsTopic = "__transaction_state"
+)
+
+// Placement has the brokers of a cluster, and the replicas of the two topics. All ids are sorted.
+type Placement struct {
+	Live []int32
+	// Replicas has the brokers with any replica, also those that are down. It lacks a topic that does not exist.
+	Replicas map[string][]int32
+	// InSync has the brokers with a replica in sync.
+	InSync []int32
+	// Leaders has the leader of each partition, or -1.
+	Leaders map[string]map[int32]int32
+	// Err tells why Replicas is incomplete, or is nil.
+	Err error
+	// IsStale means that the latest read has failed, so Live and Replicas are those of an earlier one.
+	IsStale bool
+}
+
+// ReadPlacement asks a broker. It does not create the topics.
+func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(OffsetsTopic)}, {Topic: new(TransactionsTopic)}}
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return Placement{}, err
+	}
+	if len(resp.Brokers) == 0 || len(resp.Topics) != len(req.Topics) {
+		return Placement{}, errors.New("the broker's metadata is incomplete")
+	}
+	p := Placement{Replicas: map[string][]int32{}, Leaders: map[string]map[int32]int32{}}
+	for _, b := range resp.Brokers {
+		p.Live = append(p.Live, b.NodeID)
+	}
+	slices.Sort(p.Live)
+	for _, t := range resp.Topics {
+		switch err := kerr.ErrorForCode(t.ErrorCode); {
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+		case len(t.Partitions) == 0 || t.Topic == nil:
+			p.Err = fmt.Errorf("describing the internal topics: %w", cmp.Or(err, error(kerr.LeaderNotAvailable)))
+		default:
+			var ids []int32
+			p.Leaders[*t.Topic] = map[int32]int32{}
+			for _, partition := range t.Partitions {
+				ids = append(ids, partition.Replicas...)
+				p.InSync = append(p.InSync, partition.ISR...)
+				p.Leaders[*t.Topic][partition.Partition] = partition.Leader
+			}
+			p.Replicas[*t.Topic] = distinct(ids)
+		}
+	}
+	p.InSync = distinct(p.InSync)
+	return p, nil
+}
+
+// Coordinators returns the brokers with a replica of either topic.
+func (p Placement) Coordinators() []int32 {
+	return distinct(slices.Concat(p.Replicas[OffsetsTopic], p.Replicas[TransactionsTopic]))
+}
+
+// Leader returns the broker that the brokers name as a coordinator, or -1.
+func (p Placement) Leader(name entity.Name) int32 {
+	leaders := p.Leaders[OffsetsTopic]
+	if name.Kind == entity.Txn {
+		leaders = p.Leaders[TransactionsTopic]
+	}
+	if len(leaders) == 0 {
+		return -1
+	}
+	return leaders[entity.Partition(name.ID, len(leaders))]
+}
+
+func distinct(ids []int32) []int32 {
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+const (
+	advertisedKey  = "advertised.listeners"
+	listenersKey   = "listeners"
+	interBrokerKey = "inter.broker.listener.name"
+	protocolKey    = "security.inter.broker.protocol"
+	controllersKey = "controller.listener.names"
+	controlKey     = "control.plane.listener.name" // with ZooKeeper
+)
+
+// VerificationKey lets a broker ask the coordinator about each transactional write.
+const VerificationKey = "transaction.partition.verification.enable"
+
+// Keys are the settings of a broker that this package needs.
+var Keys = []string{advertisedKey, listenersKey, interBrokerKey, protocolKey, controllersKey, controlKey, VerificationKey}
+
+// Listeners are the listeners of a broker.
+type Listeners struct {
+	Advertised  map[string]string // host:port, by name; empty if the broker's settings are unknown
+	InterBroker string            // a name
+}
+
+// ListenersOf reads the settings of a broker.
+func ListenersOf(settings map[string]string) Listeners {
+	return Listeners{
+		Advertised:  addressesIn(cmp.Or(settings[advertisedKey], settings[listenersKey])),
+		InterBroker: strings.ToUpper(cmp.Or(settings[interBrokerKey], settings[protocolKey])),
+	}
+}
+
+// addressesIn returns the addresses in a list of NAME://HOST:PORT, by name.
+func addressesIn(list string) map[string]string {
+	all := map[string]string{}
+	for entry := range strings.SplitSeq(list, ",") {
+		if name, address, ok := strings.Cut(strings.TrimSpace(entry), "://"); ok {
+			all[strings.ToUpper(name)] = address
+		}
+	}
+	return all
+}

@@ -1,0 +1,214 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// At returns the last known positions before a time. It returns no targets unless the group had some offset then.
+//
+// A partition that had no offset, and has got one since, goes to the start of its log. Without an offset, its consumer
+// might start at the end.
+func At(events []history.Event, at time.Time, current map[Partition]int64) Result {
+	split := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(at) })
+	if split < 0 {
+		split = len(events)
+	}
+	r := Result{}
+	var listedAt time.Time
+	r.Targets, listedAt = lastKnown(events[:split])
+	later, fallen := improve(r.Targets, events[split:], at)
+
+	topics := map[string]bool{}
+	for p, t := range r.Targets {
+		topics[p.Topic] = topics[p.Topic] || t.Offset >= 0
+	}
+	hadOffsets := slices.Contains(slices.Collect(maps.Values(topics)), true)
+	for p := range current {
+		later[p] = true
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(later), Partition.Compare) {
+		t, isKnown := r.Targets[p]
+		_, hasOffset := current[p]
+		mayBeUnrecorded := !isKnown && listedAt.IsZero() // no event has listed all partitions
+		switch {
+		case isKnown && t.Offset >= 0:
+		case fallen[p] || mayBeUnrecorded || !hadOffsets:
+			if hasOffset {
+				r.Unknown = append(r.Unknown, p)
+			}
+		case hasOffset || topics[p.Topic]:
+			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
+		}
+	}
+	maps.DeleteFunc(r.Targets, func(_ Partition, t Target) bool { return t.Offset < 0 })
+	return r
+}
+
+// BeforeStart returns a time before all resets that a start of kcoord can hide from Undo. A commit shortly before the start has its
+// event, but Judge takes the consumer's next commits for those of its sender. The second result is false if the group came later.
+func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
+	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
+		return start, false
+	}
+	for _, e := range events {
+		if before := start.Sub(e.At); e.IsCommit && 0 < before && before <= history.MaxStartPause && slices.ContainsFunc(e.Changes, isSkip) {
+			return e.At, true
+		}
+	}
+	return start, true
+}
+
+// isBeginning reports whether an event has all offsets with which a group has begun at kcoord.
+func isBeginning(e *history.Event) bool {
+	return e.Kind == history.Taken || e.Origin() == history.FirstCommit
+}
+
+// lastKnown returns the positions after some events, and the latest time at which all partitions of the group were known.
+func lastKnown(events []history.Event) (known map[Partition]Target, listedAt time.Time) {
+	known = map[Partition]Target{}
+	for _, e := range events {
+		if e.Kind == history.Progress || isBeginning(&e) {
+			listedAt = e.At
+		}
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			if e.Kind == history.GivenBack {
+				c.After = c.Before // the offset lives on at the broker
+			}
+			if e.Kind == history.Progress && isSampleOf(c.After, known[p].Position) {
+				c.After.Metadata = known[p].Metadata
+			}
+			known[p] = Target{Position: c.After, KnownAt: e.At, IsSample: true}
+		}
+	}
+	return known, listedAt
+}
+
+// isSampleOf reports whether a sample shows a position. Samples have no metadata.
+func isSampleOf(sample, p history.Position) bool {
+	sample.Metadata = p.Metadata
+	return sample.IsSame(p)
+}
+
+// improve corrects the last known positions with the events since the time at, up to each partition's first exact change.
+// It returns the partitions of these events, and those whose offset has gone back at an unknown time.
+func improve(known map[Partition]Target, events []history.Event, at time.Time) (seen, fallen map[Partition]bool) {
+	seen, fallen = map[Partition]bool{}, map[Partition]bool{}
+	isDecided := map[Partition]bool{}
+	for _, e := range events {
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			seen[p] = true
+			if isDecided[p] {
+				continue
+			}
+			last, isKnown := known[p]
+			if hasFallen(e, c, last) {
+				delete(known, p)
+				fallen[p] = true
+			}
+			// The offsets at the broker are unknown before a take.
+			if isDecided[p] = e.Kind != history.Progress; !isDecided[p] || e.Kind == history.Taken {
+				continue
+			}
+			if t, ok := inHindsight(e, c, at, last, isKnown); ok {
+				known[p] = t
+			}
+		}
+	}
+	return seen, fallen
+}
+
+// hasFallen reports whether an event finds an offset below its last known position. Then it went back at an unknown time,
+// for example while the history was off.
+func hasFallen(e history.Event, c history.Change, known Target) bool {
+	found := c.Before.Offset
+	if e.Kind == history.Progress || e.Kind == history.Taken {
+		found = c.After.Offset
+	}
+	return e.Count <= 1 && 0 <= found && found < known.Offset
+}
+
+// inHindsight improves on the last known position with a partition's first exact change since the time at. That
+// change may show that nothing has happened in between.
+func inHindsight(e history.Event, c history.Change, at time.Time, known Target, isKnown bool) (_ Target, ok bool) {
+	next := Target{Position: c.Before, KnownAt: at}
+	switch {
+	case e.Count > 1 && e.At.Sub(at) < history.RepeatWindow: // some of the repetitions may be from before the time
+		return Target{Position: c.After, KnownAt: e.At, IsSample: true}, isKnown && 0 <= c.After.Offset && c.After.Offset < known.Offset
+	case next.Offset < 0:
+		return next, !isKnown
+	case isKnown && next.Offset == known.Offset, e.At.Equal(at):
+		return next, true
+	}
+	return next, c.IsDated && next.Committed.Before(at) && e.Source != history.BrokerPoll
+}
+
+// IsNewer reports whether a consumer has committed the group's first offsets after a time, and the history has no reset or
+// deletion since. A history that merely begins later starts with a sample, or with a change of an existing offset.
+func IsNewer(events []history.Event, at time.Time) bool {
+	known, hasBegun := map[Partition]bool{}, false
+	for _, e := range events {
+		hasBegun = hasBegun || len(known) == 0 && e.Origin() == history.FirstCommit // further partitions may lack an event
+		hadOffsetsBefore := len(e.Changes) > 0 && e.At.Before(at)
+		isLaterGap := e.Kind == history.Gap && e.At.After(at)
+		if hadOffsetsBefore || isLaterGap || slices.Contains(Changes, e.Kind) {
+			return false
+		}
+		for _, c := range e.Changes {
+			isFirstCommit := e.Kind == history.Committed && c.Before.Offset < 0
+			if !hasBegun && !isFirstCommit && !known[partitionOf(c)] {
+				return false
+			}
+			known[partitionOf(c)] = true
+		}
+	}
+	return len(known) > 0
+}
+
+// WasUnwatched reports whether the broker owned the group at a time, and kcoord has recorded nothing there until then.
+func WasUnwatched(events []history.Event, at time.Time) (was bool) {
+	for _, e := range events {
+		switch {
+		case !e.At.Before(at):
+		case e.Kind == history.GivenBack:
+			was = true
+		case e.Kind == history.Taken, e.Kind == history.Progress, e.Source != history.Coordinated:
+			was = false
+		}
+	}
+	return was
+}
+
+// LostTime returns the event that ends a time about which the history knows nothing, if that time includes the given one.
+// Its field Since is always set. The event is zero if there is none.
+func LostTime(events []history.Event, at time.Time) history.Event {
+	var latest time.Time
+	for _, e := range events {
+		isLaterEnd := e.EndsLostTime() && !at.After(e.At)
+		isLaterUndated := at.Before(e.At) && isUndatedChange(e)
+		if isLaterEnd || isLaterUndated {
+			if e.Since.IsZero() {
+				e.Since = latest
+			}
+			if at.After(e.Since) {
+				return e
+			}
+		}
+		latest = e.At
+	}
+	return history.Event{}
+}
+
+// isUndatedChange reports whether an event has a span of time, in which the offsets did something else than advance.
+func isUndatedChange(e history.Event) bool {
+	hasExactTime := e.Since.IsZero() && e.Source != history.BrokerPoll
+	if hasExactTime || len(e.Changes) == 0 || isTopicDeletion(e) {
+		return false
+	}
+	return e.GoesBack() || slices.ContainsFunc(e.Changes, losesOffset) || hasNoAuthor(e)
+}

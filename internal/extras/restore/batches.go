@@ -1,0 +1,250 @@
+package restore
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// maxBatchPause is the longest time between two groups of a batch without a history.Command. Kafka's tool needs a few
+// requests for each group.
+const maxBatchPause = 750 * time.Millisecond
+
+// maxRemovalDelay is how long an open transaction may delay the removal of a missing topic's offsets. It is far above the usual
+// values of transaction.max.timeout.ms.
+const maxRemovalDelay = 24 * time.Hour
+
+// GroupChange is a change of one group that an undo of many groups can reverse.
+type GroupChange struct {
+	Group string
+	// Event has the time of the first request, and no changes.
+	history.Event
+	// IsSelected means that the operator has selected the group, and one of the changed partitions.
+	IsSelected bool
+
+	looksLikeUndo bool        // it exactly reverses the group's previous change
+	missing       []Partition // only for history.TopicMissing
+}
+
+// ChangesOf returns the changes of a group, except undos and the ordinary work of consumers. It needs the result of Judge.
+func ChangesOf(group string, events []history.Event, isSelected func(Partition) bool) (found []GroupChange) {
+	all := changesIn(events)
+	for i, c := range all {
+		if !c.Origin().IsReversibleForMany() || c.Standing == history.Ordinary || c.Verdict == history.MadeUp {
+			continue
+		}
+		g := GroupChange{Group: group, Event: c.Event}
+		g.At, g.Changes = c.first(), nil
+		g.looksLikeUndo = i+1 < len(all) && all[i+1].Origin() != history.Undone && c.reverses(all[i+1])
+		for p := range c.moves {
+			g.IsSelected = g.IsSelected || isSelected(p)
+		}
+		if c.Origin() == history.TopicMissing {
+			g.missing = slices.SortedFunc(maps.Keys(c.moves), Partition.Compare)
+		}
+		found = append(found, g)
+	}
+	return found
+}
+
+// reverses reports whether each move of c exactly reverses a move of an earlier change.
+func (c *change) reverses(earlier *change) bool {
+	for p, m := range c.moves {
+		if e, has := earlier.moves[p]; !has || m.After.Offset < 0 || m.After.Offset != e.Before.Offset || m.Before.Offset != e.After.Offset {
+			return false
+		}
+	}
+	return true
+}
+
+// cause is the author and the kind of a change. The changes of a batch have the same cause.
+type cause struct {
+	by, presumed         history.Actor
+	isDeletion, isExpiry bool
+	isTopicMissing       bool
+}
+
+func (g *GroupChange) cause() cause {
+	if g.By.Command.ID != 0 {
+		return cause{by: history.Actor{Command: g.By.Command}}
+	}
+	c := cause{
+		by:         g.By,
+		isDeletion: g.Kind == history.OffsetsDeleted || g.Kind == history.GroupDeleted,
+		isExpiry:   g.Kind == history.OffsetsExpired || g.Kind == history.GroupExpired,
+
+		isTopicMissing: g.missing != nil,
+	}
+	if g.By == (history.Actor{}) {
+		c.presumed = g.Presumed
+	}
+	return c
+}
+
+// Batch has the changes of one history.Command. Other changes form a batch if they have the same cause, and follow each other
+// closely, or if they finish the removal of a missing topic.
+type Batch struct {
+	Changes []GroupChange // oldest first
+
+	groups map[string]bool // those of Changes
+}
+
+// Batches sorts the changes of all groups, and divides them. The oldest batch comes first.
+func Batches(changes []GroupChange) (all []*Batch) {
+	slices.SortFunc(changes, func(a, b GroupChange) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Group, b.Group)) })
+	latest := map[cause]*Batch{}
+	for i, c := range changes {
+		b := latest[c.cause()]
+		if b == nil || (!b.IsExact() && (b.groups[c.Group] || c.At.Sub(b.Last()) > maxBatchPause)) {
+			b = &Batch{groups: map[string]bool{}}
+			latest[c.cause()], all = b, append(all, b)
+		}
+		if len(b.Changes) == cap(b.Changes) { // append grows long slices in small steps, and a change is large
+			b.Changes = slices.Grow(b.Changes, min(len(b.Changes), len(changes)-i))
+		}
+		b.Changes, b.groups[c.Group] = append(b.Changes, c), true
+	}
+	return joinRemovals(all)
+}
+
+// joinRemovals adds the delayed removals of a missing topic to its first batch. If a group loses the same partition twice,
+// the topic has vanished again.
+func joinRemovals(all []*Batch) (joined []*Batch) {
+	type offset struct {
+		group string
+		Partition
+	}
+	byTopic, byOffset := map[string]*Batch{}, map[offset]*Batch{}
+	for _, b := range all {
+		var removed []offset
+		var first *Batch
+		for _, c := range b.Changes {
+			for _, p := range c.missing {
+				removed = append(removed, offset{c.Group, p})
+				first = cmp.Or(first, byTopic[p.Topic])
+			}
+		}
+		if first == nil || !first.MayHaveRemovedAt(b.First()) || slices.ContainsFunc(removed, func(o offset) bool { return byOffset[o] == first }) {
+			first, joined = b, append(joined, b)
+		} else {
+			first.Changes = append(first.Changes, b.Changes...)
+			maps.Copy(first.groups, b.groups)
+		}
+		for _, o := range removed {
+			byTopic[o.Topic], byOffset[o] = first, first
+		}
+	}
+	return joined
+}
+
+// First returns the time of the first change.
+func (b *Batch) First() time.Time { return b.Changes[0].At }
+
+// Last returns the time of the last change.
+func (b *Batch) Last() time.Time { return b.Changes[len(b.Changes)-1].At }
+
+// IsAround reports whether a time is so close to the batch that a change could belong to it.
+func (b *Batch) IsAround(at time.Time) bool {
+	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
+}
+
+// HasSpared reports whether the stored events of a watched group show that the batch's client has not committed to it.
+// A commit gets an event if the previous one came from another client: see history.Habit.
+func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
+	tool := b.Changes[0].Sender().ClientID
+	for _, e := range events {
+		switch {
+		case !e.IsCommit:
+		case e.Source == history.BrokerPoll, e.Sender().ClientID == tool, b.IsAround(e.At):
+			return false
+		case e.At.Before(b.First()):
+			knowsConsumer = true
+		}
+	}
+	return knowsConsumer && !b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll })
+}
+
+// HasSparedOwn is like HasSpared for a group that kcoord owns. A start or an eviction forgets who commits. So a commit is sure to
+// get an event only if it has a tool's client id, and the previous one had none.
+func (b *Batch) HasSparedOwn(events []history.Event) bool {
+	followsTool := false
+	for _, e := range events {
+		switch isAround := b.IsAround(e.At); {
+		case e.Kind == history.Taken && (isAround || e.At.After(b.First())):
+			return false
+		case e.IsCommit && isAround && e.Sender().HasToolID():
+			return false
+		case e.IsCommit && e.At.Before(b.First()):
+			followsTool = e.Sender().HasToolID()
+		}
+	}
+	return b.Changes[0].Sender().HasToolID() && !followsTool
+}
+
+// Groups returns the sorted ids of the selected groups.
+func (b *Batch) Groups() (ids []string) {
+	for _, c := range b.Changes {
+		if c.IsSelected {
+			ids = append(ids, c.Group)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// IsExact reports whether the changes are known to belong together.
+func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
+
+// MayHaveRemovedAt reports whether the batch has the offsets of missing topics, and a removal at some time may belong to it.
+func (b *Batch) MayHaveRemovedAt(at time.Time) bool {
+	return b.cause().isTopicMissing && b.First().Sub(at) <= maxBatchPause && at.Sub(b.First()) <= maxRemovalDelay
+}
+
+// IsComplete reports whether the batch has all groups that its command has tried to change.
+func (b *Batch) IsComplete() bool {
+	return b.IsExact() && len(b.groups) >= int(b.Changes[0].By.Command.Groups)
+}
+
+// IsForMany reports whether the batch was meant for several groups, even if it has changed only one.
+func (b *Batch) IsForMany() bool { return len(b.groups) > 1 || b.Changes[0].By.Command.Groups > 1 }
+
+// IsDoubtful reports whether all changes may be the ordinary work of consumers.
+func (b *Batch) IsDoubtful() bool {
+	return !b.has(func(c GroupChange) bool { return c.Doubt != history.Possible })
+}
+
+func (b *Batch) has(is func(GroupChange) bool) bool { return slices.ContainsFunc(b.Changes, is) }
+func (b *Batch) cause() cause                       { return b.Changes[0].cause() }
+func (b *Batch) isExpiry() bool                     { return b.cause().isExpiry }
+func (b *Batch) isSelected() bool                   { return b.has(func(c GroupChange) bool { return c.IsSelected }) }
+
+// mayBeUndo finds an undo of kcoord that has lost its author, because kcoord crashed before it had read the broker's records.
+func (b *Batch) mayBeUndo() bool {
+	return b.cause().by == history.Actor{} && !b.has(func(c GroupChange) bool { return !c.looksLikeUndo })
+}
+
+// mayContinue reports whether two batches may be parts of one command. It may be slow, it may have been repeated after a
+// failure, or some changes may have lost their author.
+func (b *Batch) mayContinue(other *Batch) bool {
+	pause := max(b.First().Sub(other.Last()), other.First().Sub(b.Last()))
+	isSlow := pause <= maxPause && b.cause() == other.cause()
+	isSplit := pause <= maxBatchPause && (b.mayBeAuthorOf(other) || other.mayBeAuthorOf(b))
+	planned := b.Changes[0].By.Command.Groups
+	isRepeated := pause <= maxIncident && planned == other.Changes[0].By.Command.Groups && len(b.groups)+len(other.groups) <= int(planned)
+	return (isSlow || isSplit || isRepeated) && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
+}
+
+// mayBeAuthorOf reports whether one of kcoord's commands may have made changes that have no author. A failover or a timeout of the
+// broker loses the authors of the requests in flight.
+func (b *Batch) mayBeAuthorOf(other *Batch) bool {
+	own, first := b.Changes[0], other.Changes[0]
+	isAnonymous := first.Source != history.Coordinated && first.By == history.Actor{} && !first.Presumed.IsMember()
+	return b.IsExact() && len(b.groups) < int(own.By.Command.Groups) && isAnonymous && own.isRemoval() == first.isRemoval()
+}
+
+func (g *GroupChange) isRemoval() bool {
+	return slices.Contains([]history.Kind{history.OffsetsDeleted, history.GroupDeleted, history.OffsetsExpired, history.GroupExpired}, g.Kind)
+}

@@ -1,0 +1,57 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// BeforeRefusals returns the last known offsets from before a refused producer began its work. If the group had already committed
+// all offsets of one refusal by then, the result is from before that commit. A lower offset since then wins, because a transaction can
+// take back an auto-commit. It leaves out the offsets of earlier topics than those whose ids idOf returns.
+func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]int64 {
+	before := events
+	if i := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(began) }); i >= 0 {
+		before = events[:i]
+	}
+	end := len(before)
+	for _, refused := range refusals {
+		end = min(end, countBefore(before, refused))
+	}
+	known, _ := lastKnown(events[:end])
+	offsets := map[Partition]int64{}
+	for p, t := range known {
+		if !IsOtherTopic(t.TopicID, idOf(p.Topic)) {
+			offsets[p] = t.Offset
+		}
+	}
+	for _, e := range events[end:] {
+		for _, c := range e.Changes {
+			if offset, isKnown := offsets[partitionOf(c)]; isKnown {
+				offsets[partitionOf(c)] = min(offset, c.After.Offset)
+			}
+		}
+	}
+	return offsets
+}
+
+// countBefore returns the number of events up to the last one after which a refused offset was not reached.
+func countBefore(events []history.Event, refused map[Partition]int64) (count int) {
+	notReached := maps.Clone(refused)
+	for i, e := range events {
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			if offset, isRefused := refused[p]; isRefused && c.After.Offset < offset {
+				notReached[p] = offset
+			} else {
+				delete(notReached, p)
+			}
+		}
+		if len(notReached) > 0 {
+			count = i + 1
+		}
+	}
+	return count
+}

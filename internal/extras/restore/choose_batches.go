@@ -1,0 +1,124 @@
+package restore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// Choice says which batches an undo of many groups reverses. It is zero if the history has none. The oldest batches come first.
+type Choice struct {
+	Batches []*Batch
+	// Nearby has changes that may belong to the chosen batch, and Later has the other batches since. Neither is reversed.
+	Nearby, Later []*Batch
+
+	// Unclear says why the operator must choose among Candidates. The other fields are zero then.
+	Unclear    string
+	Candidates []*Batch
+}
+
+func unclear(reason string, candidates []*Batch) Choice {
+	return Choice{Unclear: reason, Candidates: Candidates(candidates)}
+}
+
+// Candidates returns the latest batches among which an operator can choose.
+func Candidates(all []*Batch) []*Batch {
+	selected := filter(all, (*Batch).isSelected)
+	return selected[max(len(selected)-maxCandidates, 0):]
+}
+
+func filter(all []*Batch, keep func(*Batch) bool) []*Batch {
+	return slices.DeleteFunc(slices.Clone(all), func(b *Batch) bool { return !keep(b) })
+}
+
+// ChooseLatest chooses the latest batch that was meant for several groups. An undo is no batch, so the choice stays the same
+// if the operator repeats an interrupted one.
+func ChooseLatest(all []*Batch) Choice {
+	selected := filter(all, (*Batch).isSelected)
+	accidents := filter(selected, func(b *Batch) bool { return !b.isExpiry() && (b.IsForMany() || !b.IsDoubtful()) })
+	many := filter(accidents, (*Batch).IsForMany)
+	switch {
+	case len(selected) == 0:
+		return Choice{}
+	case len(many) == 0 && len(accidents) == 1 && accidents[0] == all[len(all)-1]:
+		return Choice{Batches: accidents}
+	case len(many) == 0:
+		return unclear("kcoord knows no command that has changed several of these groups", selected)
+	}
+	latest := many[len(many)-1]
+	c := Choice{Batches: []*Batch{latest}}
+	c.Nearby = filter(selected, latest.mayContinue)
+	c.Later = filter(accidents, func(b *Batch) bool {
+		return b.First().After(latest.First()) && !latest.mayContinue(b) && !b.mayBeUndo()
+	})
+	if reason := c.doubt(); reason != "" {
+		if len(accidents)-slices.Index(accidents, latest) > maxCandidates {
+			return unclear(reason, many)
+		}
+		return unclear(reason, accidents)
+	}
+	return c
+}
+
+// doubt says why the chosen batch may not be the command that the operator means, or returns "".
+func (c *Choice) doubt() string {
+	const hasPauses = "kcoord cannot tell whether the latest changes belong to one command, because there are pauses between them"
+	switch b := c.Batches[0]; {
+	case len(c.Later) > 0 && c.Later[len(c.Later)-1].First().Sub(b.Last()) > maxIncident:
+		return "the latest change of several groups is much older than the latest change of a single group"
+	case len(c.Later) > 1 && c.Later[len(c.Later)-1].mayContinue(c.Later[len(c.Later)-2]):
+		return hasPauses
+	case b.Changes[0].Origin() == history.RestoredTo:
+		return "the latest command was a restore, so its undo may repeat an accident"
+	case slices.ContainsFunc(c.Nearby, func(other *Batch) bool { return other.IsForMany() && other.IsExact() != b.IsExact() }):
+		return "kcoord cannot tell whether the latest changes belong to one command, because some have no author"
+	case b.IsExact():
+	case b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll }):
+		return "kcoord polls the broker, so it cannot tell which changes belong to one command"
+	case slices.ContainsFunc(c.Nearby, (*Batch).IsForMany):
+		return hasPauses
+	case b.IsDoubtful():
+		return "the latest changes may be ordinary commits"
+	case b.has(func(c GroupChange) bool { return c.Origin() == history.MayHaveExpired }):
+		return "the latest deletions may be expiries"
+	case b.mayBeUndo():
+		return "the latest changes may themselves be an undo"
+	}
+	return ""
+}
+
+// IsClear reports whether an undo would take the batch for one accident, without a question.
+func (b *Batch) IsClear() bool {
+	alone := Choice{Batches: []*Batch{b}}
+	return !b.isExpiry() && alone.doubt() == ""
+}
+
+// ChooseAt chooses the batch that has a change at a time.
+func ChooseAt(all []*Batch, at time.Time) Choice {
+	var found []*Batch
+	for _, unit := range []time.Duration{time.Millisecond, time.Second} { // the page shows whole seconds
+		found = filter(all, func(b *Batch) bool {
+			return b.isSelected() && b.has(func(c GroupChange) bool { return c.At.Truncate(unit).Equal(at) })
+		})
+		if len(found) > 0 {
+			break
+		}
+	}
+	if len(found) > 1 {
+		return unclear("several commands have changed offsets at that time", found)
+	}
+	return Choice{Batches: found}
+}
+
+// ChooseBetween chooses all changes in a range of time, which includes its ends. The end may be zero. Expiries are routine, so
+// they count only if the range has nothing else.
+func ChooseBetween(changes []GroupChange, since, until time.Time) Choice {
+	q := history.Query{Since: since, Until: until}
+	changes = slices.DeleteFunc(changes, func(c GroupChange) bool { return !q.Overlaps(c.At, c.At) })
+	selected := filter(Batches(changes), (*Batch).isSelected)
+	if others := filter(selected, func(b *Batch) bool { return !b.isExpiry() }); len(others) > 0 {
+		selected = others
+	}
+	return Choice{Batches: selected}
+}

@@ -1,0 +1,84 @@
+package restore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// Clock knows the times that do not give the order of events, because a clock has gone back. Set Now before the first use.
+type Clock struct {
+	Now time.Time
+
+	repeated []span // the clock has passed these times twice
+	// An event with a date in the future may have happened at any time up to undatedUntil.
+	undatedUntil time.Time
+}
+
+// span is a range of time. It includes its end, but not its start.
+type span struct{ from, to time.Time }
+
+// Add compares the times of a group's events with their order in the log, and with the present.
+func (c *Clock) Add(events []history.Event) {
+	for i, at := range history.OrderedTimes(events) {
+		switch e := &events[i]; {
+		case e.Kind == history.Progress, len(e.Changes) == 0:
+		case e.At.After(c.Now):
+			c.undatedUntil = later(c.undatedUntil, at)
+		case at.Before(e.At):
+			c.addRepeated(at, e.At)
+		default:
+			for _, change := range e.Changes { // an ordinary commit leaves its time only here
+				if committed := change.Before.Committed; e.IsOrdered() && change.IsDated && committed.After(e.At) && !committed.After(c.Now) {
+					c.addRepeated(e.At, committed)
+				}
+			}
+		}
+	}
+}
+
+func (c *Clock) addRepeated(from, to time.Time) {
+	if last := len(c.repeated) - 1; last >= 0 && c.repeated[last].from.Equal(from) {
+		c.repeated[last].to = later(c.repeated[last].to, to)
+		return
+	}
+	c.repeated = append(c.repeated, span{from, to})
+}
+
+// MayBeTooLate reports whether an entry with a time may be older than entries with earlier times.
+func (c *Clock) MayBeTooLate(at time.Time) bool {
+	return at.After(c.Now) || slices.ContainsFunc(c.repeated, func(s span) bool { return at.After(s.from) && !at.After(s.to) })
+}
+
+// CanSplitAt reports whether the times tell which events came before a moment of the past.
+// A clock that was ahead has also moved the entries from before a repeated span, by at least its length.
+func (c *Clock) CanSplitAt(at time.Time) bool {
+	isNear := func(s span) bool { return at.Sub(s.from).Abs() <= s.to.Sub(s.from) }
+	return at.After(c.undatedUntil) && !slices.ContainsFunc(c.repeated, isNear)
+}
+
+// Timeline returns the argument for At and LostTime. Its times agree with the log, and it has no samples of the future.
+func (c *Clock) Timeline(events []history.Event) []history.Event {
+	events = slices.Clone(history.InOrder(events))
+	for i, at := range history.OrderedTimes(events) {
+		events[i].At = at
+	}
+	return slices.DeleteFunc(events, func(e history.Event) bool { return e.Kind == history.Progress && e.At.After(c.Now) })
+}
+
+// withRisingTimes gives each event at least the time of the previous one. So a search by time misses no later event.
+func withRisingTimes(events []history.Event) []history.Event {
+	events = slices.Clone(events)
+	for i := 1; i < len(events); i++ {
+		events[i].At = later(events[i].At, events[i-1].At)
+	}
+	return events
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,129 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// Partition is a partition of a topic.
+type Partition = entity.TopicPartition
+
+func partitionOf(c history.Change) Partition { return entity.PartitionOf(c.Topic, c.Partition) }
+
+// Target is the position to which a partition goes back. The offset history.None deletes its offset.
+type Target struct {
+	history.Position
+	// KnownAt is a time at which the partition had this position.
+	KnownAt time.Time
+	// IsSample means that the group may have been further at the wanted time.
+	IsSample bool
+	// IsStart means the start of the log. The other fields say nothing then.
+	IsStart bool
+}
+
+// Result says where the partitions go. The lists are sorted.
+type Result struct {
+	Targets map[Partition]Target
+	// Reverses is the change that the targets reverse. Count is the number of its requests. At leaves it zero.
+	Reverses history.Event
+	// Continued has the targets whose offset is no longer the one that the change has left.
+	Continued []Partition
+	// These partitions get no target.
+	CaughtUp []Partition // the change moved them back, and the consumers have read those records again
+	Created  []Partition // the change gave them their first offset, and the consumers have gone on
+	Unknown  []Partition // At does not know their positions
+	// Candidates has the changes that may be meant, oldest first, if Undo cannot tell. The other fields are zero then.
+	Candidates []history.Event
+	// Nearby is a change of other partitions shortly before Reverses, or zero.
+	Nearby history.Event
+}
+
+// Changes are the kinds of events that Undo can reverse.
+var Changes = history.KindsOf(history.OffsetChanges)
+
+func isTopicDeletion(e history.Event) bool { return e.Origin() == history.TopicDeleted }
+
+func sorted(changes map[Partition]history.Change) []history.Change {
+	return slices.SortedFunc(maps.Values(changes), func(a, b history.Change) int { return partitionOf(a).Compare(partitionOf(b)) })
+}
+
+func isEnd(e history.Event) bool {
+	return e.Kind == history.GroupDeleted || e.Kind == history.GroupExpired
+}
+
+func mayBeExpiry(e history.Event) bool {
+	return e.Origin() == history.Expiry || hasNoAuthor(e)
+}
+
+// hasNoAuthor reports whether the broker itself may have made a change.
+func hasNoAuthor(e history.Event) bool {
+	return e.Source != history.Coordinated && !e.IsCommit && e.By == history.Actor{}
+}
+
+// Deleted returns the last offsets of a group before its latest deletion or expiry. Reverses is zero if there was none.
+//
+// Offsets expire one by one before their group does, and a group without offsets expires soon. So Deleted goes back from
+// the end until it finds offsets, and includes those that have expired before them. The broker does not say why it has removed an
+// offset, so every removal without a known author may be an expiry.
+func Deleted(events []history.Event, current map[Partition]int64) Result {
+	r := Result{Targets: map[Partition]Target{}}
+	lost, isSeen := map[Partition]history.Change{}, map[Partition]bool{}
+	var last history.Event // the latest event that took offsets away
+	for _, e := range slices.Backward(events) {
+		if r.Reverses.Kind == 0 && isEnd(e) {
+			r.Reverses = e
+		}
+		if r.Reverses.Kind == 0 || !slices.Contains(Changes, e.Kind) {
+			continue
+		}
+		isSameStep := e.Kind == last.Kind && e.At.Equal(last.At)
+		if last.Kind != 0 && isEnd(e) && !isSameStep {
+			break // an earlier group of the same id
+		}
+		counts := last.Kind == 0 || isSameStep || (mayBeExpiry(e) && mayBeExpiry(last))
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			if counts && !isSeen[p] && c.After.Offset == history.None && c.Before.Offset >= 0 && !isTopicDeletion(e) {
+				lost[p], r.Targets[p] = c, Target{Position: c.Before, KnownAt: e.At}
+				if last.Kind == 0 {
+					last = e
+				}
+			}
+			isSeen[p] = true
+		}
+	}
+	r.Reverses.Changes = sorted(lost)
+	for _, c := range r.Reverses.Changes {
+		if now, has := current[partitionOf(c)]; has && now != c.Before.Offset {
+			r.Continued = append(r.Continued, partitionOf(c))
+		}
+	}
+	return r
+}
+
+// Missing returns the partitions that have lost their offsets, and get none from the result of Undo or Deleted. Losses before
+// the reversed change count only if that is a loss too, because offsets expire one by one.
+func Missing(events []history.Event, r Result, current map[Partition]int64) []Partition {
+	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
+	missing := map[Partition]bool{}
+	for _, e := range events {
+		if !slices.Contains(Changes, e.Kind) || e.Origin() == history.Undone || (e.At.Before(r.Reverses.At) && !reversesLoss) {
+			continue
+		}
+		for _, c := range e.Changes {
+			p := partitionOf(c)
+			_, hasOffset := current[p]
+			_, hasTarget := r.Targets[p]
+			if losesOffset(c) && !hasOffset && !hasTarget {
+				missing[p] = true
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(missing), Partition.Compare)
+}
+
+func losesOffset(c history.Change) bool { return c.Before.Offset >= 0 && c.After.Offset < 0 }

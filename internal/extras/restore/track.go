@@ -1,0 +1,413 @@
+package restore
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// move is the change of one partition in an event, with what the partition's other changes say about it.
+type move struct {
+	*history.Change
+	event *history.Event
+	// next is the position before the partition's next change, or else its current one.
+	next history.Position
+
+	wentOn     bool // its sender has committed again, as the same member or on the same connection
+	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
+	// isWhileEmpty means that members normally commit the partition, and that the group had none.
+	isWhileEmpty    bool
+	replacesMembers bool     // like isWhileEmpty, but its sender has gone on like a consumer
+	isSecondTry     bool     // the previous change was such a commit, too
+	toolRun         *toolRun // nil unless its sender has a tool's client id
+
+	usual    int64 // the records in an ordinary commit; 0: unknown
+	pace     int64 // like usual, but at least the steps directly before and after this one
+	expected int64 // like pace, but with the backlog after a pause
+	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
+	isRereading, followsReset bool
+	followsTool               bool              // like followsReset, but the state machine has already recorded a Reset or a deletion
+	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
+	isJump                    bool              // it goes much further than before and after
+	isLone                    bool              // it has a consumer's client id, but its sender has come once
+	isStranger                bool              // like isLone, but its step is ordinary
+	mayBeRetry, isOneStep     bool              // it goes back by a few commits, or by one
+	isMadeUp                  bool              // the consumer has since reached its previous offset
+	isMinor                   bool              // the consumers have since read more records than it has passed
+	crossesStart              bool              // its offset was before the present start of the log, and is now after it
+	start                     *history.LogStart // the start that it has passed at its time, or nil
+}
+
+// isForward is false for the first commit of a partition.
+func (m *move) isForward() bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
+func (m *move) isBack() bool    { return m.After.Offset < m.Before.Offset }
+func (m *move) isFirst() bool   { return m.Before.Offset < 0 }
+
+// step returns how many records the offset has moved, in any direction.
+func (m *move) step() int64 {
+	from, to := max(m.Before.Offset, 0), max(m.After.Offset, 0)
+	return max(to-from, from-to)
+}
+
+// client names a sender across its connections and member ids.
+type client struct {
+	principal, id string
+	isMember      bool
+}
+
+func clientOf(e *history.Event) client {
+	return client{e.Sender().Principal, e.Sender().ClientID, e.Sender().IsMember()}
+}
+
+// track has the moves of one partition, oldest first.
+type track []*move
+
+// link sets the fields next and wentOn. The argument current is nil if the partition has no offset now.
+func (t track) link(current *history.Position) {
+	for i, m := range t {
+		m.next = m.After
+		if i+1 < len(t) {
+			next := t[i+1]
+			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // despite a restart
+			hasSameSession := next.event.IsCommit && next.Committer == history.SameCommitter
+			m.next, m.wentOn = next.Before, isSame || hasSameSession
+		} else if current != nil && !current.Committed.Before(m.After.Committed) {
+			m.next = *current
+		}
+		// Any other committer would have had an event. But trimming keeps a Reset longer than the events after it.
+		hasFurtherCommits := m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
+		m.wentOn = m.wentOn || hasFurtherCommits
+	}
+}
+
+// findOutsiders finds the tools that take over from members. A script or a web page may keep its connection for several
+// resets, so a second or third commit does not make it a consumer.
+func (t track) findOutsiders() {
+	const mostCommits = 3
+	for i, m := range t {
+		if !m.event.IsCommit || m.event.Kind != history.Reset {
+			continue
+		}
+		m.isOutsider = !m.wentOn
+		if i > 0 && t[i-1].event.IsCommit && !t[i-1].event.Sender().IsMember() {
+			continue
+		}
+		last := i
+		for last+1 < len(t) && t[last].wentOn && t[last].leadsTo(t[last+1]) {
+			last++
+		}
+		for j := i; j <= last && last-i < mostCommits && !t[last].wentOn; j++ {
+			t[j].isOutsider, t[j].wentOn = true, false
+		}
+	}
+}
+
+// toolRun counts the forward commits of one client with a tool's id, until a consumer commits the partition. Repeats are those that
+// have the same committer as the commit before.
+type toolRun struct{ commits, repeats int }
+
+// isConsumer reports whether an application commits through an admin client, as MirrorMaker does.
+func (r *toolRun) isConsumer() bool { return r.repeats >= 4 || r.commits >= 16 }
+
+// isShort reports whether the commits are certainly an operator's.
+func (r *toolRun) isShort() bool { return r.commits <= 2 }
+
+func hasToolID(e *history.Event) bool { return e.Sender().HasToolID() && !e.IsTransactional() }
+
+// countToolRuns sets the field toolRun.
+func (t track) countToolRuns(consumers map[client]bool) {
+	type tool struct {
+		client
+		host string
+	}
+	runs := map[tool]*toolRun{}
+	for _, m := range t {
+		switch key := (tool{clientOf(m.event), m.event.Sender().Host}); {
+		case !m.event.IsCommit:
+		case consumers[key.client]:
+			clear(runs)
+		case hasToolID(m.event):
+			if runs[key] == nil {
+				runs[key] = new(toolRun)
+			}
+			m.toolRun = runs[key]
+			if m.isForward() {
+				m.toolRun.commits++
+			}
+			if m.isForward() && m.Committer == history.SameCommitter {
+				m.toolRun.repeats++
+			}
+		}
+	}
+}
+
+// A batch job commits once in each run. It is a consumer after so many runs in a row with one client id, or after so many
+// runs of the usual size with any.
+const (
+	runsOfOneClient = 3
+	runsOfAnyClient = 5
+)
+
+// findConsumers adds the clients that have committed several times on one connection, or have come again and again. The client that has created the offset
+// counts too, unless another one has turned out to be the consumer. So does the first one in the broker's log, which may lack
+// the earlier commits.
+func (t track) findConsumers(consumers map[client]bool) {
+	var visitors []client
+	var latest client
+	inRow, usualRuns, hasOne := 0, 0, false
+	wentOn := map[client]bool{}
+	for _, m := range t {
+		if m.event.IsCommit && m.wentOn {
+			wentOn[clientOf(m.event)] = true
+		}
+	}
+	for i, m := range t {
+		if !m.event.IsCommit || hasToolID(m.event) {
+			continue
+		}
+		c := clientOf(m.event)
+		// Its sender's previous commit has needed no event.
+		wasOrdinary := m.event.Source == history.Coordinated && m.Committer == history.SameCommitter && (i == 0 || !t[i-1].leadsTo(m))
+		if m.wentOn || wasOrdinary || m.event.IsTransactional() {
+			consumers[c], hasOne = true, true
+		}
+		if m.wentOn || m.isBack() || m.isOutsider {
+			inRow = 0
+			continue
+		}
+		if c != latest {
+			latest, inRow = c, 0
+		}
+		if inRow++; inRow >= runsOfOneClient {
+			consumers[c] = true
+		}
+		if wentOn[c] { // a consumer that loses its connection after one commit is no batch job
+			continue
+		}
+		if m.step()/history.JumpFactor < m.Usual.Records() {
+			visitors, usualRuns = append(visitors, c), usualRuns+1
+		} else if m.Usual == 0 {
+			visitors = append(visitors, c)
+		}
+	}
+	for i := 0; usualRuns >= runsOfAnyClient && i < len(visitors); i++ {
+		consumers[visitors[i]] = true
+	}
+	if first := t[0]; !hasOne && (first.isFirst() || first.event.Source != history.Coordinated) && first.event.Kind == history.Committed {
+		consumers[clientOf(first.event)] = true
+	}
+}
+
+// findWhileEmpty sets the fields isWhileEmpty and isKeptByTool. Both depend on the partition's earlier committers.
+func (t track) findWhileEmpty(isConsumer func(*move) bool) {
+	const (
+		unknown = iota
+		members
+		assigned
+		tools
+	)
+	usual := unknown
+	for i, m := range t {
+		if !m.event.IsCommit {
+			continue
+		}
+		isTool := hasToolID(m.event)
+		if usual == unknown && m.isOutsider && !isTool { // only a group that has had members records such a Reset
+			usual = members
+		}
+		keepsClientID := m.Committer == history.SameCommitter || m.Committer == history.NewSession
+		m.isKeptByTool = usual == tools || (usual == unknown && keepsClientID)
+		isVisitor := (m.isOutsider && !isTool) || !isConsumer(m)
+		isFirstKnownClient := usual == unknown && (m.isFirst() || m.isKeptByTool)
+		m.replacesMembers = usual == members && !isVisitor && m.event.Kind == history.Reset && m.event.Source != history.BrokerPoll
+		switch {
+		case m.event.Sender().IsMember():
+			if usual == unknown || !isVisitor { // a tool can join, too
+				usual = members
+			}
+		case usual == members && isVisitor:
+			// A member can come and go between two polls, but it would commit leader epochs as before.
+			m.isWhileEmpty = m.event.Source != history.BrokerPoll || m.isBack() || m.dropsEpoch()
+			m.isSecondTry = i > 0 && t[i-1].isWhileEmpty && t[i-1].After.Offset == m.Before.Offset
+		case isTool && (isFirstKnownClient || !isVisitor):
+			usual = tools
+		case !isVisitor:
+			usual = assigned
+		}
+	}
+}
+
+// dropsEpoch reports whether a commit lacks the leader epoch that the previous one had. Consumers commit it, and most tools do not.
+// It ignores the topics of Kafka Streams, whose own commits there have a leader epoch only sometimes.
+func (m *move) dropsEpoch() bool {
+	return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 && !IsPurged(m.Topic)
+}
+
+// minRateTime is the shortest time over which a rate means anything.
+const minRateTime = 10 * time.Second
+
+// backlog returns the records that arrive in a time, at the rate of the commits without events that follow m.
+func (m *move) backlog(in time.Duration) int64 {
+	records, took := m.next.Offset-m.After.Offset, m.next.Committed.Sub(m.event.At)
+	if m.After.Offset < 0 || records <= 0 || took < minRateTime {
+		return 0
+	}
+	return int64(min(float64(records)*in.Seconds()/took.Seconds(), 1<<60))
+}
+
+// measure compares each move with the ordinary work before and after it. It sets usual, pace and expected, and the flags that follow
+// from them.
+func (t track) measure(isConsumer func(*move) bool) {
+	var usual, highest int64
+	var steady *move // the latest move whose sender has gone on for some time
+	for i, m := range t {
+		if i > 0 {
+			m.followsReset = !isConsumer(t[i-1]) && t[i-1].event.Kind != history.Taken && t[i-1].After.Offset == m.Before.Offset
+			m.followsTool = m.followsReset && t[i-1].event.Kind != history.Committed
+		}
+		usual = cmp.Or(m.Usual.Records(), usual)
+		m.usual, m.expected, m.isRereading = usual, usual, m.Before.Offset < highest
+		if pause := m.event.At.Sub(m.Before.Committed); m.isForward() {
+			m.pace = max(usual, t.stepAfter(i))
+			if i > 0 && t[i-1].leadsTo(m) && t[i-1].isForward() && !t[i-1].isJump {
+				m.pace = max(m.pace, t[i-1].step())
+			}
+			m.expected = max(m.pace, m.backlog(pause))
+			m.isMinor = t[len(t)-1].next.Offset-m.After.Offset > m.step()
+			if steady != nil {
+				m.expected = max(m.expected, steady.backlog(pause))
+			}
+		}
+		if isTopicDeletion(*m.event) {
+			highest = 0
+		} else if !m.followsReset { // the offset of a reset does not show how far the group has read
+			highest = max(highest, m.Before.Offset)
+		}
+		if !isConsumer(m) {
+			continue
+		}
+		if m.isForward() && !m.followsReset && m.step() > history.MinJump {
+			m.isJump = m.expected > 0 && m.step()/history.JumpFactor > m.expected
+			m.isLone = m.step()/history.JumpFactor > m.usual && !m.isRereading &&
+				m.Committer != history.SameCommitter && !m.event.IsTransactional() && !t.hasSuccessor(i)
+		}
+		if m.backlog(time.Hour) > 0 {
+			steady = m
+		}
+		switch progress := m.next.Offset - m.After.Offset; {
+		case m.isForward() && !m.isJump && !m.isRereading && !m.followsReset:
+			usual = cmp.Or(usual, m.step())
+		case m.event.Origin() == history.FirstCommit: // no step was larger
+			usual = max(progress, 0)
+		case m.isFirst() && progress > 0: // for a watched group, a larger first step would have had an event
+			usual = min(progress, history.MinJump)
+		}
+	}
+	t.findRetries()
+	t.excuseBursts()
+	t.findStrangers()
+}
+
+// hasSuccessor reports whether the sender of a move has committed the partition again.
+func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
+
+// findStrangers sets isStranger for the moves that may come from a tool with the consumer's client id. A move counts if
+// its sender commits only once, and if the previous sender kept committing or was a stranger too.
+func (t track) findStrangers() {
+	if t.oftenCommitsOnce() {
+		return
+	}
+	for i := 1; i < len(t); i++ {
+		m, previous := t[i], t[i-1]
+		if !m.isForward() || m.followsReset || m.event.IsTransactional() || t.hasSuccessor(i) {
+			continue
+		}
+		// After a restart of kcoord, only the hosts can be compared.
+		hasOtherHost := m.Committer == history.UnknownCommitter && m.event.Sender().Host != previous.event.Sender().Host
+		isOther := m.Committer > history.SameCommitter || hasOtherHost
+		wasSteadyBeforeRestart := previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
+		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter || wasSteadyBeforeRestart
+		// A stranger may be the consumer's last commit on a new connection, so it must not hide the next one.
+		m.isStranger = isOther && (wasSteady || previous.isStranger)
+	}
+}
+
+// oftenCommitsOnce reports whether it is normal in this partition that a sender commits only once.
+func (t track) oftenCommitsOnce() bool {
+	const few = 4
+	senders, once := 0, 0
+	for i, m := range t {
+		if m.event.Kind != history.Committed || m.Committer == history.SameCommitter {
+			continue
+		}
+		senders++
+		if !t.hasSuccessor(i) {
+			once++
+		}
+	}
+	return once > max(few, senders/4)
+}
+
+// leadsTo reports whether next is the very next commit of the same sender. A restart of kcoord may lie between them.
+func (m *move) leadsTo(next *move) bool {
+	return m.event.IsCommit && next.event.IsCommit && m.After.Offset == next.Before.Offset && m.event.Sender().Host == next.event.Sender().Host &&
+		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
+}
+
+// stepAfter returns the step of the next commit by the same sender, or 0. If the usual step is unknown too, it
+// returns the sender's whole progress after this commit.
+func (t track) stepAfter(i int) int64 {
+	m := t[i]
+	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
+		return t[i+1].step()
+	}
+	if m.usual == 0 {
+		return max(m.next.Offset-m.After.Offset, 0)
+	}
+	return 0
+}
+
+// excuseBursts clears the jumps that are common in the partition: several others are at least half as large.
+func (t track) excuseBursts() {
+	const others = 3
+	var steps []int64
+	for _, m := range t {
+		if m.isJump || m.isLone {
+			steps = append(steps, m.step())
+		}
+	}
+	if len(steps) <= others {
+		return
+	}
+	slices.Sort(steps)
+	for _, m := range t {
+		if m.step()/2 <= steps[len(steps)-1-others] {
+			m.isJump, m.isLone = false, false
+		}
+	}
+}
+
+// hasPassedLost reports whether the offset is known to have been below the start of its log. A start that kcoord saw just after
+// the commit counts only for a large step, because a consumer at the start of a log reads records just before their deletion.
+func (m *move) hasPassedLost() bool {
+	isUnexplained := m.isLarge() && !m.isRereading && !m.followsTool
+	return m.start != nil && (m.start.WasSeenBefore || isUnexplained)
+}
+
+// isPastDeleted reports whether a move looks like the work of auto.offset.reset.
+func (m *move) isPastDeleted() bool {
+	passesStoredStart := m.start != nil && !m.isRereading
+	passesPresentStart := m.crossesStart && m.mayBePastDeleted()
+	return m.hasPassedLost() || passesStoredStart || passesPresentStart
+}
+
+// mayBePastDeleted reports whether the present start of the log can tell anything about a move. Retention later passes through
+// every step.
+func (m *move) mayBePastDeleted() bool {
+	isRunningMember := m.event.Sender().IsMember() && m.Committer == history.SameCommitter
+	return m.event.IsCommit && m.isForward() && m.isLarge() && !isRunningMember && !IsPurged(m.Topic)
+}
+
+func (m *move) isLarge() bool { return m.step()/2 > m.pace }

@@ -1,0 +1,283 @@
+package restore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+const (
+	// maxPause is the longest time between two requests of one change. Tools send a request for each topic or partition,
+	// and the members of a group commit one after the other.
+	maxPause = 10 * time.Second
+	// maxStagger is the longest time between the jumps of two members, which may start one after the other.
+	maxStagger = 15 * time.Minute
+	// maxIncident is the time within which changes may belong to one incident. Undo ignores a small single commit that is so close to a
+	// clearer change.
+	maxIncident = time.Hour
+	// maxQuietTime is the longest time between two commits that pass the same refusal. Each partition waits for its next record.
+	maxQuietTime = 24 * time.Hour
+	// maxOpen is how many changes can have their requests interleaved.
+	maxOpen = 8
+	// maxCandidates limits Result.Candidates.
+	maxCandidates = 20
+)
+
+// Undo returns the positions before the latest change. It needs the result of Judge, and the group's offsets now.
+//
+// If the latest change may be ordinary work, the operator may mean an earlier one. The result then has only Candidates.
+func Undo(events []history.Event, current map[Partition]int64) Result {
+	r := choose(changesIn(slices.DeleteFunc(slices.Clone(events), isBurst)), current)
+	if len(r.Targets) == 0 && len(r.Candidates) == 0 && slices.ContainsFunc(events, isBurst) {
+		return choose(changesIn(events), current)
+	}
+	return r
+}
+
+// isBurst reports whether an event is a large step of a running member. It must not hide an accident.
+func isBurst(e history.Event) bool {
+	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Verdict == history.MuchFurther && e.Sender().IsMember()
+}
+
+// choose reverses the one change that the operator can mean, or else returns the candidates. The newest change comes first in all.
+func choose(all []*change, current map[Partition]int64) Result {
+	var open []int // the changes that have left something to undo
+	for i, c := range all {
+		if c.Origin() == history.NewerAtBroker { // it only repeats the consumers' work
+			continue
+		}
+		isRedo := c.Origin() == history.Undone && i > 0 // an undo is a candidate only while it is the latest change
+		if !isRedo && len(c.reverse(current).Targets) > 0 {
+			open = append(open, i)
+		}
+		hidesEarlier := c.Doubt == history.Certain && (i+1 == len(all) || !c.undoesPartOf(all[i+1]))
+		if hidesEarlier || len(open) == maxCandidates {
+			break
+		}
+	}
+	open = slices.DeleteFunc(slices.Clone(open), func(i int) bool {
+		return all[i].Verdict == history.SmallStep && slices.ContainsFunc(open, func(j int) bool {
+			return all[j].Doubt != history.Possible && all[j].At.Sub(all[i].At).Abs() < maxIncident
+		})
+	})
+	switch {
+	case len(all) == 0:
+		return Result{}
+	case len(open) == 0:
+		return all[0].reverse(current)
+	case len(open) == 1 && all[open[0]].Doubt != history.Possible:
+		return reverseOne(all, open[0], current)
+	case oldestCoversAll(all, open, current):
+		return reverseOne(all, open[len(open)-1], current)
+	}
+	return candidates(all, open)
+}
+
+// oldestCoversAll reports whether only weak suspicions have followed a certain change within maxIncident, and an undo of that
+// change goes back at least as far as theirs. It then skips no record, whichever of them the operator means.
+func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
+	oldest := all[open[len(open)-1]]
+	if oldest.Doubt != history.Certain {
+		return false
+	}
+	targets := oldest.reverse(current).Targets
+	for p, t := range targets {
+		if now, has := current[p]; t.Offset < 0 || (has && t.Offset > now) {
+			return false
+		}
+	}
+	for _, i := range open[:len(open)-1] {
+		if all[i].Doubt != history.Possible || all[i].At.Sub(oldest.At).Abs() >= maxIncident {
+			return false
+		}
+		for p, m := range all[i].moves {
+			if t, has := targets[p]; !has || t.Offset > m.Before.Offset {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// UndoAt is like Undo, for the change that has an event at a time.
+func UndoAt(events []history.Event, at time.Time, current map[Partition]int64) Result {
+	all := changesIn(events)
+	find := func(isMeant func(time.Time) bool) (found []int) {
+		for i, c := range all {
+			if slices.ContainsFunc(c.times, isMeant) {
+				found = append(found, i)
+			}
+		}
+		return found
+	}
+	found := find(at.Equal)
+	if found == nil { // the page shows whole seconds
+		found = find(func(t time.Time) bool { return t.Truncate(time.Second).Equal(at) })
+	}
+	if len(found) == 1 {
+		return reverseOne(all, found[0], current)
+	}
+	return candidates(all, found)
+}
+
+func candidates(all []*change, chosen []int) (r Result) {
+	for _, i := range slices.Backward(chosen) {
+		r.Candidates = append(r.Candidates, all[i].event())
+	}
+	return r
+}
+
+// reverseOne also reports the changes around the chosen one that the operator should know of.
+func reverseOne(all []*change, i int, current map[Partition]int64) Result {
+	r := all[i].reverse(current)
+	if i+1 < len(all) {
+		if other := all[i+1]; other.Doubt != history.Possible && all[i].first().Sub(other.At).Abs() <= maxStagger && !other.touchesAny(all[i].moves) &&
+			len(other.reverse(current).Targets) > 0 && !other.onlyCreates() {
+			r.Nearby = other.event()
+		}
+	}
+	return r
+}
+
+// change is one act of an operator or an application, which may take several requests. Its Event is the latest of them.
+type change struct {
+	history.Event
+	moves map[Partition]history.Change
+	times []time.Time       // of the requests, newest first
+	ids   []history.EventID // of the requests
+}
+
+func (c *change) first() time.Time { return c.times[len(c.times)-1] }
+
+func (c *change) event() history.Event {
+	e := c.Event
+	e.At, e.Changes, e.Count = c.first(), sorted(c.moves), len(c.times)
+	return e
+}
+
+func (c *change) touchesAny(moves map[Partition]history.Change) bool {
+	for p := range moves {
+		if _, has := c.moves[p]; has {
+			return true
+		}
+	}
+	return false
+}
+
+// undoesPartOf reports whether an operator has undone only some partitions of a change. The next undo may mean the rest.
+func (c *change) undoesPartOf(earlier *change) bool {
+	return c.Origin() == history.Undone && len(c.moves) < len(earlier.moves) && c.touchesAny(earlier.moves)
+}
+
+func (c *change) onlyCreates() bool {
+	for _, m := range c.moves {
+		if m.Before.Offset >= 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// changesIn joins the events that can be reversed into changes, newest first.
+func changesIn(events []history.Event) (all []*change) {
+	for _, e := range slices.Backward(events) {
+		if !slices.Contains(Changes, e.Kind) || !e.Origin().IsReversible() {
+			continue
+		}
+		next := &change{Event: e, moves: make(map[Partition]history.Change, len(e.Changes)), times: []time.Time{e.At}, ids: []history.EventID{e.ID()}}
+		for _, c := range e.Changes {
+			if !c.Before.IsSame(c.After) {
+				next.moves[partitionOf(c)] = c
+			}
+		}
+		if len(next.moves) > 0 && !joinAny(all[max(len(all)-maxOpen, 0):], next) {
+			all = append(all, next)
+		}
+	}
+	return all
+}
+
+// joinAny adds an earlier request to the change to which it belongs. No other change of its partitions may lie in between.
+func joinAny(later []*change, e *change) bool {
+	for _, c := range slices.Backward(later) {
+		if c.touchesAny(e.moves) {
+			return false
+		}
+		if !c.includes(e) {
+			continue
+		}
+		for p, m := range e.moves {
+			c.moves[p] = m
+		}
+		c.times, c.ids, c.IsDismissed = append(c.times, e.At), append(c.ids, e.ID()), c.IsDismissed && e.IsDismissed
+		c.Standing, c.Starts = min(c.Standing, e.Standing), slices.Concat(c.Starts, e.Starts)
+		if e.Doubt < c.Doubt {
+			c.Kind, c.Doubt, c.Verdict, c.Detail = e.Kind, e.Doubt, e.Verdict, e.Detail
+		}
+		return true
+	}
+	return false
+}
+
+// includes reports whether an earlier request has the same cause.
+func (c *change) includes(e *change) bool {
+	bothAre := func(kinds ...history.Kind) bool {
+		return slices.Contains(kinds, c.Kind) && slices.Contains(kinds, e.Kind)
+	}
+	switch pause := c.first().Sub(e.At).Abs(); {
+	case c.Origin() == history.PastRefused || e.Origin() == history.PastRefused:
+		return c.Origin() == e.Origin() && c.IsTransactional() == e.IsTransactional() && pause <= maxQuietTime
+	case bothAre(history.Jump):
+		return pause <= maxStagger && (c.Doubt == e.Doubt || (c.Verdict != history.MuchFurther && e.Verdict != history.MuchFurther))
+	case pause > maxPause, c.Verdict == history.PastDeleted, e.Verdict == history.PastDeleted:
+		return false
+	case bothAre(history.Rewind):
+		return true
+	case bothAre(history.Rewind, history.Reset) && c.Sender().IsMember() && *c.Sender() == *e.Sender(): // a tool goes far back in only some partitions
+		return true
+	case bothAre(history.Rewind, history.Reset) && c.isUnknownMembersRewind() && e.isUnknownMembersRewind():
+		return true
+	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
+		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // a plan takes several requests there
+		return c.HasSameCause(&e.Event)
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send one request for a group
+		return false
+	}
+	return c.Kind == e.Kind && c.HasSameCause(&e.Event)
+}
+
+// isUnknownMembersRewind reports whether a member has gone back with its first commit after a start. It then looks like a tool.
+func (c *change) isUnknownMembersRewind() bool {
+	isKnown := func(m history.Change) bool { return m.Committer != history.UnknownCommitter }
+	return c.Source == history.Coordinated && c.Sender().IsMember() && !c.Sender().HasToolID() && c.GoesBack() && !slices.ContainsFunc(c.Changes, isKnown)
+}
+
+// reverse returns the positions before the change.
+func (c *change) reverse(current map[Partition]int64) Result {
+	r := Result{Targets: map[Partition]Target{}, Reverses: c.event()}
+	for _, m := range r.Reverses.Changes {
+		p, before, after := partitionOf(m), m.Before.Offset, m.After.Offset
+		now, has := current[p]
+		if !has {
+			now = history.None
+		}
+		switch {
+		case before < 0 && c.Origin() == history.PastRefused: // without an offset, auto.offset.reset could skip the records again
+			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
+			continue
+		case now == after:
+		case has && before < 0:
+			r.Created = append(r.Created, p)
+			continue
+		case 0 <= after && after <= before && before <= now:
+			r.CaughtUp = append(r.CaughtUp, p)
+			continue
+		default:
+			r.Continued = append(r.Continued, p)
+		}
+		r.Targets[p] = Target{Position: m.Before, KnownAt: c.first()}
+	}
+	return r
+}

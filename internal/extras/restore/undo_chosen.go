@@ -1,0 +1,96 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// UndoChosen is like Undo, for the changes that ChangesOf shows with some times. Each selected partition goes back to its
+// position before the first of them, unless it was already brought back. So a repeated undo does only the remaining work.
+// The result changedAgain has the targets that a tool or an operator has changed since.
+func UndoChosen(events []history.Event, times []time.Time, isSelected func(Partition) bool, current map[Partition]int64) (_ Result, changedAgain []Partition) {
+	var merged *change
+	fates := map[Partition]*fate{}
+	for _, c := range slices.Backward(changesIn(events)) {
+		isChosen := c.Origin() != history.Undone && slices.ContainsFunc(times, c.first().Equal)
+		if isChosen && merged == nil {
+			merged = &change{Event: c.Event, times: c.times, moves: map[Partition]history.Change{}}
+		}
+		for p, m := range c.moves {
+			switch f := fates[p]; {
+			case !isSelected(p):
+			case isChosen && (f == nil || f.isUndone || f.confirmsReturn(m.Before.Offset) || f.hasCaughtUp(m.Before.Offset)):
+				fates[p] = &fate{Change: m}
+			case isChosen:
+				f.After, f.between, f.isChangedAgain = m.After, append(f.between, m.Before.Offset), false
+				f.mayHaveReturned = false
+			case f != nil:
+				f.follow(c, m)
+			}
+		}
+	}
+	if merged == nil {
+		return Result{}, nil
+	}
+	for p, f := range fates {
+		now, has := current[p]
+		if !has {
+			now = history.None
+		}
+		if !f.isUndone && !f.confirmsReturn(now) {
+			merged.moves[p] = f.Change
+		}
+	}
+	r := merged.reverse(current)
+	for _, p := range slices.SortedFunc(maps.Keys(merged.moves), Partition.Compare) {
+		if _, isTarget := r.Targets[p]; isTarget && fates[p].isChangedAgain {
+			changedAgain = append(changedAgain, p)
+		}
+	}
+	return r, changedAgain
+}
+
+// fate has the chosen change of one partition, and tells whether later changes have undone or replaced it.
+type fate struct {
+	history.Change
+	between                  []int64 // the offsets between several chosen changes
+	isUndone, isChangedAgain bool
+	mayHaveReturned          bool // the latest change went back to Before, but the coordinator may not serve it
+}
+
+// confirmsReturn reports whether the current offset shows that the coordinator has served the return.
+func (f *fate) confirmsReturn(now int64) bool {
+	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
+}
+
+// hasCaughtUp reports whether the change went back, and consumers at an offset have read those records again.
+func (f *fate) hasCaughtUp(offset int64) bool {
+	return !f.isChangedAgain && 0 <= f.After.Offset && f.After.Offset < f.Before.Offset && f.Before.Offset <= offset
+}
+
+// follow applies the partition's move in a later change.
+func (f *fate) follow(later *change, m history.Change) {
+	isUndo := later.Origin() == history.Undone
+	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. Such a commit has no author.
+	isConfirmed := later.Source == history.Coordinated || later.By != history.Actor{} || later.Sender().IsMember()
+	switch {
+	case m.After.Offset == f.Before.Offset && !isConfirmed:
+		f.isChangedAgain, f.mayHaveReturned = true, true
+	case m.After.Offset == f.Before.Offset:
+		f.isUndone, f.isChangedAgain = true, false
+	case later.Standing == history.Ordinary, later.Sender().IsMember():
+	case !later.Since.IsZero() && !isConfirmed && m.After.Offset == f.After.Offset: // the coordinator has kept the chosen change
+		f.isChangedAgain = false
+	case isUndo && m.After.Offset == f.After.Offset: // it has reversed a later change, or the first undo
+		f.isUndone, f.isChangedAgain = false, false
+	case isUndo && slices.Contains(f.between, m.After.Offset):
+		f.After = m.After
+	case isUndo && !f.isChangedAgain: // the log no longer had the old offset
+		f.isUndone = true
+	default:
+		f.isChangedAgain, f.mayHaveReturned = true, false
+	}
+}

@@ -1,0 +1,96 @@
+package history
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+// KeyPrefix begins the keys of all history records. They are private records, but they are not loaded with their entity.
+const KeyPrefix = "kcoord.own.h"
+
+// Stream is a class of history records. It comes first in a key, so that one scan finds a stream's records of all names.
+// The values are stored, so they never change.
+type Stream byte
+
+// The streams that the state machines write. Each record is one Event.
+const (
+	// Events has all exact events except those of Deletions.
+	Events Stream = 'e'
+	// Deletions has the events that end a group in kcoord: GroupDeleted, GroupExpired and GivenBack.
+	Deletions Stream = 'd'
+)
+
+// RecentSamples has one record for each group, with its latest samples. Package historystore writes it.
+const RecentSamples Stream = 'r'
+
+// Watched has the state of the broker's groups, from which their next events follow. Its keys are no Key, and the limits
+// of the history do not apply to it.
+const Watched Stream = 'w'
+
+// WatchedGroups returns the prefix of the keys that end with the id of a watched group.
+func WatchedGroups() []byte { return append(Watched.Prefix(), 'g') }
+
+// GroupOfKey returns the group of a record in any stream. That decides its shard.
+func GroupOfKey(key []byte) (id string, ok bool) {
+	if id, isWatched := bytes.CutPrefix(key, WatchedGroups()); isWatched {
+		return string(id), true
+	}
+	k, ok := ParseKey(key)
+	return k.ID, ok && k.Kind == entity.Group
+}
+
+// Key is the key of a history record. The records of a name in a stream sort by At, and then by Sequence.
+type Key struct {
+	Stream Stream
+	entity.Name
+	At time.Time // in whole milliseconds; earlier times than 1970 are stored as 1970
+	// Sequence grows with each event of a shard, even if the clock goes back.
+	Sequence uint64
+}
+
+// MaxID is the length of the longest id that has a history. Kafka's records cannot hold longer ones.
+const MaxID = 1<<15 - 1
+
+// Prefix returns the prefix of the stream's keys.
+func (s Stream) Prefix() []byte { return append([]byte(KeyPrefix), byte(s)) }
+
+// PrefixOf returns the prefix of a name's keys in the stream. The id must not exceed MaxID.
+func (s Stream) PrefixOf(name entity.Name) []byte {
+	b := append(make([]byte, 0, idAt+len(name.ID)+keySuffix), KeyPrefix...)
+	b = binary.BigEndian.AppendUint16(append(b, byte(s), byte(name.Kind)), uint16(len(name.ID)))
+	return append(b, name.ID...)
+}
+
+const (
+	idAt      = len(KeyPrefix) + 4 // after the stream, the kind of the name, and the length of the id
+	keySuffix = 16                 // the time and the sequence
+)
+
+// Bytes returns the stored form of the key.
+func (k Key) Bytes() []byte {
+	b := binary.BigEndian.AppendUint64(k.Stream.PrefixOf(k.Name), uint64(max(k.At.UnixMilli(), 0)))
+	return binary.BigEndian.AppendUint64(b, k.Sequence)
+}
+
+// IsKey reports whether a key belongs to a history record.
+func IsKey(key []byte) bool { return bytes.HasPrefix(key, []byte(KeyPrefix)) }
+
+// ParseKey is the reverse of Key.Bytes. Skip a record if the result is false.
+func ParseKey(key []byte) (Key, bool) {
+	if !IsKey(key) || len(key) < idAt {
+		return Key{}, false
+	}
+	end := idAt + int(binary.BigEndian.Uint16(key[idAt-2:]))
+	if len(key) != end+keySuffix || key[end] >= 0x80 {
+		return Key{}, false
+	}
+	return Key{
+		Stream:   Stream(key[idAt-4]),
+		Name:     entity.Name{Kind: entity.Kind(key[idAt-3]), ID: string(key[idAt:end])},
+		At:       time.UnixMilli(int64(binary.BigEndian.Uint64(key[end:]))).UTC(),
+		Sequence: binary.BigEndian.Uint64(key[end+8:]),
+	}, true
+}

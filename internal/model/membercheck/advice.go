@@ -1,0 +1,70 @@
+package membercheck
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kcoord/kcoord/internal/text/shell"
+)
+
+// CureCommand returns the command that ends the refusals of a group.
+func CureCommand(group string) string { return shell.Command("kcoord groups cure %s", group) }
+
+// libraries has the change with which each library names a member, by the start of its default client id. Those without a
+// change cannot name one.
+var libraries = []struct{ clientID, name, change string }{
+	{"producer-", "the Java client", "use subscribe(), and pass consumer.groupMetadata() to sendOffsetsToTransaction"},
+	{"rdkafka", "librdkafka", "use subscribe(), and pass the current consumer_group_metadata() each time"},
+	{"sarama", "sarama", "use AddOffsetsToTxnWithGroupMetadata or AddMessageToTxnWithGroupMetadata"},
+	{"kafka-python-", "kafka-python", "use subscribe(), and pass consumer.group_metadata()"},
+	{"aiokafka-", "aiokafka", ""},
+	{"kafkajs", "kafkajs", ""},
+}
+
+// Remedy says how the commits of a client can pass the check. A client id proves no library, so the text names its source.
+func Remedy(group, clientID string) string {
+	change := "Let the consumer join the group, and pass its group metadata to sendOffsetsToTransaction."
+	for _, l := range libraries {
+		switch {
+		case !strings.HasPrefix(clientID, l.clientID):
+		case l.change == "":
+			return fmt.Sprintf("The client id suggests %s, which cannot name a member. So exempt the group: %s.", l.name, Exemption(group))
+		default:
+			change = fmt.Sprintf("The client id suggests %s: %s.", l.name, l.change)
+		}
+	}
+	return fmt.Sprintf("%s If you cannot, exempt the group: %s.", change, Exemption(group))
+}
+
+// AfterCure returns the steps that follow a cure, in their order.
+func (g Group) AfterCure() (steps []string) {
+	switch {
+	case g.IsExempt:
+	case g.Refusals.HasResumed:
+		steps = append(steps, "Skip this step if all instances name a member by now. "+Remedy(g.ID, g.By.ID))
+	default:
+		steps = append(steps, Remedy(g.ID, g.By.ID))
+	}
+	if g.Refusals.IsTxnAtBroker && !g.Refusals.IsGuarded {
+		steps = append(steps, "The broker owns the transactional id, so move the group there too: "+shell.Command("kcoord groups give-back %s", shell.Pattern(g.ID)))
+	}
+	return append(steps, "Start the application.")
+}
+
+// Advice says in one line how to end the refusals.
+func (r *Refusals) Advice(group string) string {
+	return "Stop the application first, and then run " + CureCommand(group)
+}
+
+// NextStep says what to do about the group's commits without a member, with one step on each line. It returns "" if they need nothing.
+func (g Group) NextStep() string {
+	switch {
+	case g.Denied > 0, !g.Refusals.Passed.IsZero():
+		return strings.Join(append([]string{"Stop the application.", "Run " + CureCommand(g.ID)}, g.AfterCure()...), "\n")
+	case g.IsExempt:
+		return ""
+	case g.IsAtBroker:
+		return "Before you take the group, choose a remedy. " + Remedy(g.ID, g.By.ID)
+	}
+	return Remedy(g.ID, g.By.ID)
+}

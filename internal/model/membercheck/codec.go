@@ -1,0 +1,155 @@
+package membercheck
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/kcoord/kcoord/internal/codec/varint"
+)
+
+// Decode is the reverse of Encode. A missing or unreadable value has no offsets.
+func Decode(value []byte) *Record { return decodeInto(new(Record), value) }
+
+func decodeInto(r *Record, value []byte) *Record {
+	if json.Unmarshal(value, r) != nil || r.Topics == nil {
+		return &Record{Topics: map[string]Topic{}}
+	}
+	if r.Passed == 0 && r.Resumed == 0 && r.hasPassed() { // 0.6.0 has not stored the kind of the commit
+		r.HasPlainCommit = true
+	}
+	return r
+}
+
+// NoRefusals is the stored form of a guarded group without refusals.
+const NoRefusals = "{}"
+
+// Encode returns the stored form. If no offset is left, that is nil, or NoRefusals for a guarded group.
+func (r *Record) Encode() []byte { return new(Cache).Encode(r) }
+
+// Cache keeps the topics of a group's latest record in both forms. Most requests change none of them, and a group may have thousands of
+// partitions. The results depend only on the arguments, so a step may drop the record that it has encoded. The zero value is empty.
+type Cache struct {
+	prefix []byte // the start of the stored form, up to the field after the topics
+	topics map[string]Topic
+	size   int
+}
+
+// Size returns the memory of the cache, in bytes. The cache may be nil.
+func (c *Cache) Size() int {
+	if c == nil {
+		return 0
+	}
+	return c.size
+}
+
+// Decode is like the package's function Decode.
+func (c *Cache) Decode(value []byte) *Record {
+	if rest, isCached := bytes.CutPrefix(value, c.prefix); isCached && c.prefix != nil {
+		return decodeInto(&Record{Topics: maps.Clone(c.topics)}, append([]byte("{"), rest...))
+	}
+	r := Decode(value)
+	c.Encode(r)
+	return r
+}
+
+// Encode is like Record.Encode. The caller must not change the result.
+func (c *Cache) Encode(r *Record) []byte {
+	*c = Cache{}
+	switch {
+	case len(r.Topics) > 0:
+	case r.IsGuarded:
+		return []byte(NoRefusals)
+	default:
+		return nil
+	}
+	const start, topicBytes, partitionBytes = `{"topics":{`, 128, 40
+	others := *r
+	others.Topics = nil
+	rest := marshal(&others)[len("{"):]
+	size := len(start) + len("}") + len(rest)
+	for name, t := range r.Topics {
+		if t.encoded == nil {
+			t.encoded = t.encode(name)
+			r.Topics[name] = t
+		}
+		size += len(t.encoded) + len(",")
+	}
+	value := append(make([]byte, 0, size), start...)
+	for _, name := range slices.Sorted(maps.Keys(r.Topics)) {
+		t, at := r.Topics[name], len(value)
+		value = append(value, t.encoded...)
+		t.encoded = value[at:] // frees the earlier value
+		r.Topics[name] = t
+		value = append(value, ',')
+		c.size += topicBytes + partitionBytes*len(t.Partitions)
+	}
+	value = append(value[:len(value)-len(",")], "},"...)
+	c.prefix, c.topics, c.size = value, maps.Clone(r.Topics), c.size+size
+	return append(value, rest...)
+}
+
+// encode returns the topic as a field of a JSON object.
+func (t Topic) encode(name string) []byte {
+	stored := struct {
+		ID         [16]byte `json:"id"`
+		Partitions []byte   `json:"partitions"`
+	}{t.ID, t.Partitions.encode()}
+	return slices.Concat(marshal(name), []byte(":"), marshal(stored))
+}
+
+func marshal(v any) []byte {
+	value, _ := json.Marshal(v) // cannot fail for these types
+	return value
+}
+
+// The stored flags of a partition.
+const (
+	// wasFetched is always set. Without it, a leader of 0.6.0 could refuse an application that has started again.
+	wasFetched = 1 << iota
+	isPassed
+)
+
+// encode returns varints, most of them the difference from a similar number. The two zeros are further refused offsets, which only
+// 0.6.0 uses.
+func (all partitions) encode() []byte {
+	const usualBytes = 16
+	b := make([]byte, 0, usualBytes*len(all))
+	var since int64
+	for _, p := range all {
+		flags := int64(wasFetched)
+		if p.IsPassed {
+			flags |= isPassed
+		}
+		for _, n := range [...]int64{int64(p.number), flags, p.WayBack, p.Refused - p.WayBack, 0, 0, p.First, p.Since - since} {
+			b = binary.AppendVarint(b, n)
+		}
+		since = p.Since
+	}
+	return b
+}
+
+// UnmarshalJSON reads the result of encode from a JSON string.
+func (all *partitions) UnmarshalJSON(value []byte) error {
+	var r varint.Reader
+	if err := json.Unmarshal(value, &r.Rest); err != nil {
+		return err
+	}
+	*all = partitions{}
+	for since := int64(0); len(r.Rest) > 0; {
+		number, flags := int32(r.Int()), r.Int()
+		p := Partition{number: number, IsPassed: flags&isPassed != 0, WayBack: r.Int()}
+		p.Refused = p.WayBack + r.Int()
+		_, _ = r.Int(), r.Int()
+		p.First = r.Int()
+		p.Since = since + r.Int()
+		*all, since = append(*all, p), p.Since
+	}
+	if r.IsDamaged {
+		return errors.New("membercheck: the partitions are damaged")
+	}
+	return nil
+}

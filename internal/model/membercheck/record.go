@@ -1,0 +1,334 @@
+package membercheck
+
+import (
+	"cmp"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
+)
+
+// Label is the label of a Record among the private records of its group.
+const Label = "membercheck.refused"
+
+// MaxProducers limits Record.Producers. The oldest one makes room, and then counts as restarted.
+const MaxProducers = 256
+
+// Record describes the commits of a group that were refused because they named no member. Its times are in Unix milliseconds.
+type Record struct {
+	Topics map[string]Topic `json:"topics,omitempty"`
+	Count  int64            `json:"count"` // of all refusals
+
+	// These fields describe the latest refusal.
+	At            int64  `json:"at"`
+	By            Client `json:"by"`
+	IsTxnAtBroker bool   `json:"txnAtBroker,omitempty"`
+	// Resumed is the time at which a transaction has first committed since. 0 means none. For a guarded group, it is when the
+	// broker has accepted the offsets of one.
+	Resumed int64 `json:"resumed,omitempty"`
+
+	Producers []Producer `json:"producers,omitempty"`
+
+	// Release 0.6.0 lacks the other fields, and drops them when it writes the record.
+
+	// Inputs has the topics to which the group's members subscribed at the first refusal.
+	Inputs []string `json:"inputs,omitempty"`
+	// Began is the earliest time since which a refused producer may have had unprocessed records. 0 means that Begin has not run.
+	Began int64 `json:"began,omitempty"`
+	// IsPreceded means that another commit may have stored the offsets of a transaction before it was refused.
+	IsPreceded bool `json:"preceded,omitempty"`
+	// HasPlainCommit means that a client has advanced an offset outside a transaction since, as an auto-commit does.
+	HasPlainCommit bool `json:"plainCommit,omitempty"`
+	// Passed is the time at which a commit has first passed the way back.
+	Passed int64 `json:"passed,omitempty"`
+
+	// Hold is set while the group is held. Records of releases up to 0.7.0 lack it, so only IsHeld decides.
+	Hold *Hold `json:"hold,omitempty"`
+	// IsGuarded means that the broker owns the group.
+	IsGuarded bool `json:"guarded,omitempty"`
+}
+
+// Stored returns the stored form of a group's refusals, or nil if it has none.
+func Stored(s ownership.Status) []byte {
+	if guard := s.Records[ownership.Guard]; s.IsGuarded && string(guard) != NoRefusals {
+		return guard
+	}
+	return s.Records[Label]
+}
+
+// Topic has the partitions of a topic that have a way back.
+type Topic struct {
+	ID         [16]byte   `json:"id"`
+	Partitions partitions `json:"partitions"`
+
+	// encoded is the stored form, with the name. While it is set, other records may share the partitions: see Record.edit.
+	encoded []byte
+}
+
+// partitions is sorted by number.
+type partitions []Partition
+
+func compareNumbers(a, b Partition) int { return cmp.Compare(a.number, b.number) }
+
+// Partition has the way back of a partition.
+type Partition struct {
+	// WayBack is the committed offset when the partition entered the record, or -1.
+	WayBack int64
+	// Refused is the offset in the commit that has added the partition.
+	Refused int64
+	// First is the number of that commit among the refusals, or 0 for a plain commit. Since is its time.
+	First, Since int64
+	// IsPassed means that the committed offset may be beyond unprocessed records.
+	IsPassed bool
+
+	number int32
+}
+
+// Producer is a refused producer.
+type Producer struct {
+	Name Fingerprint `json:"name"` // of its transactional id
+	ID   int64       `json:"id"`   // -1 if the broker owns the transactional id
+	// NextEpoch is the epoch of its next transaction, unless it starts again. Transaction version 2 raises it each time.
+	NextEpoch int16 `json:"epoch"`
+	// HasBegun means that Begin has run for the transactional id.
+	HasBegun bool `json:"begun,omitempty"`
+}
+
+// Fingerprint stands for an id, which may be long.
+type Fingerprint uint64
+
+// FingerprintOf returns the same value in all releases.
+func FingerprintOf(id string) Fingerprint {
+	h := fnv.New64a()
+	h.Write([]byte(id))
+	return Fingerprint(h.Sum64())
+}
+
+// Offset is one partition of a commit.
+type Offset struct {
+	entity.TopicPartition
+	TopicID   [16]byte
+	Offset    int64
+	Committed int64 // the offset before the commit, or -1
+	// MayBePlain is false if Committed is known to come from a transaction. Only Refuse needs it.
+	MayBePlain bool
+}
+
+// All visits the partitions in order. The caller must not change them.
+func (r *Record) All(visit func(entity.TopicPartition, *Partition) bool) {
+	for _, topic := range slices.Sorted(maps.Keys(r.Topics)) {
+		all := r.Topics[topic].Partitions
+		for i := range all {
+			if !visit(entity.PartitionOf(topic, all[i].number), &all[i]) {
+				return
+			}
+		}
+	}
+}
+
+// Find returns nil if the record lacks the partition. The caller must not change the result.
+func (r *Record) Find(tp entity.TopicPartition) *Partition {
+	all := r.Topics[tp.Topic].Partitions
+	if i, has := slices.BinarySearchFunc(all, Partition{number: tp.Number}, compareNumbers); has {
+		return &all[i]
+	}
+	return nil
+}
+
+// edit is like Find, but the caller may change the result.
+func (r *Record) edit(tp entity.TopicPartition) *Partition {
+	if t := r.Topics[tp.Topic]; t.encoded != nil {
+		r.Topics[tp.Topic] = Topic{ID: t.ID, Partitions: slices.Clone(t.Partitions)}
+	}
+	return r.Find(tp)
+}
+
+// TopicIDs returns the current id of a topic, or zero if that is unknown. It returns false if the topic does not exist.
+type TopicIDs func(name string) (id [16]byte, exists bool)
+
+// WithoutEnded returns a copy without the topics that were deleted. It shares its partitions with r.
+func (r *Record) WithoutEnded(current TopicIDs) *Record {
+	live := *r
+	live.Topics = maps.Clone(r.Topics)
+	maps.DeleteFunc(live.Topics, func(name string, t Topic) bool {
+		id, exists := current(name)
+		return !exists && t.ID != [16]byte{} || isOtherTopic(t.ID, id) // a catalog lacks the topics without an id
+	})
+	return &live
+}
+
+func isOtherTopic(a, b [16]byte) bool {
+	var unknown [16]byte
+	return a != b && a != unknown && b != unknown
+}
+
+// Refuse notes a refused commit.
+func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []Offset) {
+	r.Count++
+	r.At, r.By, r.IsTxnAtBroker, r.Resumed = now.UnixMilli(), by.clone(), producer.ID < 0, 0
+	if i := r.indexOf(producer.Name); i >= 0 {
+		producer.HasBegun = r.Producers[i].HasBegun
+		r.Producers = slices.Delete(r.Producers, i, i+1)
+	}
+	r.Producers = append(r.Producers[max(len(r.Producers)+1-MaxProducers, 0):], producer)
+
+	r.enter(now, offsets, r.Count)
+
+	// If none of the offsets is new, an auto-commit may have stored them already. It is not enough that some are old,
+	// because many applications send their positions in all partitions.
+	isNew := func(o Offset) bool {
+		p := r.Find(o.TopicPartition)
+		return p == nil || o.Offset > p.WayBack
+	}
+	if slices.ContainsFunc(offsets, isNew) {
+		return
+	}
+	for _, o := range offsets {
+		if r.Find(o.TopicPartition).First == r.Count && o.MayBePlain {
+			r.IsPreceded = true
+			r.pass(now, o.TopicPartition)
+		}
+	}
+}
+
+func (r *Record) indexOf(name Fingerprint) int {
+	return slices.IndexFunc(r.Producers, func(p Producer) bool { return p.Name == name })
+}
+
+// enter adds the partitions that the record lacks. If a commit names one twice, the first offset counts.
+func (r *Record) enter(now time.Time, offsets []Offset, first int64) {
+	added := map[string]partitions{}
+	for _, o := range offsets {
+		if t, has := r.Topics[o.Topic]; !has || isOtherTopic(t.ID, o.TopicID) {
+			r.Topics[o.Topic] = Topic{ID: o.TopicID}
+			delete(added, o.Topic)
+		}
+		if r.Find(o.TopicPartition) == nil {
+			added[o.Topic] = append(added[o.Topic], Partition{WayBack: o.Committed, Refused: o.Offset, First: first, Since: now.UnixMilli(), number: o.Number})
+		}
+	}
+	for name, more := range added {
+		all := slices.Concat(r.Topics[name].Partitions, more)
+		slices.SortStableFunc(all, compareNumbers)
+		all = slices.CompactFunc(all, func(a, b Partition) bool { return a.number == b.number })
+		r.Topics[name] = Topic{ID: r.Topics[name].ID, Partitions: all}
+	}
+}
+
+func (r *Record) pass(now time.Time, tp entity.TopicPartition) {
+	r.edit(tp).IsPassed = true
+	if r.Passed == 0 {
+		r.Passed = now.UnixMilli()
+	}
+}
+
+// Begin notes the time of a refused producer's start or latest commit, which is zero if it is unknown. A plain commit since then may
+// contain records that the producer has not processed. The argument lastPlain is the time of the group's latest offset that may come
+// from such a commit.
+//
+// Only the first refusal of a transactional id counts, because CommitPlain has followed the later commits.
+func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
+	if !r.AwaitsBegin(transactionalID) {
+		return
+	}
+	at := max(began.UnixMilli(), 1)
+	r.Producers[r.indexOf(FingerprintOf(transactionalID))].HasBegun = true
+	r.IsPreceded = r.IsPreceded || at <= r.firstRefusal() && at < lastPlain.UnixMilli()
+	r.Began = min(cmp.Or(r.Began, at), at)
+}
+
+// AwaitsBegin reports whether Begin would change the record.
+func (r *Record) AwaitsBegin(transactionalID string) bool {
+	i := r.indexOf(FingerprintOf(transactionalID))
+	return i >= 0 && !r.Producers[i].HasBegun
+}
+
+// firstRefusal returns the time at which the first partition has entered the record.
+func (r *Record) firstRefusal() int64 {
+	first := r.At
+	for _, p := range r.All {
+		first = min(first, p.Since)
+	}
+	return first
+}
+
+// IsRefused reports whether a producer was refused, and has not started again since.
+func (r *Record) IsRefused(transactionalID string, id int64, epoch int16) bool {
+	name := FingerprintOf(transactionalID)
+	return slices.ContainsFunc(r.Producers, func(p Producer) bool { return p.Name == name && p.ID == id && epoch <= p.NextEpoch })
+}
+
+// CommitInTxn notes the offsets of a transaction that commits. It returns the partitions in which they first pass the way back.
+func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+	if r.Resumed == 0 {
+		r.Resumed = now.UnixMilli()
+	}
+	return r.Commit(now, offsets)
+}
+
+// CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that the
+// application has polled, but has not sent to kcoord yet. So these get a way back too.
+func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+	advanced := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return o.Offset <= o.Committed })
+	r.HasPlainCommit = r.HasPlainCommit || len(advanced) > 0
+	r.enter(now, advanced, 0)
+	return r.Commit(now, offsets)
+}
+
+// Commit is like CommitInTxn, for a commit of an unknown kind.
+func (r *Record) Commit(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
+	for _, o := range offsets {
+		p := r.Find(o.TopicPartition)
+		if p != nil && !p.IsPassed && o.Offset > p.WayBack && !isOtherTopic(r.Topics[o.Topic].ID, o.TopicID) {
+			r.pass(now, o.TopicPartition)
+			passed = append(passed, o.TopicPartition)
+		}
+	}
+	return passed
+}
+
+// Reset notes that an operator has chosen an offset. It becomes the way back if there is none, or if it is earlier.
+func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
+	switch p := r.Find(tp); {
+	case p == nil:
+	case p.WayBack >= 0 && offset > p.WayBack:
+		r.pass(now, tp)
+	default:
+		p = r.edit(tp)
+		p.WayBack, p.IsPassed = offset, false
+	}
+}
+
+// FirstRefusals returns the earlier of r.Began and the time of the first refusal. It also returns
+// the offsets of each refusal that has added partitions, by its number.
+func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.TopicPartition]int64) {
+	at, offsets := cmp.Or(r.Began, r.At), map[int64]map[entity.TopicPartition]int64{}
+	for tp, p := range r.All {
+		at = min(at, p.Since)
+		if offsets[p.First] == nil {
+			offsets[p.First] = map[entity.TopicPartition]int64{}
+		}
+		offsets[p.First][tp] = p.Refused
+	}
+	delete(offsets, 0)
+	return time.UnixMilli(at), offsets
+}
+
+// WayBack returns the offset from which a partition skips no record, or -1 for the start of its log. The argument committed is
+// its current offset, or -1. If r.IsPreceded is true, the map earlier has the known offsets from before FirstRefusals.
+func (r *Record) WayBack(tp entity.TopicPartition, committed int64, earlier map[entity.TopicPartition]int64) int64 {
+	back := committed
+	if p := r.Find(tp); p != nil && (committed < 0 || p.WayBack < committed) {
+		back = p.WayBack
+	}
+	if !r.IsPreceded {
+		return back
+	}
+	if offset, isKnown := earlier[tp]; isKnown {
+		return min(back, offset)
+	}
+	return -1
+}

@@ -1,0 +1,103 @@
+package membercheck
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+// Client is the sender of a transactional commit.
+type Client struct {
+	ID              string `json:"id"`
+	Host            string `json:"host"`
+	TransactionalID string `json:"txn"`
+}
+
+// clone returns a copy that keeps no request in memory.
+func (c Client) clone() Client {
+	return Client{strings.Clone(c.ID), strings.Clone(c.Host), strings.Clone(c.TransactionalID)}
+}
+
+// Cause says why commits are refused.
+type Cause uint8
+
+const (
+	// NoMember is a refusal by transaction.offset.commit.legacy.
+	NoMember Cause = iota + 1
+	// NotRestarted means that the group is exempt now, but its refused producers must still start again.
+	NotRestarted
+	_ // released programs know the numbers
+	// StaleMember is a refusal that Kafka has too.
+	StaleMember
+)
+
+// Refusals describes the refused commits of a group. It is zero if there are none.
+type Refusals struct {
+	Cause         Cause
+	Since, Last   time.Time
+	Count         int64
+	By            Client // of the last one
+	Code          int16  // only for StaleMember
+	IsTxnAtBroker bool
+	HasNoOffset   bool // a refused partition has no way back, and no offset
+	IsHeld        bool // see Record.IsHeld
+	IsGuarded     bool // the broker owns the group
+
+	// Passed is the time at which a commit has passed the way back, or zero. Partition is then one of the passed partitions.
+	Passed    time.Time
+	Partition entity.TopicPartition
+	// HasResumed means that the group's transactions commit again, and have passed the way back.
+	HasResumed bool
+}
+
+// Refusals sums up the record.
+func (r *Record) Refusals() (all Refusals) {
+	if len(r.Topics) == 0 {
+		return all
+	}
+	all = Refusals{Cause: NoMember, Count: r.Count, By: r.By, IsTxnAtBroker: r.IsTxnAtBroker, IsHeld: r.IsHeld(), IsGuarded: r.IsGuarded}
+	all.Since, all.Last = time.UnixMilli(r.firstRefusal()), time.UnixMilli(r.At)
+	for tp, p := range r.All {
+		all.HasNoOffset = all.HasNoOffset || p.WayBack < 0 && !p.IsPassed
+		if p.IsPassed && all.Passed.IsZero() {
+			all.Passed, all.Partition, all.HasResumed = time.UnixMilli(cmp.Or(r.Passed, r.At)), tp, r.Resumed != 0
+		}
+	}
+	return all
+}
+
+// shrunk returns a copy without the parts that Refusals does not need, because a Table outlasts the eviction of its groups.
+func (r *Record) shrunk() *Record {
+	small := *r
+	small.Topics, small.Producers, small.Inputs, small.Hold = make(map[string]Topic, len(r.Topics)), nil, nil, nil
+	for name, t := range r.Topics {
+		small.Topics[name] = Topic{ID: t.ID, Partitions: t.Partitions.firstOfEachKind()}
+	}
+	return &small
+}
+
+// firstOfEachKind returns at most four partitions. Each has the earliest time of those that it stands for.
+func (all partitions) firstOfEachKind() (kept partitions) {
+	for i := range all {
+		p, k := &all[i], 0
+		for k < len(kept) && (kept[k].IsPassed != p.IsPassed || (kept[k].WayBack < 0) != (p.WayBack < 0)) {
+			k++
+		}
+		if k == len(kept) {
+			kept = append(kept, *p)
+		}
+		kept[k].Since = min(kept[k].Since, p.Since)
+	}
+	return kept
+}
+
+// Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".
+type Warning struct {
+	Group    string
+	By       Client
+	Version  int16 // of the request
+	Cause    Cause // zero if it was accepted
+	Unlogged int   // the commits since the group's previous warning
+}

@@ -1,0 +1,218 @@
+package membercheck
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
+
+const (
+	// maxGroups limits a Table. If it is full, the older half makes room.
+	maxGroups = 4096
+	// warningPause is the time between two warnings about a group.
+	warningPause = time.Minute
+	// MaxStalePause is the longest time between two refusals of stale members that count together.
+	MaxStalePause = 10 * time.Minute
+)
+
+// Group describes the transactional commits of a group that name no current member.
+type Group struct {
+	ID string
+	// By and Seen describe the latest commit without a member. They are zero if the group only has stale members.
+	By   Client
+	Seen time.Time
+
+	IsAtBroker bool // and not guarded
+	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
+	Refusals   Refusals
+	// Denied counts the refusals of commits without a member. It is 0 after a cure, and once the group has resumed.
+	Denied int64
+}
+
+// Report has the groups of some tables.
+type Report struct {
+	Groups      []Group
+	IsTruncated bool      // a full table has dropped groups
+	Since       time.Time // earlier commits are known only if they were refused
+}
+
+// Table has the groups of one shard. It is soft state, which outlasts the eviction of a group. The zero value is empty.
+type Table struct {
+	rows        map[string]*row
+	isTruncated bool
+}
+
+type row struct {
+	Group
+	refused  *Record // nil: none; see Record.shrunk
+	stale    Refusals
+	warnedAt time.Time
+	unlogged int
+}
+
+func (r *row) refusedAt() int64 {
+	if r.refused == nil {
+		return 0
+	}
+	return r.refused.At
+}
+
+// Has reports whether the table knows a group.
+func (t *Table) Has(id string) bool { return t.rows[id] != nil }
+
+func (t *Table) row(id string) *row {
+	if r := t.rows[id]; r != nil {
+		return r
+	}
+	if t.rows == nil {
+		t.rows = map[string]*row{}
+	}
+	if len(t.rows) == maxGroups {
+		t.dropOlderHalf()
+	}
+	r := &row{Group: Group{ID: strings.Clone(id)}}
+	t.rows[r.ID] = r
+	return r
+}
+
+// dropOlderHalf drops the groups with refusals last.
+func (t *Table) dropOlderHalf() {
+	rows := slices.SortedFunc(maps.Values(t.rows), func(a, b *row) int {
+		return cmp.Or(cmp.Compare(a.refusedAt(), b.refusedAt()), a.Seen.Compare(b.Seen), a.stale.Last.Compare(b.stale.Last), cmp.Compare(a.ID, b.ID))
+	})
+	for _, r := range rows[:len(rows)/2] {
+		delete(t.rows, r.ID)
+	}
+	t.isTruncated = true
+}
+
+// NoteWithoutMember notes a commit that names no member.
+func (t *Table) NoteWithoutMember(id string, by Client, at time.Time, isAtBroker bool) {
+	r := t.row(id)
+	if r.By != by {
+		r.By = by.clone()
+	}
+	r.Seen, r.IsAtBroker = at, isAtBroker
+}
+
+// NoteMember forgets the commits without a member of a producer that now names one.
+func (t *Table) NoteMember(id, transactionalID string) {
+	if r := t.rows[id]; r != nil && r.By.TransactionalID == transactionalID {
+		r.By, r.Seen = Client{}, time.Time{}
+		t.dropIfEmpty(r)
+	}
+}
+
+// NoteRecord notes a group's stored Record, which may be nil. It reports whether a hold has begun or ended, or
+// now has an earlier way back.
+func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
+	isNew := !t.Has(id)
+	if stored == nil && isNew {
+		return false
+	}
+	r := t.row(id)
+	before := r.hold()
+	if stored == nil {
+		r.refused = nil
+		t.dropIfEmpty(r)
+		return r.hold() != before
+	}
+	r.refused = stored.shrunk()
+	if isNew {
+		r.By, r.Seen = r.refused.By, time.UnixMilli(r.refused.At)
+	}
+	return r.hold() != before
+}
+
+// holdState has the facts that decide the way back of a held group. It is zero for other groups.
+type holdState struct {
+	isHeld, isPreceded bool
+	began              int64
+}
+
+func (r *row) hold() holdState {
+	if r.refused == nil || !r.refused.IsHeld() {
+		return holdState{}
+	}
+	return holdState{true, r.refused.IsPreceded, r.refused.Began}
+}
+
+// NoteStale notes that a stale member has tried to move a partition's offset forward.
+func (t *Table) NoteStale(id string, by Client, at time.Time, code int16, tp entity.TopicPartition) {
+	s := &t.row(id).stale
+	if s.Cause == 0 || at.Sub(s.Last).Abs() > MaxStalePause {
+		tp.Topic = strings.Clone(tp.Topic)
+		*s = Refusals{Cause: StaleMember, Since: at, Partition: tp}
+	}
+	s.Count++
+	s.Last, s.By, s.Code = at, by.clone(), code
+}
+
+// NoteAccepted ends the refusals of stale members if another member has taken their place.
+func (t *Table) NoteAccepted(id string, tp entity.TopicPartition) {
+	if r := t.rows[id]; r != nil && r.stale.Partition == tp {
+		r.stale = Refusals{}
+		t.dropIfEmpty(r)
+	}
+}
+
+// NoteMove notes the new owner of a group.
+func (t *Table) NoteMove(id string, isAtBroker bool) {
+	if r := t.rows[id]; r != nil {
+		r.IsAtBroker, r.stale = isAtBroker, Refusals{}
+		t.dropIfEmpty(r)
+	}
+}
+
+// Forget drops a group.
+func (t *Table) Forget(id string) { delete(t.rows, id) }
+
+func (t *Table) dropIfEmpty(r *row) {
+	if r.Seen.IsZero() && r.refused == nil && r.stale.Cause == 0 {
+		t.Forget(r.ID)
+	}
+}
+
+// MayWarn reports whether a group's next warning is due, and how many were left out before it.
+func (t *Table) MayWarn(id string, now time.Time) (unlogged int, isDue bool) {
+	r := t.row(id)
+	if !r.warnedAt.IsZero() && now.Sub(r.warnedAt).Abs() < warningPause {
+		r.unlogged++
+		return 0, false
+	}
+	unlogged, r.unlogged, r.warnedAt = r.unlogged, 0, now
+	return unlogged, true
+}
+
+// AddTo appends the groups to a report, in any order.
+func (t *Table) AddTo(report *Report, topics TopicIDs, isExempt func(id string) bool) {
+	report.IsTruncated = report.IsTruncated || t.isTruncated
+	for _, r := range t.rows {
+		g := r.Group
+		g.IsExempt = isExempt(g.ID)
+		if r.refused != nil && !g.IsAtBroker {
+			g.Refusals = r.refused.WithoutEnded(topics).Refusals()
+		}
+		if g.Seen.IsZero() {
+			g.By, g.Seen = g.Refusals.By, g.Refusals.Last
+		}
+		if !g.Refusals.HasResumed {
+			g.Denied = g.Refusals.Count
+		}
+		switch {
+		case g.Denied == 0 && r.stale.Cause != 0:
+			passed := g.Refusals
+			g.Refusals = r.stale
+			if !passed.Passed.IsZero() {
+				g.Refusals.Passed, g.Refusals.Partition = passed.Passed, passed.Partition
+			}
+		case g.IsExempt && g.Refusals.Cause == NoMember:
+			g.Refusals.Cause = NotRestarted
+		}
+		report.Groups = append(report.Groups, g)
+	}
+}

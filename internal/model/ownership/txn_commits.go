@@ -1,0 +1,104 @@
+package ownership
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kcoord/kcoord/internal/model/history"
+)
+
+// TxnCommits describes the transactional commits to a group that have passed through kcoord, and that the broker has accepted.
+type TxnCommits struct {
+	WithMember time.Time // of the latest commit that named a member; zero: none
+	// WithoutMember is the time of the latest commit that named no member; zero: none. A commit stops counting when its
+	// transactional id names a member.
+	WithoutMember                   time.Time
+	TransactionalID, ClientID, Host string // of that commit
+}
+
+// maxTxnCommits limits each list of passedCommits. The oldest entry makes room.
+const maxTxnCommits = 64
+
+// passedCommits follows the passages of a group's transactional commits. Followers send their passages to the leader.
+type passedCommits struct {
+	inFlight      []passedCommit
+	withoutMember []passedCommit // one for each transactional id
+	withMember    time.Time
+}
+
+type passedCommit struct {
+	passage               uint64
+	txnID, clientID, host string
+	hasMember             bool
+	at                    time.Time
+}
+
+// notePassage ignores the passages of other requests. p may be nil.
+func (o *outside) notePassage(now time.Time, p *history.Passage) {
+	switch {
+	case p == nil:
+	case p.Outcome == history.InFlight && p.By.TransactionalID != "":
+		if o.commits == nil {
+			o.commits = new(passedCommits)
+		}
+		commit := passedCommit{p.ID, strings.Clone(p.By.TransactionalID), strings.Clone(p.By.ClientID), p.By.Host, p.By.IsMember(), now}
+		o.commits.inFlight = appendCommit(o.commits.inFlight, commit)
+	case p.Outcome != history.InFlight && o.commits != nil:
+		o.commits.noteOutcome(p)
+	}
+}
+
+func (c *passedCommits) noteOutcome(p *history.Passage) {
+	i := slices.IndexFunc(c.inFlight, func(other passedCommit) bool { return other.passage == p.ID })
+	if i < 0 {
+		return
+	}
+	commit := c.inFlight[i]
+	c.inFlight = slices.Delete(c.inFlight, i, i+1)
+	if p.Outcome != history.Accepted {
+		return
+	}
+	c.withoutMember = slices.DeleteFunc(c.withoutMember, func(other passedCommit) bool { return other.txnID == commit.txnID })
+	if commit.hasMember {
+		c.withMember = commit.at
+	} else {
+		c.withoutMember = appendCommit(c.withoutMember, commit)
+	}
+}
+
+func appendCommit(list []passedCommit, commit passedCommit) []passedCommit {
+	if len(list) == maxTxnCommits {
+		list = slices.Delete(list, 0, 1)
+	}
+	return append(list, commit)
+}
+
+// TxnCommits is zero unless the broker has the group.
+func (s *State) TxnCommits() (seen TxnCommits) {
+	if s.outside == nil || s.outside.commits == nil {
+		return seen
+	}
+	c := s.outside.commits
+	seen.WithMember = c.withMember
+	if n := len(c.withoutMember); n > 0 {
+		last := c.withoutMember[n-1]
+		seen.WithoutMember, seen.TransactionalID, seen.ClientID, seen.Host = last.at, last.txnID, last.clientID, last.host
+	}
+	return seen
+}
+
+// size returns the memory in bytes. It accepts a nil receiver.
+func (c *passedCommits) size() int {
+	if c == nil {
+		return 0
+	}
+	size := mapEntry
+	for _, list := range [][]passedCommit{c.inFlight, c.withoutMember} {
+		size += mapEntry * cap(list)
+		for _, commit := range list {
+			size += len(commit.txnID) + len(commit.clientID) + len(commit.host)
+		}
+	}
+	return size
+}

@@ -1,0 +1,92 @@
+package ssl
+
+import (
+	"net"
+	"os"
+	"sync"
+
+	"github.com/kcoord/kcoord/internal/net/nowait"
+)
+
+const (
+	// maxPlainText is the most that one record carries.
+	maxPlainText = 16 << 10
+	// maxUrgentBytes is more than an alert or a key update has. crypto/tls splits a long write into longer records.
+	maxUrgentBytes = 512
+)
+
+// socket is the connection below TLS. crypto/tls writes one record at a time, so socket joins its writes.
+type socket struct {
+	net.Conn
+
+	arrived   nowait.Socket
+	isPolling bool // Read does not wait
+	received  int  // bytes since the latest plain text
+	limit     int  // for received; 0: none
+
+	mu       sync.Mutex // a read can write too, such as an alert
+	gathered []byte     // records that are not sent yet; nil: each record is sent at once
+	writeErr error      // records are missing, so no later one may follow
+}
+
+func (s *socket) Read(b []byte) (int, error) {
+	if s.limit > 0 && s.received >= s.limit {
+		return 0, errOversized
+	}
+	n, err := s.read(b)
+	s.received += n
+	return n, err
+}
+
+func (s *socket) read(b []byte) (int, error) {
+	if !s.isPolling {
+		return s.Conn.Read(b)
+	}
+	if n := s.arrived.Read(s.Conn, b); n > 0 {
+		return n, nil
+	}
+	return 0, os.ErrDeadlineExceeded // after a timeout, crypto/tls keeps a partial record for the next read
+}
+
+// Write gathers or sends a record. It never delays an alert, because the connection may be closed right after it.
+func (s *socket) Write(record []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(record) > maxUrgentBytes && len(record) <= cap(s.gathered)-len(s.gathered) {
+		s.gathered = append(s.gathered, record...)
+	} else if err := s.send(record); err != nil {
+		return 0, err
+	}
+	return len(record), nil
+}
+
+// gatherIn makes Write keep records in a buffer until it is full, or until flush is called.
+func (s *socket) gatherIn(buf []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gathered = buf[:0]
+}
+
+// flush sends the gathered records, and stops using their buffer.
+func (s *socket) flush() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.send(nil)
+	s.gathered = nil
+	return err
+}
+
+// send writes the gathered records and one more, which may be empty. REQUIRES mu.
+func (s *socket) send(record []byte) error {
+	switch {
+	case s.writeErr != nil:
+	case len(s.gathered) > 0 && len(record) > 0:
+		_, s.writeErr = (&net.Buffers{s.gathered, record}).WriteTo(s.Conn)
+	case len(s.gathered) > 0:
+		_, s.writeErr = s.Conn.Write(s.gathered)
+	case len(record) > 0:
+		_, s.writeErr = s.Conn.Write(record)
+	}
+	s.gathered = s.gathered[:0]
+	return s.writeErr
+}
