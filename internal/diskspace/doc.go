@@ -8,4 +8,6 @@
 //
 // The reserve consists of 16 units. A unit is the size of a memtable, and pebble's other sizes follow from it. So the
 // reserve is enough for a flush and a compaction, also on a small disk.
+//
+// Of the other folders in internal, it may import wait.
 package diskspace

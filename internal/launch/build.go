@@ -1,4 +1,3 @@
-// Package launch builds kcoord, and runs it as a process of its own for tests and tools.
 package launch
 
 import (

@@ -1,9 +1,3 @@
-// Package panics limits the damage of a bug to one connection, call or background task, unless the coordinator's state is at risk.
-//
-// Shards and storage run on the goroutines of their callers, and reply callbacks run on the goroutines of storage. So
-// the goroutine says nothing about the damage. The interrupted functions do: see the list stateful.
-//
-// Nothing is recovered until a Handler is set, so a panic still fails tests and fuzzers.
 package panics
 
 import (

@@ -1,4 +1,3 @@
-// Package wait has the ways in which kcoord's goroutines wait: for a time, a signal, a reply or a durable write.
 package wait
 
 import (

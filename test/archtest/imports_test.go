@@ -40,7 +40,7 @@ var world = []string{"net/...", "os/...", "sync/...", "syscall", "context", "log
 var rules = []rule{
 	{
 		of:    []string{"coordinator/group/...", "coordinator/txn", "coordinator/txn/state"},
-		never: append([]string{"coordinator", "coordinator/shard", "coordinator/shard/shardtest", "storage/...", "api/...", "cmd/...", "internal/cluster/...", "internal/wait"}, world...),
+		never: append([]string{"coordinator", "coordinator/shard", "coordinator/shard/shardtest", "storage/...", "api/...", "cmd/...", "internal/cluster/...", "internal/net/...", "internal/peer/...", "internal/wait"}, world...),
 		why:   "state machines are deterministic: they see records and requests, but no disks, networks or other goroutines",
 	},
 	{of: []string{"coordinator/group/..."}, never: []string{"coordinator/txn/..."}, why: "groups and transactions are independent"},

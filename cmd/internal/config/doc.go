@@ -14,4 +14,7 @@
 //
 // The precedence is: flags, environment, YAML file, properties file, default. A broker's value replaces the default
 // of a limit if it is more generous (brokers.go).
+//
+// The packages below it parse values, or derive options from the settings. Of the other folders in cmd/internal, it may import
+// datafolder and usererror.
 package config

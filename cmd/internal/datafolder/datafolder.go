@@ -1,4 +1,3 @@
-// Package datafolder reads and writes the small files that describe a data folder.
 package datafolder
 
 import (

@@ -1,4 +1,3 @@
-// Package usererror marks errors that the user can fix. Their messages say how, and kcoord exits with code 2.
 package usererror
 
 import (
