@@ -16,7 +16,7 @@ lint: ## Run gofmt, go vet and golangci-lint
 	STEPS='gofmt|vet|lint' .ci/run
 
 conform: ## Compare kcoord's responses with Kafka's recorded ones
-	go test -tags kafka ./test/conform
+	go test -tags kafka ./test/clients/conform
 
 kafka: ## Run the tests with real brokers and clients
 	STEPS=kafka .ci/run

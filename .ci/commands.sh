@@ -63,11 +63,13 @@ with_kafka() {
   needs java mvn python3 npm strace && go_test "$@"
 }
 
-# full_tests NAME FLAGS... runs the tests of test/NAME that .ci/run lacks. A flag -run selects others.
+# full_tests NAME FLAGS... runs those tests of the suite NAME that .ci/run lacks. A flag -run selects others.
 full_tests() {
-  apt_install ip iproute2 # for the faults of networks and disks in test/quorumsoak and test/survival
+  local package
+  package=$(find test -maxdepth 2 -type d -name "$1" -not -path "test/helpers/*" -not -path "test/testdata/*")
+  apt_install ip iproute2 # for the faults of networks and disks in test/faults/quorumsoak and test/faults/survival
   apt_install mkfs.ext4 e2fsprogs
-  with_kafka -tags kafka,full -timeout 20m "./test/$1" -run "$(tests_tagged full "test/$1")" "${@:2}"
+  with_kafka -tags kafka,full -timeout 20m "./$package" -run "$(tests_tagged full "$package")" "${@:2}"
 }
 
 # with_helm ARGS... is like with_kafka, for the tests of the Helm chart. Its pods need root.

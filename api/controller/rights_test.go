@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 )
 
-// test/securitytest tests the decisions of a real broker.
+// test/setups/securitytest tests the decisions of a real broker.
 
 // connectTool connects a Kafka client. The settings apply if the port has TLS.
 func connectTool(t *testing.T, p *Port, settings ssl.Settings) *brokerConn {

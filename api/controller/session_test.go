@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// fakeReplica returns the same error for all requests. test/conform tests the port with real replicas.
+// fakeReplica returns the same error for all requests. test/clients/conform tests the port with real replicas.
 type fakeReplica struct {
 	status quorum.Status
 	err    error

@@ -17,7 +17,7 @@ import (
 var record = flag.String("record", "", "record the current build as the release with this name")
 
 // TestReleasedMessages decodes the bytes that each release sends. Gob drops a field silently if it was renamed, so a
-// JSON file beside the bytes has the values that must arrive. Package test/compat says how to add a release.
+// JSON file beside the bytes has the values that must arrive. Package test/source/compat says how to add a release.
 func TestReleasedMessages(t *testing.T) {
 	for name, typ := range map[string]reflect.Type{"request": reflect.TypeFor[request](), "response": reflect.TypeFor[response]()} {
 		if *record != "" {

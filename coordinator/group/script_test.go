@@ -17,7 +17,7 @@ import (
 )
 
 // TestScripts runs the scripts in testdata. Their output shows records, replies and the effect of timers. Some comments
-// in the scripts name a scenario. These are the scenarios of test/conform.
+// in the scripts name a scenario. These are the scenarios of test/clients/conform.
 func TestScripts(t *testing.T) {
 	shardtest.RunScripts(t, func(t *testing.T) (func(string), *shardtest.Transcript) {
 		s := script{h: newHarness(func(f string, a ...any) { t.Helper(); t.Errorf(f, a...) })}

@@ -17,4 +17,6 @@
 // To check that all modes work, without measuring anything:
 //
 //	go test -tags kafka,full ./test/bench
+//
+// Of the other folders in test, it may import helpers.
 package main

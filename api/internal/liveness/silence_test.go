@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// test/network checks the kernel's part.
+// test/faults/network checks the kernel's part.
 func TestSilenceWatch(t *testing.T) {
 	const probes, vanishes = 30 * time.Second, 20 * time.Second
 	vanished := func(age time.Duration) silence { return silence{max(0, age-vanishes), true} }

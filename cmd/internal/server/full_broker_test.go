@@ -24,7 +24,7 @@ func TestRefusalIsNoSignOfAFullBroker(t *testing.T) {
 	}
 }
 
-// test/health checks the limit of a real broker.
+// test/faults/health checks the limit of a real broker.
 func TestOnlySetLimitsAreNamed(t *testing.T) {
 	defaults := map[string]string{"max.connections": "2147483647", "max.connections.per.ip": "2147483647", "max.connections.per.ip.overrides": ""}
 	brokers := brokersettings.Known{Values: map[int32]map[string]string{1: defaults}}

@@ -3,7 +3,7 @@
 //
 // The applications keep their library's default timeouts and retries. They handle errors as its documentation says, and no
 // better: none creates a new client or limits the time of a call, unless its Settings say so. Such workarounds would
-// hide the faults that test/survival looks for. That package lists the exceptions.
+// hide the faults that test/faults/survival looks for. That package lists the exceptions.
 //
 // # Output
 //
@@ -58,7 +58,9 @@ type App struct {
 	ClassPath     string // of Java's client; empty for rig.KafkaVersion
 }
 
-const testdata = "../helpers/apps/testdata/"
+func source(t rig.T, name string) string {
+	return rig.InRepository(t, "test/helpers/apps/testdata/"+name)
+}
 
 // Command installs the library if it is missing, and returns the application's command. A library for Go needs Main.
 func (a App) Command(t rig.T) *exec.Cmd {
@@ -79,9 +81,9 @@ func (a App) Command(t rig.T) *exec.Cmd {
 		if a.ClassPath == "" {
 			a.ClassPath = rig.Jars(t, rig.KafkaVersion)
 		}
-		return rig.Java(context.Background(), a.ClassPath, append([]string{testdata + "App.java"}, args...)...)
+		return rig.Java(context.Background(), a.ClassPath, append([]string{source(t, "App.java")}, args...)...)
 	}
-	return Script(t, a.Library, testdata+a.Library+"_app", args...)
+	return Script(t, a.Library, source(t, a.Library+"_app"), args...)
 }
 
 func (a App) stepsCommand(t rig.T, args []string) *exec.Cmd {
@@ -95,13 +97,13 @@ func (a App) stepsCommand(t rig.T, args []string) *exec.Cmd {
 		if a.ClassPath == "" {
 			a.ClassPath = rig.Jars(t, rig.KafkaVersion)
 		}
-		return rig.Java(context.Background(), a.ClassPath, append([]string{testdata + "Steps.java"}, args...)...)
+		return rig.Java(context.Background(), a.ClassPath, append([]string{source(t, "Steps.java")}, args...)...)
 	case "kafka-streams":
 		classPath, err := rig.JavaClient(rig.KafkaVersion, a.Library)
 		rig.Check(t, err)
-		return rig.Java(context.Background(), classPath, append([]string{"-Djava.io.tmpdir=" + t.TempDir(), testdata + "StreamsSteps.java"}, args...)...)
+		return rig.Java(context.Background(), classPath, append([]string{"-Djava.io.tmpdir=" + t.TempDir(), source(t, "StreamsSteps.java")}, args...)...)
 	}
-	return Script(t, a.Library, testdata+a.Library+"_steps", args...)
+	return Script(t, a.Library, source(t, a.Library+"_steps"), args...)
 }
 
 const oldLibrdkafka = "1.9.2"
@@ -110,7 +112,7 @@ const oldLibrdkafka = "1.9.2"
 func withoutBinding(t rig.T, version, script string, args []string) *exec.Cmd {
 	file, err := rig.Librdkafka(version)
 	rig.Check(t, err)
-	return exec.Command("env", append([]string{"LIBRDKAFKA=" + file, "python3", "-u", testdata + script}, args...)...)
+	return exec.Command("env", append([]string{"LIBRDKAFKA=" + file, "python3", "-u", source(t, script)}, args...)...)
 }
 
 var pythonPackages = map[string]string{"librdkafka": rig.ConfluentKafka, "aiokafka": "aiokafka==0.14.0", "kafka-python": "kafka-python==3.0.13"}

@@ -12,11 +12,10 @@ var (
 	settingLine = regexp.MustCompile(`(?m)^([\w.]+)(?:: |=)(.*)$`)
 )
 
-// Examples returns the code blocks below a heading of a page, without indentation. The test's package must be directly
-// below the folder test.
+// Examples returns the code blocks below a heading of a page, without indentation.
 func Examples(t T, page, heading string, count int) (blocks []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../" + page)
+	text, err := os.ReadFile(InRepository(t, page))
 	Check(t, err)
 	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -17,9 +17,9 @@ import (
 // ChartDir returns the folder of the Helm chart.
 func ChartDir(t T) string {
 	t.Helper()
-	module, err := exec.CommandContext(t.Context(), "go", "env", "GOMOD").Output()
+	dir, err := filepath.Abs(InRepository(t, "packaging/helm/kcoord"))
 	Check(t, err)
-	return filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "packaging", "helm", "kcoord")
+	return dir
 }
 
 // Helm runs the helm on PATH, and returns its stdout. The error contains its output. It ignores the user's environment,

@@ -9,14 +9,13 @@ import (
 // LatestRelease is the commit of the newest release in CHANGELOG.md.
 const LatestRelease = "f3765deb"
 
-// BuildRelease builds kcoord from a commit in git's history, and returns a value for Node.Executable. The test's package
-// must be directly below the folder test.
+// BuildRelease builds kcoord from a commit in git's history, and returns a value for Node.Executable.
 func BuildRelease(t T, commit string) string {
 	t.Helper()
 	dir := t.TempDir()
 	source := filepath.Join(dir, "source.tar")
 	for _, args := range [][]string{
-		{"git", "-C", "../..", "archive", "--output", source, commit},
+		{"git", "-C", InRepository(t, "."), "archive", "--output", source, commit},
 		{"tar", "-xf", source, "-C", dir},
 		{"go", "build", "-C", dir, "-trimpath", "-ldflags=-w", "-o", "kcoord", "./cmd/kcoord"},
 	} {

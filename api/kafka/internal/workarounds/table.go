@@ -3,7 +3,7 @@
 // It gets a connection's requests, the changes of the cluster and the time as arguments, and returns decisions. It has no socket,
 // clock or goroutine. No workaround weakens a guard: each one does what a broker may do too, such as closing an idle connection.
 //
-// To see whether a library still needs a workaround, build kcoord without it, and run test/survival with KCOORD_BIN:
+// To see whether a library still needs a workaround, build kcoord without it, and run test/faults/survival with KCOORD_BIN:
 //
 //	go build -ldflags '-X github.com/kcoord/kcoord/api/kafka/internal/workarounds.Off=NAME' ./cmd/kcoord
 //
@@ -59,7 +59,7 @@ var Table = []Row{
 		Library: "librdkafka 2.16, franz-go 1.22",
 		Fault:   "They ignore a coordinator's new address if the id stays the same, as it does when a gateway stops.",
 		Action:  "Answer a repeated FindCoordinator with an unknown node id, so that the client refreshes its Metadata. Give librdkafka's consumer an error.",
-		Test:    "test/survival TestNamesOfTheBroker",
+		Test:    "test/faults/survival TestNamesOfTheBroker",
 	},
 	{
 		Name:    Reset,

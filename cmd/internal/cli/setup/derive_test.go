@@ -98,7 +98,7 @@ func TestDerive(t *testing.T) {
 				return ""
 			}
 			if td.HasArg("production") {
-				text = strings.ReplaceAll(read(t, "../../../../test/production/testdata/server.properties"), "NUMBER", "1")
+				text = strings.ReplaceAll(read(t, "../../../../test/setups/production/testdata/server.properties"), "NUMBER", "1")
 			}
 			d := derivation{folder: folder, hosts: []string{"kafka1.example.com", "kafka2.example.com", "kafka3.example.com"}}
 			show := []string{"listener", "advertised", "ssl", "upstream", "max"}

@@ -74,7 +74,7 @@ func newSite(t *testing.T) *site {
 		AccountPasswordFile: write(t, root+"/home/operator/password", "ACCOUNT-SECRET\n"),
 		AskPassword:         func() (string, error) { return "", errors.New("there is no terminal") },
 		Properties: write(t, root+"/etc/kafka/server.properties", strings.NewReplacer("NUMBER", "1", "KEYSTORE_PASSWORD", "STORE-SECRET", "/etc/", root+"/etc/").
-			Replace(read(t, "../../../../test/production/testdata/server.properties"))),
+			Replace(read(t, "../../../../test/setups/production/testdata/server.properties"))),
 	}
 	write(t, root+"/etc/kafka/broker.p12", "")
 	if err := os.Chown(root+"/etc/kafka", -1, int(s.brokerGroup)); err != nil {

@@ -13,7 +13,7 @@ import (
 var firstTolerant, _ = mv.ParseTarget("3.4.1")
 
 // steps says what to do next. Kafka lowers a feature even if that stops clients. So the steps that do this appear only
-// when no client needs the feature any more. Package test/kafkatest carries out each step.
+// when no client needs the feature any more. Package test/setups/kafkatest carries out each step.
 func (s *Survey) steps() []Text {
 	switch fails := len(s.FailedPartitions) > 0; {
 	case fails && !s.stopsTolerant && s.judge.last >= mv.LowestLevel:

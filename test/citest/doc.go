@@ -1,5 +1,0 @@
-// Package citest checks how the scripts in .ci select, order and record their steps. It runs them with small steps in a
-// repository of its own. It needs bash and git.
-//
-//	go test -tags heavy ./test/citest
-package citest

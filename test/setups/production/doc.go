@@ -1,0 +1,20 @@
+// Package production follows docs/start/production.md, with the files in examples/production.
+//
+//	go test ./test/setups/production                        the page shows the files as they are, and its roll-out is short
+//	go test -v -tags kafka,full ./test/setups/production    runs the page's commands, and logs their output
+//
+// TestPage boots three machines. Each has its own network, files, processes and systemd, and a broker with SASL, TLS
+// and ACLs. kcoord comes from the deb, and an ordinary user types the commands. Other tests repeat the roll-out on
+// other clusters, or begin with sidecars on a port of their own.
+// TestChangingBrokers goes on with docs/operate/brokers.md, and asks a Prometheus for its alerts.
+// TestDropIns boots one machine, whose broker is a stand-in.
+// The tests need root on Debian, and systemd, sudo, ip, ss, curl, OpenSSL 3, Prometheus and promtool.
+// Only scp is a stand-in.
+//
+// # What counts as a failure
+//
+//   - A command fails, or prints something else than the page. No command gets a second attempt.
+//   - The producer gets an error, or an application exits, stops committing, skips a record or loses a commit.
+//   - After the roll-out, another address reaches a broker's listener for clients without kcoord.
+//   - At the end, an order has no invoice or several.
+package production

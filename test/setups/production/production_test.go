@@ -1,0 +1,223 @@
+//go:build linux && kafka && full
+
+package production
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kcoord/kcoord/test/helpers/rig"
+)
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+// commandLimit lets kcoord wait give up by itself.
+const commandLimit = 11 * time.Minute
+
+func TestPage(t *testing.T) {
+	prepare(t)
+	rig.Isolate(t, func(network *rig.Network) {
+		o, sections := newOperator(t, network, example), readPage(t)
+		o.workload = startWorkload(t, o.site)
+		o.rollOut(sections[:rollOutEnd])
+		o.checkRenewal()
+		o.follow(sections[rollOutEnd:upgradeSection])
+		o.checkMetrics()
+		o.checkStrangers()
+		o.fetchPackage("new/kcoord.deb")
+		o.follow(sections[upgradeSection : upgradeSection+1])
+		o.checkUpgrade()
+		o.checkEarlyRemoval()
+		o.follow(sections[upgradeSection+1:])
+		o.run(o.site.machines[0], command{script: "kafka-acls.sh $ADMIN --list --principal User:kcoord", output: "ACLs for principal `User:kcoord`"})
+		o.workload.finish()
+	})
+}
+
+// operator types the commands of the page.
+type operator struct {
+	t         *testing.T
+	site      *site
+	workload  *workload           // nil until the applications run
+	variables map[*machine]string // the assignments in each machine's shell so far
+}
+
+func newOperator(t *testing.T, network *rig.Network, c cluster) *operator {
+	o := &operator{t: t, site: startSite(t, network, c), variables: map[*machine]string{}}
+	rig.Check(t, os.CopyFS(o.site.laptop, os.DirFS(examples)))
+	o.fetchPackage("kcoord.deb")
+	return o
+}
+
+func (o *operator) fetchPackage(file string) {
+	rig.Output(o.t, exec.Command("cp", filepath.Join(os.Getenv(packagesVariable), file), o.site.laptop))
+}
+
+var assignment = regexp.MustCompile(`^\w+='[^']*'$`)
+
+// follow runs each block once, and retries nothing. The applications must go on after each.
+func (o *operator) follow(sections []section) {
+	for _, s := range sections {
+		o.t.Log(s.title)
+		for _, b := range s.blocks {
+			for _, commands := range b.byPrompt() {
+				for _, m := range o.machinesOf(commands[0].prompt) {
+					for _, c := range commands {
+						o.run(m, c)
+					}
+				}
+			}
+			if o.workload != nil {
+				o.workload.awaitProgress()
+			}
+		}
+	}
+}
+
+// rollOut follows the last sections of the roll-out. Then kcoord must coordinate, and no client may get around it.
+func (o *operator) rollOut(sections []section) {
+	o.follow(sections)
+	o.run(o.site.machines[0], command{script: "kcoord status", output: "…Groups 2 at kcoord, 0…Txn ids 1 at kcoord, 0…Nothing needs attention."})
+	for _, m := range o.site.machines {
+		o.checkPorts(m)
+	}
+}
+
+// checkPorts connects from another address to each port on which a process of the machine listens. Only kcoord may answer,
+// and the broker on its ports for brokers and controllers.
+func (o *operator) checkPorts(m *machine) {
+	want := map[string]string{"9090": "java", "9091": "java", "9095": "kcoord", "9096": "kcoord"}
+	for _, l := range o.site.listeners {
+		want[l.port] = "kcoord"
+	}
+	got, sockets := map[string]string{}, rig.Output(o.t, m.command(o.t.Context(), "sudo ss --no-header --listening --tcp --numeric --processes"))
+	for _, socket := range regexp.MustCompile(`:(\d+) +\S+ +users:\(\("([^"]+)"`).FindAllStringSubmatch(sockets, -1) {
+		if nc, err := net.Dial("tcp", net.JoinHostPort(m.ip, socket[1])); err == nil {
+			got[socket[1]] += socket[2]
+			rig.Check(o.t, nc.Close())
+		}
+	}
+	if !maps.Equal(got, want) {
+		o.t.Errorf("the open ports of %s are %v, want %v:\n%s", m.name, got, want, sockets)
+	}
+}
+
+// checkRenewal renews the certificate of kafka1 as the page says. kcoord's settings and both processes must stay.
+func (o *operator) checkRenewal() {
+	const script = "sudo cat /etc/kcoord/kcoord.yaml /etc/kcoord/*.properties; sudo systemctl show --property InvocationID kcoord kafka"
+	m := o.site.machines[0]
+	state := func() string { return rig.Output(o.t, m.command(o.t.Context(), "sudo sh -c '"+script+"'")) }
+	before := state()
+	o.run(nil, command{script: "./certificates.sh kafka1.example.com; scp kafka1.pem kafka1:", output: "…"})
+	o.run(m, command{script: "sudo kcoord init --nodes kafka1.example.com,kafka2.example.com,kafka3.example.com --ca /etc/kafka/ca.crt --yes", output: "…"})
+	o.run(m, command{script: "sudo cmp kafka1.pem /etc/kcoord/node.pem"})
+	if after := state(); after != before {
+		o.t.Errorf("a second kcoord init has changed\n%s\nto\n%s", before, after)
+	}
+}
+
+// machinesOf returns nil for the laptop.
+func (o *operator) machinesOf(prompt string) []*machine {
+	all := slices.Clone(o.site.machines)
+	switch prompt {
+	case "laptop":
+		return []*machine{nil}
+	case "kafka1":
+		return all[:1]
+	case "kafka4":
+		return []*machine{o.site.spare}
+	}
+	slices.Reverse(all)
+	return all
+}
+
+func (o *operator) run(m *machine, c command) {
+	ctx, cancel := context.WithTimeout(o.t.Context(), commandLimit)
+	defer cancel()
+	c.script, c.output = o.site.adapt(c.script), o.site.adapt(c.output)
+	cmd, name := o.site.onLaptop(ctx, c.script), "laptop"
+	if m != nil {
+		cmd, name = m.command(ctx, o.variables[m]+c.script), m.name
+	}
+	if assignment.MatchString(c.script) {
+		o.variables[m] += c.script + "\n"
+	}
+	cmd.WaitDelay = time.Second
+	out, err := cmd.CombinedOutput()
+	o.t.Logf("%s %s$ %s\n%s", time.Now().Format(time.TimeOnly), name, c.script, out)
+	if err != nil {
+		o.t.Fatalf("the command has failed: %v", err)
+	}
+	if !matches(c.output, string(out)) {
+		o.t.Errorf("the page shows another output:\n%s", c.output)
+	}
+}
+
+// checkMetrics asks the targets of Prometheus from another machine.
+func (o *operator) checkMetrics() {
+	leaders, token := 0, strings.TrimSpace(read(o.t, filepath.Join(o.site.laptop, "prometheus.token")))
+	for _, target := range regexp.MustCompile(`[\w.]+:9095`).FindAllString(read(o.t, examples+"prometheus.yml"), -1) {
+		metrics := rig.Output(o.t, exec.Command("curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "--oauth2-bearer", token, "http://"+target+"/metrics"))
+		leaders += strings.Count(metrics, "\nkcoord_quorum_leader 1\n")
+	}
+	if leaders != 1 {
+		o.t.Errorf("the targets of Prometheus report %d leaders", leaders)
+	}
+}
+
+// checkUpgrade checks that each kcoord runs from the file of the newer package.
+func (o *operator) checkUpgrade() {
+	const script = `dpkg-query --show kcoord; sudo readlink /proc/$(sudo systemctl show --value --property MainPID kcoord)/exe`
+	for _, m := range o.site.machines {
+		if got := rig.Output(o.t, m.command(o.t.Context(), script)); got != fmt.Sprintf("kcoord\t%s\n/usr/bin/kcoord\n", newerVersion) {
+			o.t.Errorf("%s has not been upgraded: %s", m.name, got)
+		}
+	}
+}
+
+// checkEarlyRemoval removes the package while a broker is tied to it.
+func (o *operator) checkEarlyRemoval() {
+	out := rig.Output(o.t, o.site.machines[0].command(o.t.Context(), "! sudo apt remove --yes kcoord && sudo systemctl is-active kafka"))
+	if !strings.Contains(out, "kafka.service would stop with kcoord") || strings.Contains(out, "the old version still runs") {
+		o.t.Errorf("the refusal is unclear:\n%s", out)
+	}
+}
+
+// newerVersion is the version of the second package. Both have the same program.
+const newerVersion = "1.0.1"
+
+// packagesVariable passes the folder of the packages to the isolated test, which could not download the tool that writes them.
+const packagesVariable = "PRODUCTION_PACKAGES"
+
+// prepare downloads and builds what the isolated test needs.
+func prepare(t *testing.T) {
+	if os.Getenv(packagesVariable) != "" {
+		return
+	}
+	rig.NewBrokers(t, 1, nil) // lets Java start sooner
+	billing, reports := describeApps(&site{cluster: example})
+	billing.Command(t)
+	reports.Command(t)
+
+	dir := t.TempDir()
+	binary := filepath.Join(dir, "kcoord-linux-"+runtime.GOARCH)
+	rig.Output(t, exec.Command("cp", rig.Executable(t), binary))
+	for version, file := range map[string]string{"1.0.0": "kcoord.deb", newerVersion: "new/kcoord.deb"} {
+		rig.Check(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o755))
+		cmd := exec.Command("scripts/package-linux.sh", version, binary, filepath.Join(dir, file))
+		cmd.Dir = "../../.."
+		rig.Output(t, cmd)
+	}
+	t.Setenv(packagesVariable, dir)
+}
