@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/groupmeta"
-	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -87,7 +87,7 @@ type storedScan struct {
 	visit func(group.Scanned)
 
 	current      int // index in ids
-	offsets      []lag.Offset
+	offsets      []entity.Offset
 	at           []storage.Offset // of the record of each offset
 	hasLegacy    bool
 	isUnreadable bool
@@ -118,7 +118,7 @@ func (s *storedScan) add(i int, at storage.Offset, r storage.Record) {
 }
 
 func (s *storedScan) put(at storage.Offset, topic string, partition int32, offset, committed int64) {
-	s.offsets, s.at = append(s.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: offset, Committed: max(committed, 0)}), append(s.at, at)
+	s.offsets, s.at = append(s.offsets, entity.Offset{Topic: topic, Partition: partition, Offset: offset, Committed: max(committed, 0)}), append(s.at, at)
 }
 
 // advance visits the groups before an index.
@@ -135,7 +135,7 @@ func (s *storedScan) advance(to int) {
 
 // latest returns the offsets of a group that has keys of version 0. If a partition has keys of both versions, the later
 // record counts.
-func (s *storedScan) latest() (offsets []lag.Offset) {
+func (s *storedScan) latest() (offsets []entity.Offset) {
 	order := make([]int, len(s.offsets))
 	for i := range order {
 		order[i] = i
@@ -147,5 +147,5 @@ func (s *storedScan) latest() (offsets []lag.Offset) {
 	for _, i := range order {
 		offsets = append(offsets, s.offsets[i])
 	}
-	return slices.CompactFunc(offsets, func(a, b lag.Offset) bool { return a.Topic == b.Topic && a.Partition == b.Partition })
+	return slices.CompactFunc(offsets, func(a, b entity.Offset) bool { return a.Topic == b.Topic && a.Partition == b.Partition })
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
@@ -54,10 +54,10 @@ func TestScanEqualsFetch(t *testing.T) {
 		}
 		for id, got := range cold {
 			fetched := do[*kmsg.OffsetFetchResponseGroup](t, n, group.Fetch{OffsetFetchRequestGroup: &kmsg.OffsetFetchRequestGroup{Group: id}})
-			var want []lag.Offset
+			var want []entity.Offset
 			for _, topic := range fetched.Topics {
 				for _, p := range topic.Partitions {
-					want = append(want, lag.Offset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset, Committed: p.Offset})
+					want = append(want, entity.Offset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset, Committed: p.Offset})
 				}
 			}
 			if got.IsUnreadable != (id == "damaged") || !got.IsUnreadable && !slices.Equal(got.Offsets, want) {

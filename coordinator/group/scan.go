@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
@@ -25,11 +24,11 @@ func (m *Machine) Residents() (resident, stored []string) {
 // Scanned is the state of a group from which its lag follows.
 type Scanned struct {
 	ID           string
-	Offsets      []lag.Offset  // the committed ones; those of a topic are adjacent
-	Pending      []lag.Pending // the offsets of open transactions
-	Committed    time.Time     // of the latest commit; zero if the group is not in memory
-	Emptied      time.Time     // when the last member left; zero if the group has members, has never had any, or is not in memory
-	Members      *Observed     // nil if there are none
+	Offsets      []entity.Offset  // the committed ones; those of a topic are adjacent
+	Pending      []entity.Pending // the offsets of open transactions
+	Committed    time.Time        // of the latest commit; zero if the group is not in memory
+	Emptied      time.Time        // when the last member left; zero if the group has members, has never had any, or is not in memory
+	Members      *Observed        // nil if there are none
 	IsUnreadable bool
 }
 
@@ -37,7 +36,7 @@ type Scanned struct {
 type ScanBatch struct {
 	Groups  []Scanned
 	Evicted []string // groups that are no longer in memory
-	offsets []lag.Offset
+	offsets []entity.Offset
 }
 
 // Scan copies the first few of some groups into a batch, so that requests do not wait long. It returns the remaining
@@ -57,7 +56,7 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 		s, first := Scanned{ID: e.id, IsUnreadable: e.quarantined}, len(b.offsets)
 		if g := m.hard.Group(e.id); g != nil {
 			g.EachOffset(func(topic string, partition int32, o state.Offset) {
-				b.offsets = append(b.offsets, lag.Offset{Topic: topic, Partition: partition, Offset: o.Offset, Committed: max(o.Committed.UnixMilli(), 0)})
+				b.offsets = append(b.offsets, entity.Offset{Topic: topic, Partition: partition, Offset: o.Offset, Committed: max(o.Committed.UnixMilli(), 0)})
 				if o.Committed.After(s.Committed) {
 					s.Committed = o.Committed
 				}
@@ -76,12 +75,12 @@ func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 	return ids
 }
 
-func pendingOf(g *state.Group) (all []lag.Pending) {
+func pendingOf(g *state.Group) (all []entity.Pending) {
 	if g.Pending() == 0 {
 		return nil
 	}
 	g.EachPending(func(r state.Record) {
-		all = append(all, lag.Pending{Partition: entity.PartitionOf(r.Topic, r.Partition), ProducerID: r.Txn.Producer})
+		all = append(all, entity.Pending{Partition: entity.PartitionOf(r.Topic, r.Partition), ProducerID: r.Txn.Producer})
 	})
 	return all
 }

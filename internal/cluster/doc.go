@@ -12,5 +12,5 @@
 // moves rely on them.
 //
 // The packages below it also ask the brokers, log in there, or judge their answers. Of the other folders in internal, it may
-// import extras, model, net, panics, text and wait.
+// import model, net, panics, text and wait.
 package cluster

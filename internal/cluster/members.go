@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
@@ -19,13 +18,13 @@ type Membership struct {
 // Member is a member of a group of any type.
 type Member struct {
 	ID, InstanceID, ClientID, Host string
-	Reads                          lag.Member
+	Reads                          entity.Member
 	RawAssignment                  []byte // in the format of the classic protocol
 }
 
 // Readers returns the field Reads of each member.
-func (g *Membership) Readers() []lag.Member {
-	readers := make([]lag.Member, len(g.Members))
+func (g *Membership) Readers() []entity.Member {
+	readers := make([]entity.Member, len(g.Members))
 	for i, m := range g.Members {
 		readers[i] = m.Reads
 	}
@@ -69,8 +68,8 @@ const consumerProtocol = "consumer"
 
 // ClassicReader decodes the subscription and the assignment of a member of a classic group. Only the protocol of Kafka's
 // consumers has a known format.
-func ClassicReader(protocolType string, subscription, assignment []byte) lag.Member {
-	reads := lag.Member{MayReadAny: true, IsForeign: protocolType != consumerProtocol}
+func ClassicReader(protocolType string, subscription, assignment []byte) entity.Member {
+	reads := entity.Member{MayReadAny: true, IsForeign: protocolType != consumerProtocol}
 	if reads.IsForeign {
 		return reads
 	}
@@ -92,7 +91,7 @@ func ClassicReader(protocolType string, subscription, assignment []byte) lag.Mem
 func consumerMembership(from *kmsg.ConsumerGroupDescribeResponseGroup) Membership {
 	g := Membership{State: from.State, ProtocolType: consumerProtocol, Protocol: from.AssignorName, Generation: from.Epoch}
 	for _, m := range from.Members {
-		reads := lag.Member{Topics: m.SubscribedTopics, Pattern: textOf(m.SubscribedTopicRegex)}
+		reads := entity.Member{Topics: m.SubscribedTopics, Pattern: textOf(m.SubscribedTopicRegex)}
 		for _, t := range m.Assignment.TopicPartitions {
 			reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
 		}
@@ -118,7 +117,7 @@ func streamsMembership(from *kmsg.StreamsGroupDescribeResponseGroup) Membership 
 		}
 	}
 	for _, m := range from.Members {
-		reads := lag.Member{Topics: all, MayReadAny: len(all) == 0}
+		reads := entity.Member{Topics: all, MayReadAny: len(all) == 0}
 		for _, tasks := range m.Assignment.ActiveTasks {
 			for _, topic := range sources[tasks.SubtopologyID] {
 				reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: topic, Partitions: tasks.Partitions})
@@ -132,7 +131,7 @@ func streamsMembership(from *kmsg.StreamsGroupDescribeResponseGroup) Membership 
 func shareMembership(from *kmsg.ShareGroupDescribeResponseGroup) Membership {
 	g := Membership{State: from.GroupState, ProtocolType: "share", Protocol: from.Assignor, Generation: from.GroupEpoch}
 	for _, m := range from.Members {
-		reads := lag.Member{Topics: m.SubscribedTopicNames}
+		reads := entity.Member{Topics: m.SubscribedTopicNames}
 		for _, t := range m.Assignment.TopicPartitions {
 			reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: t.Topic, Partitions: t.Partitions})
 		}

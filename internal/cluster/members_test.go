@@ -65,7 +65,7 @@ func TestWhichOffsetsCount(t *testing.T) {
 		g := Description{Group: c.group}.Membership()
 		s := lag.SubscriptionOf(g.Readers())
 		var words []string // the partitions without an offset, and the state of the topic old
-		for _, p := range s.AssignedWithoutOffset([]lag.Offset{{Topic: "new", Offset: 5}, {Topic: "old", Offset: 7}}) {
+		for _, p := range s.AssignedWithoutOffset([]entity.Offset{{Topic: "new", Offset: 5}, {Topic: "old", Offset: 7}}) {
 			words = append(words, fmt.Sprint(p))
 		}
 		if s.IsUnassigned(entity.PartitionOf("old", 0)) {

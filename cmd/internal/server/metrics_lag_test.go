@@ -21,6 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // oddGroups is a lag.Source with names that need care in labels.
@@ -28,14 +29,14 @@ type oddGroups struct {
 	brokerErr error
 	shardErr  error
 	lacksAges bool
-	others    map[string][]lag.Offset
-	readers   map[string][]lag.Member
+	others    map[string][]entity.Offset
+	readers   map[string][]entity.Member
 }
 
 func (oddGroups) Shards() int { return 1 }
 
 func (g oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
-	offsets := []lag.Offset{
+	offsets := []entity.Offset{
 		{Topic: "deleted"}, {Topic: "orders", Partition: 0, Offset: 5}, {Topic: "orders", Partition: 1, Offset: 10},
 		{Topic: "orders", Partition: 2}, // its end is unknown
 	}
@@ -102,11 +103,11 @@ func TestLagMetrics(t *testing.T) {
 			snapshot: oddGroups{lacksAges: true}.compute(t, false), want: map[string]float64{"kcoord_lag_complete": 1, sum + odd + " orders": 5},
 		},
 		"beyond the end, without seconds": {
-			snapshot: oddGroups{lacksAges: true, others: map[string][]lag.Offset{"beyond": {{Topic: "emptied", Offset: 11}}}}.compute(t, false),
+			snapshot: oddGroups{lacksAges: true, others: map[string][]entity.Offset{"beyond": {{Topic: "emptied", Offset: 11}}}}.compute(t, false),
 			want:     map[string]float64{"kcoord_lag_complete": 0, sum + odd + " orders": 5, sum + "beyond emptied": 0, unknown + "beyond beyond_end": 1},
 		},
 		"unknown is not 0": {
-			snapshot: oddGroups{others: map[string][]lag.Offset{
+			snapshot: oddGroups{others: map[string][]entity.Offset{
 				"uncommitted": {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: lag.Uncommitted}},
 				"untimed":     {{Topic: "orders", Offset: 10}, {Topic: "orders", Partition: 1, Offset: 9}},
 				"overtaken":   {{Topic: "emptied", Offset: 3}},
@@ -124,8 +125,8 @@ func TestLagMetrics(t *testing.T) {
 		},
 		"partitions without a member": {
 			snapshot: oddGroups{
-				others:  map[string][]lag.Offset{"moved-on": {{Topic: "orders", Offset: 5}, {Topic: "emptied", Offset: 3}}, "idle": nil},
-				readers: map[string][]lag.Member{"moved-on": {{Topics: []string{"other"}}}, "idle": {{Topics: []string{"orders"}}}},
+				others:  map[string][]entity.Offset{"moved-on": {{Topic: "orders", Offset: 5}, {Topic: "emptied", Offset: 3}}, "idle": nil},
+				readers: map[string][]entity.Member{"moved-on": {{Topics: []string{"other"}}}, "idle": {{Topics: []string{"orders"}}}},
 			}.compute(t, false),
 			want: map[string]float64{
 				"kcoord_lag_complete": 0, sum + odd + " orders": 5, seconds + odd: 3600,
@@ -167,7 +168,7 @@ func TestLagMetrics(t *testing.T) {
 }
 
 func TestFindingsMetric(t *testing.T) {
-	s := oddGroups{others: map[string][]lag.Offset{
+	s := oddGroups{others: map[string][]entity.Offset{
 		"overtaken": {{Topic: "emptied", Offset: 3}}, "current": {{Topic: "emptied", Offset: 10}}, "beyond": {{Topic: "emptied", Offset: 11}},
 	}}.compute(t, false)
 	got := scrapeGauges(t, metricsHandler{prometheus.NewRegistry(), func(context.Context) (*lag.Snapshot, bool) { return s, true }, findOrders}, false)
@@ -182,7 +183,7 @@ func TestFindingsMetric(t *testing.T) {
 
 func TestActivityMetrics(t *testing.T) {
 	const odd = "a\"\\\n日"
-	many := map[string][]lag.Offset{}
+	many := map[string][]entity.Offset{}
 	for i := range manyGroups {
 		many[strconv.Itoa(i)] = nil
 	}
@@ -210,9 +211,9 @@ func TestSeriesOfOddIDs(t *testing.T) {
 	for c := range 256 {
 		ids = append(ids, "id"+string([]byte{byte(c)})+"x")
 	}
-	groups, want := oddGroups{others: map[string][]lag.Offset{}}, map[string]float64{}
+	groups, want := oddGroups{others: map[string][]entity.Offset{}}, map[string]float64{}
 	for _, id := range ids {
-		groups.others[id] = []lag.Offset{{Topic: "emptied", Offset: 3}}
+		groups.others[id] = []entity.Offset{{Topic: "emptied", Offset: 3}}
 		if !utf8.ValidString(id) {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // stampedSource has one group, and one partition whose records are kept for a day.
@@ -52,7 +53,7 @@ type workload func(second int) (written, read int64)
 func (w workload) play(t *testing.T, age time.Duration, scrapeEvery int) map[diagnosis.Kind][]int {
 	found := map[diagnosis.Kind][]int{}
 	synctest.Test(t, func(t *testing.T) {
-		c, s := &Cache{}, &stampedSource{group: Scanned{ID: "g", Offsets: []Offset{{Topic: "t"}}}}
+		c, s := &Cache{}, &stampedSource{group: Scanned{ID: "g", Offsets: []entity.Offset{{Topic: "t"}}}}
 		c.Fresh(t.Context(), s)
 		var position int64
 		for second := 1; second <= 600; second++ {
@@ -63,7 +64,7 @@ func (w workload) play(t *testing.T, age time.Duration, scrapeEvery int) map[dia
 			}
 			position = min(position+read, s.end())
 			if second%5 == 0 && read > 0 && position > s.group.Offsets[0].Offset {
-				s.group.Committed, s.group.Offsets = time.Now(), []Offset{{"t", 0, position, time.Now().UnixMilli()}}
+				s.group.Committed, s.group.Offsets = time.Now(), []entity.Offset{{Topic: "t", Partition: 0, Offset: position, Committed: time.Now().UnixMilli()}}
 			}
 			for range written {
 				s.records = append(s.records, timeline.Record{Offset: s.end(), Timestamp: time.Now().Add(-age).UnixMilli()})

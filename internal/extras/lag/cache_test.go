@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
@@ -32,7 +33,7 @@ func (s *fakeSource) Scan(shard int, visit func(Scanned)) error {
 	}
 	s.runs.Add(1)
 	for i := range s.groups {
-		visit(Scanned{ID: fmt.Sprint(i), Offsets: []Offset{{Topic: "t"}}})
+		visit(Scanned{ID: fmt.Sprint(i), Offsets: []entity.Offset{{Topic: "t"}}})
 	}
 	time.Sleep(s.takes)
 	return nil

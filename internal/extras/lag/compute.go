@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -35,9 +36,9 @@ type Scanned struct {
 	ID         string
 	IsAtBroker bool
 	Members    int
-	State      string   // only of kcoord's groups with members
-	Offsets    []Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
-	Readers    []Member // one for each member
+	State      string          // only of kcoord's groups with members
+	Offsets    []entity.Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
+	Readers    []entity.Member // one for each member
 	// Unjudged says why the offsets are unknown, or is empty.
 	Unjudged string
 
@@ -62,14 +63,6 @@ func NewBrokerError(err error) error {
 		return nil
 	}
 	return BrokerError{err}
-}
-
-// Offset is a group's position in a partition.
-type Offset struct {
-	Topic     string
-	Partition int32
-	Offset    int64
-	Committed int64 // in milliseconds since 1970; 0: unknown
 }
 
 // Uncommitted stands for the offset of a partition that has none.

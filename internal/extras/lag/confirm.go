@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // Rereader is a Source that can read some groups again. The scan is older than the ranges, and a watcher's copy is older still.
@@ -149,8 +150,8 @@ func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) 
 }
 
 // findOffset returns the offset Uncommitted if a sorted list lacks the partition.
-func findOffset(sorted []Offset, topic string, partition int32) Offset {
-	wanted := Offset{Topic: topic, Partition: partition, Offset: Uncommitted}
+func findOffset(sorted []entity.Offset, topic string, partition int32) entity.Offset {
+	wanted := entity.Offset{Topic: topic, Partition: partition, Offset: Uncommitted}
 	if i, isFound := slices.BinarySearchFunc(sorted, wanted, compareOffsets); isFound {
 		return sorted[i]
 	}

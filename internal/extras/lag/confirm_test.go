@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // staleSource scans a copy of its group, which may be older than the coordinator's.
@@ -31,7 +32,7 @@ func (s *staleSource) Reread(_ time.Time, _ []Suspect, visit func(Scanned)) erro
 // idleGroup has not changed for half an hour. It has no lag in partition 1.
 func idleGroup(members int, offset int64) Scanned {
 	at := time.Now().Add(-30 * time.Minute)
-	return Scanned{ID: "g", Members: members, Committed: at, Rebalanced: at, Offsets: []Offset{{"t", 0, offset, at.UnixMilli()}, {"t", 1, 3600, at.UnixMilli()}}}
+	return Scanned{ID: "g", Members: members, Committed: at, Rebalanced: at, Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: offset, Committed: at.UnixMilli()}, {Topic: "t", Partition: 1, Offset: 3600, Committed: at.UnixMilli()}}}
 }
 
 func TestSevereFindingsNeedASecondRead(t *testing.T) {

@@ -50,12 +50,6 @@ type Position struct {
 	Offset int64
 }
 
-// Pending is a partition for which an open transaction has committed an offset.
-type Pending struct {
-	timeline.Partition
-	ProducerID int64 // -1: unknown
-}
-
 // PositionOf returns the position of a group in a partition.
 func PositionOf(p *diagnosis.Partition) Position {
 	return Position{timeline.Partition{Topic: p.Topic, Number: p.Number}, p.Offset}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // TestFindingsOverTime computes the lag every 15 seconds. Each computation adds the first letter of its worst finding, or a dot.
@@ -62,7 +63,7 @@ func TestFindingsOverTime(t *testing.T) {
 				committed := at(now.committed)
 				s.group = Scanned{
 					ID: "g", Members: int(now.members), Committed: committed, Rebalanced: at(now.rebalanced),
-					Offsets: []Offset{{"t", 0, now.first, committed.UnixMilli()}, {"t", 1, now.second, committed.UnixMilli()}},
+					Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: now.first, Committed: committed.UnixMilli()}, {Topic: "t", Partition: 1, Offset: now.second, Committed: committed.UnixMilli()}},
 				}
 				snapshot := c.Fresh(t.Context(), s)
 				g, _ := snapshot.Find(0, "g")
@@ -95,7 +96,7 @@ func TestLostSince(t *testing.T) {
 		const unknown = -1
 		c, s := &Cache{}, &steadySource{began: time.Now(), start: 2000}
 		for minute, step := range []struct{ offset, since int64 }{{1000, unknown}, {1000, unknown}, {1000, unknown}, {3000, unknown}, {1000, 4}, {1500, 4}} {
-			s.group = Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.offset, 0}}}
+			s.group = Scanned{ID: "g", Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: step.offset}}}
 			got, since := findingOf(t, c, s), int64(unknown)
 			if !got.Since.IsZero() {
 				since = int64(got.Since.Sub(s.began).Minutes())
@@ -119,7 +120,7 @@ func TestCatchUp(t *testing.T) {
 				at := now - now%tc.commitsEvery
 				committed, offset := s.began.Add(time.Duration(at)*time.Second), 600+at*tc.speed
 				other := 600 + at*tc.otherSpeed
-				s.group = Scanned{ID: "g", Members: int(tc.members), Committed: committed, Offsets: []Offset{{"t", 0, offset, committed.UnixMilli()}, {"t", 1, other, committed.UnixMilli()}}}
+				s.group = Scanned{ID: "g", Members: int(tc.members), Committed: committed, Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: offset, Committed: committed.UnixMilli()}, {Topic: "t", Partition: 1, Offset: other, Committed: committed.UnixMilli()}}}
 				snapshot := c.Fresh(t.Context(), s)
 				g, _ := snapshot.Find(0, "g")
 				left, isKnown := diagnosis.CatchUp(new(snapshot.Facts(&g)), g.At())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // steadySource has one group. Its two partitions have got a record each second since an hour before the test began.
@@ -72,7 +73,7 @@ func TestTrendAndStall(t *testing.T) {
 			{first: 3140, change: none, age: 580, stalled: 1},
 		} {
 			committed := time.Now().Add(-time.Second).UnixMilli()
-			s.lacksFirst, s.group = step.lacksFirst, Scanned{ID: "g", Offsets: []Offset{{"t", 0, step.first, committed}, {"t", 1, s.end(), committed}}}
+			s.lacksFirst, s.group = step.lacksFirst, Scanned{ID: "g", Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: step.first, Committed: committed}, {Topic: "t", Partition: 1, Offset: s.end(), Committed: committed}}}
 			if !step.isEmpty {
 				s.group.Members = 1
 			}
@@ -95,7 +96,7 @@ type busySource struct{ steadySource }
 
 func (s *busySource) Scan(_ int, visit func(Scanned)) error {
 	time.Sleep(time.Minute)
-	visit(Scanned{ID: "g", Offsets: []Offset{{"t", 0, s.end(), 0}, {"t", 1, s.end(), 0}}})
+	visit(Scanned{ID: "g", Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: s.end()}, {Topic: "t", Partition: 1, Offset: s.end()}}})
 	return nil
 }
 
@@ -130,8 +131,8 @@ func TestUnknownAges(t *testing.T) {
 // TestSlowestPartition has a partition that replays old records, and one with newer records whose commits have stopped.
 func TestSlowestPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &steadySource{began: time.Now(), group: Scanned{ID: "g", Members: 1, Offsets: []Offset{
-			{"t", 0, 100, time.Now().UnixMilli()}, {"t", 1, 3000, time.Now().Add(-8 * time.Minute).UnixMilli()},
+		s := &steadySource{began: time.Now(), group: Scanned{ID: "g", Members: 1, Offsets: []entity.Offset{
+			{Topic: "t", Partition: 0, Offset: 100, Committed: time.Now().UnixMilli()}, {Topic: "t", Partition: 1, Offset: 3000, Committed: time.Now().Add(-8 * time.Minute).UnixMilli()},
 		}}}
 		g, _ := new(Cache).Fresh(t.Context(), s).Find(0, "g")
 		if p := g.Slowest(); p.Number != 1 || time.Since(p.StillSince) != 8*time.Minute || p.Others != 0 {
@@ -168,8 +169,8 @@ type hiddenSource struct {
 }
 
 func (s *hiddenSource) Scan(_ int, visit func(Scanned)) error {
-	visit(Scanned{ID: "own", Offsets: []Offset{{"t", 0, s.end(), 0}, {"t", 1, s.end(), 0}, {s.own, 0, 1, 0}}})
-	visit(Scanned{ID: "other", IsAtBroker: true, Offsets: []Offset{{"hidden", 0, 1, 0}}})
+	visit(Scanned{ID: "own", Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: s.end()}, {Topic: "t", Partition: 1, Offset: s.end()}, {Topic: s.own, Partition: 0, Offset: 1}}})
+	visit(Scanned{ID: "other", IsAtBroker: true, Offsets: []entity.Offset{{Topic: "hidden", Partition: 0, Offset: 1}}})
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 type pausingSource struct {
@@ -27,8 +28,8 @@ func TestOutageMakesNoGroupStuck(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := &Cache{}, &pausingSource{steadySource: steadySource{began: time.Now()}}
 			at := s.began.Add(-time.Duration(stoodFor) * time.Second)
-			s.group = Scanned{ID: "g", Members: 1, Committed: at, Rebalanced: at, Offsets: []Offset{
-				{"t", 0, 3600 - stoodFor, at.UnixMilli()}, {"t", 1, 3600 - stoodFor, at.UnixMilli()},
+			s.group = Scanned{ID: "g", Members: 1, Committed: at, Rebalanced: at, Offsets: []entity.Offset{
+				{Topic: "t", Partition: 0, Offset: 3600 - stoodFor, Committed: at.UnixMilli()}, {Topic: "t", Partition: 1, Offset: 3600 - stoodFor, Committed: at.UnixMilli()},
 			}}
 			for i := range 7 {
 				s.isPaused = i > 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // deniedSource may describe no topic.
@@ -22,7 +23,7 @@ func (*deniedSource) Ranges(topics []string) (Ranges, error) {
 
 func TestIgnoredGroupsKeepTheLagComplete(t *testing.T) {
 	for id, want := range map[string]bool{"console-consumer-7": true, "billing": false} {
-		s := &deniedSource{steadySource{group: Scanned{ID: id, Offsets: []Offset{{Topic: "t"}}, Readers: []Member{{MayReadAny: true}}}}}
+		s := &deniedSource{steadySource{group: Scanned{ID: id, Offsets: []entity.Offset{{Topic: "t"}}, Readers: []entity.Member{{MayReadAny: true}}}}}
 		if got := Compute(s, Rules{}, true).IsComplete(); got != want {
 			t.Errorf("with %s, the lag is complete: %t", id, got)
 		}
@@ -37,7 +38,7 @@ func TestHourlySink(t *testing.T) {
 		for minute := range 140 {
 			if minute == 0 || minute == 60 {
 				now := time.Now()
-				s.group = Scanned{ID: "g", Members: 1, Committed: now, Offsets: []Offset{{"t", 0, s.end(), now.UnixMilli()}, {"t", 1, s.end(), now.UnixMilli()}}}
+				s.group = Scanned{ID: "g", Members: 1, Committed: now, Offsets: []entity.Offset{{Topic: "t", Partition: 0, Offset: s.end(), Committed: now.UnixMilli()}, {Topic: "t", Partition: 1, Offset: s.end(), Committed: now.UnixMilli()}}}
 			}
 			if got := findingOf(t, c, s).Kind; minute < 130 && got != "" || minute > 131 && got != diagnosis.Stuck {
 				t.Errorf("minute %d: %q", minute, got)

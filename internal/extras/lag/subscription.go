@@ -6,20 +6,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Member says which topics a member of a group reads.
-type Member struct {
-	Topics   []string // that it subscribes to by name
-	Pattern  string   // the regular expression that it subscribes to, or ""
-	Assigned []entity.TopicPartitions
-	// MayReadAny means that its subscription is unknown.
-	MayReadAny bool
-	// HasUnnamedTopics means that Assigned lacks some topics, because their names are unknown.
-	HasUnnamedTopics bool
-	// IsForeign means that it does not use a protocol of consumers. The workers of Kafka Connect are an example.
-	IsForeign bool
-}
-
-func (m Member) lacksAssignment() bool {
+func hasUnknownAssignment(m entity.Member) bool {
 	isOpaque := m.MayReadAny && len(m.Assigned) == 0 // neither its topics nor its partitions are known
 	return m.HasUnnamedTopics || isOpaque
 }
@@ -27,7 +14,7 @@ func (m Member) lacksAssignment() bool {
 // Subscription decides which offsets of a group count for its lag. If in doubt, a topic counts. It is not safe for
 // concurrent use.
 type Subscription struct {
-	members       []Member
+	members       []entity.Member
 	mayReadAny    bool            // the topics are not all known, so the group has left none
 	topics        map[string]bool // true: a member reads it; HasLeft adds the results of patterns
 	patterns      []string
@@ -36,7 +23,7 @@ type Subscription struct {
 }
 
 // SubscriptionOf returns the subscription of a group with these members.
-func SubscriptionOf(members []Member) Subscription {
+func SubscriptionOf(members []entity.Member) Subscription {
 	if len(members) == 0 {
 		return Subscription{mayReadAny: true}
 	}
@@ -61,7 +48,7 @@ func SubscriptionOf(members []Member) Subscription {
 	}
 	slices.SortFunc(s.assigned, entity.TopicPartition.Compare)
 	s.assigned = slices.Compact(s.assigned) // two members can have a partition
-	s.knowsAssigned = len(s.topics) > 0 && !slices.ContainsFunc(members, Member.lacksAssignment)
+	s.knowsAssigned = len(s.topics) > 0 && !slices.ContainsFunc(members, hasUnknownAssignment)
 	return s
 }
 
@@ -88,9 +75,9 @@ func (s *Subscription) isAssigned(p entity.TopicPartition) bool {
 
 // LacksAssignment reports whether a member may read partitions that are unknown. A group of another protocol reads only if it has offsets.
 func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
-	return slices.ContainsFunc(s.members, func(m Member) bool {
+	return slices.ContainsFunc(s.members, func(m entity.Member) bool {
 		mayRead := hasOffsets || !m.IsForeign
-		return mayRead && m.lacksAssignment()
+		return mayRead && hasUnknownAssignment(m)
 	})
 }
 
@@ -109,13 +96,13 @@ func (s *Subscription) HasLeft(topic string) bool {
 
 // AssignedWithoutOffset returns the assigned partitions that have no offset, sorted. It may sort offsets too. It leaves out
 // impossible names and numbers, because the leader of a classic group can assign anything.
-func (s *Subscription) AssignedWithoutOffset(offsets []Offset) (missing []entity.TopicPartition) {
+func (s *Subscription) AssignedWithoutOffset(offsets []entity.Offset) (missing []entity.TopicPartition) {
 	if len(s.members) == 0 {
 		return nil
 	}
 	slices.SortFunc(offsets, compareOffsets)
 	for _, p := range s.assigned {
-		_, hasOffset := slices.BinarySearchFunc(offsets, Offset{Topic: p.Topic, Partition: p.Number}, compareOffsets)
+		_, hasOffset := slices.BinarySearchFunc(offsets, entity.Offset{Topic: p.Topic, Partition: p.Number}, compareOffsets)
 		if !hasOffset && p.Number >= 0 && entity.IsTopicName(p.Topic) {
 			missing = append(missing, p)
 		}
@@ -123,6 +110,6 @@ func (s *Subscription) AssignedWithoutOffset(offsets []Offset) (missing []entity
 	return missing
 }
 
-func compareOffsets(a, b Offset) int {
+func compareOffsets(a, b entity.Offset) int {
 	return entity.PartitionOf(a.Topic, a.Partition).Compare(entity.PartitionOf(b.Topic, b.Partition))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // subtraction computes the lags of one shard: it subtracts the offset of each entry from the end of its log.
@@ -71,7 +72,7 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 
 // lateOffset is a late partition of the previous computation.
 type lateOffset struct {
-	Offset
+	entity.Offset
 	pace pace
 }
 
@@ -82,7 +83,8 @@ func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset
 func (s *subtraction) recall(previous *Group) {
 	s.wasLate, s.foundLate = s.wasLate[:0], 0
 	for p := range previous.latePartitions {
-		s.wasLate = append(s.wasLate, lateOffset{Offset{previous.names[p.topic], int32(p.partition), p.offset, p.committed}, p.pace})
+		o := entity.Offset{Topic: previous.names[p.topic], Partition: int32(p.partition), Offset: p.offset, Committed: p.committed}
+		s.wasLate = append(s.wasLate, lateOffset{o, p.pace})
 	}
 	slices.SortFunc(s.wasLate, compareLate)
 }
@@ -97,7 +99,7 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 		s.foundLate++
 		return &rest[0]
 	}
-	if i, isFound := slices.BinarySearchFunc(rest, lateOffset{Offset: Offset{Topic: topic, Partition: partition}}, compareLate); isFound {
+	if i, isFound := slices.BinarySearchFunc(rest, lateOffset{Offset: entity.Offset{Topic: topic, Partition: partition}}, compareLate); isFound {
 		return &rest[i]
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package entity names groups, transactional ids and partitions.
+// Package entity names groups, transactional ids and partitions. It also has plain types for a group's members and offsets.
 package entity
 
 // Kind tells groups from transactional ids. Its values are the key types of FindCoordinator.

@@ -19,7 +19,7 @@ var extrasUsers = []struct {
 	why              string
 }{
 	{
-		[]string{"coordinator"}, []string{"coordinator/internal/extras/historystore", "coordinator/internal/extras/watcher", lag},
+		[]string{"coordinator"}, []string{"coordinator/internal/extras/historystore", "coordinator/internal/extras/watcher"},
 		"the node starts the history's store and the watcher, and passes on their answers",
 	},
 	{[]string{"coordinator"}, []string{"internal/extras/restore"}, "the mirror copies the way back of a held group"},
@@ -29,10 +29,7 @@ var extrasUsers = []struct {
 	},
 	{[]string{"cmd/internal/server"}, []string{"cmd/internal/extras/web", lag}, "the server serves the page and the metrics of the lag"},
 	{[]string{"coordinator/internal/adoption/moves"}, []string{"coordinator/internal/extras/watcher"}, "a group's history continues after a move"},
-	{
-		[]string{"coordinator/group", "internal/cluster", "api/admin/internal/topicinfo"}, []string{lag},
-		"they supply the offsets and the ends of partitions",
-	},
+	{[]string{"api/admin/internal/topicinfo"}, []string{lag}, "it supplies the ends of partitions"},
 	{
 		[]string{"api/admin/internal/inspect"}, []string{"internal/extras/restore", lag},
 		"it gives the groups of both owners one form, with their history",

@@ -6,7 +6,6 @@ import (
 
 	kgroup "github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/classic"
-	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
 )
@@ -80,7 +79,7 @@ func (m *member) actor(generation int32) history.Actor {
 
 func (m *member) lacksSubscription() bool { return m.mayReadOthers && m.pattern == "" }
 
-func (m *member) setReads(reads lag.Member) {
+func (m *member) setReads(reads entity.Member) {
 	m.topics, m.pattern, m.assigned = reads.Topics, reads.Pattern, nil
 	m.mayReadOthers = reads.MayReadAny || reads.Pattern != ""
 	for _, t := range reads.Assigned {
@@ -89,8 +88,8 @@ func (m *member) setReads(reads lag.Member) {
 }
 
 // reads is the reverse of setReads. The result stays valid without the lock, because the slices of a member are only replaced.
-func (m *member) reads(topics *kgroup.Catalog) lag.Member {
-	reads := lag.Member{Topics: m.topics, Pattern: m.pattern, MayReadAny: m.lacksSubscription()}
+func (m *member) reads(topics *kgroup.Catalog) entity.Member {
+	reads := entity.Member{Topics: m.topics, Pattern: m.pattern, MayReadAny: m.lacksSubscription()}
 	for _, a := range m.assigned {
 		if name := a.name(topics); name != "" {
 			reads.Assigned = append(reads.Assigned, entity.TopicPartitions{Topic: name, Partitions: a.partitions})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/groupmeta"
 	"github.com/kcoord/kcoord/internal/cluster"
-	"github.com/kcoord/kcoord/internal/extras/lag"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
@@ -244,7 +244,7 @@ func (s *step) memberValue(id string, value groupmeta.Value) {
 		g.generation = v.Epoch
 	case *groupmeta.ConsumerGroupMemberMetadataValue:
 		m, next := s.member(g, id), newMember(id, v.ClientID, v.ClientHost)
-		next.setReads(lag.Member{Topics: v.SubscribedTopicNames, Pattern: *cmp.Or(v.SubscribedTopicRegex.Ptr(), new(""))})
+		next.setReads(entity.Member{Topics: v.SubscribedTopicNames, Pattern: *cmp.Or(v.SubscribedTopicRegex.Ptr(), new(""))})
 		next.assigned = m.assigned
 		*m = *next
 	case *groupmeta.StreamsGroupMemberMetadataValue: // its topics and partitions come from a description

@@ -89,12 +89,12 @@ func (w *Watcher) Reader(id, topic string, partition int32) (clientID, host stri
 }
 
 // Pending returns the offsets of a group's open transactions. Polls do not show them.
-func (w *Watcher) Pending(id string) (all []lag.Pending, isPolled bool) {
+func (w *Watcher) Pending(id string) (all []entity.Pending, isPolled bool) {
 	w.read(id, func(g *group) {
 		isPolled = g.partition == polled
 		for _, p := range g.pending {
 			for _, e := range p.entries {
-				all = append(all, lag.Pending{Partition: entity.PartitionOf(e.topic, e.partition), ProducerID: p.producer})
+				all = append(all, entity.Pending{Partition: entity.PartitionOf(e.topic, e.partition), ProducerID: p.producer})
 			}
 		}
 	})
@@ -147,7 +147,7 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 func (w *Watcher) visitCopies(s *session, groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) (err error) {
 	const groupsPerLock = 256
 	var copies []lag.Scanned
-	var offsets []lag.Offset
+	var offsets []entity.Offset
 	for some := range slices.Chunk(groups, groupsPerLock) {
 		copies, offsets = copies[:0], offsets[:0]
 		topics := w.o.Catalog()
@@ -194,18 +194,18 @@ func (w *Watcher) groupsIn(shard int) (*session, []*group, error) {
 }
 
 // appendOffsets appends the committed offsets. Those of a topic are adjacent.
-func (g *group) appendOffsets(all []lag.Offset) []lag.Offset {
+func (g *group) appendOffsets(all []entity.Offset) []entity.Offset {
 	for t, o := range g.all {
-		all = append(all, lag.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset, Committed: int64(o.committed)})
+		all = append(all, entity.Offset{Topic: t.name, Partition: o.partition, Offset: o.offset, Committed: int64(o.committed)})
 	}
 	return all
 }
 
-func (g *group) readers(topics *kgroup.Catalog) (all []lag.Member) {
+func (g *group) readers(topics *kgroup.Catalog) (all []entity.Member) {
 	hasTopics := slices.ContainsFunc(g.members, func(m *member) bool { return len(m.topics) > 0 })
 	lacksDescription := g.kind == streamsKind && len(g.members) > 0 && !hasTopics
 	if g.hasHiddenMembers() || lacksDescription {
-		return []lag.Member{{MayReadAny: true}}
+		return []entity.Member{{MayReadAny: true}}
 	}
 	for _, m := range g.members {
 		reads := m.reads(topics)

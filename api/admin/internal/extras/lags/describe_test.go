@@ -47,7 +47,7 @@ func (o laterOffsets) readAgain(_ context.Context, groups []*inspect.Group) ([]*
 
 func TestTasksShowOnlyPartitionsThatExist(t *testing.T) {
 	g := &inspect.Group{Type: cluster.StreamsGroup}
-	g.Members = []cluster.Member{{Reads: lag.Member{Assigned: []entity.TopicPartitions{{Topic: "in", Partitions: []int32{0, 1}}}}}}
+	g.Members = []cluster.Member{{Reads: entity.Member{Assigned: []entity.TopicPartitions{{Topic: "in", Partitions: []int32{0, 1}}}}}}
 	s := &Service{Logs: logsWith(lag.Ranges{"in": {0: {}}})}
 	if got := s.Describe(t.Context(), []*inspect.Group{g})[0].Partitions; len(got) != 1 || got[0].Number != 0 {
 		t.Errorf("got %v, want only in-0", got)
@@ -71,7 +71,7 @@ func TestPartitionsAddUpToTheSum(t *testing.T) {
 		for _, topic := range rapid.SliceOfN(rapid.SampledFrom(topics), 0, 2).Draw(t, "members") {
 			assigned := entity.TopicPartitions{Topic: topic, Partitions: rapid.SliceOfN(rapid.Int32Range(0, 2), 0, 2).Draw(t, "assigned")}
 			subscribed := rapid.SliceOfN(rapid.SampledFrom(topics), 0, 1).Draw(t, "subscribed")
-			g.Members = append(g.Members, cluster.Member{Reads: lag.Member{Topics: subscribed, Assigned: []entity.TopicPartitions{assigned}}})
+			g.Members = append(g.Members, cluster.Member{Reads: entity.Member{Topics: subscribed, Assigned: []entity.TopicPartitions{assigned}}})
 		}
 
 		later := laterOffsets(slices.Clone(g.Offsets))

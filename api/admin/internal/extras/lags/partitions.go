@@ -82,10 +82,10 @@ func (p *Partition) counts() bool { return p.Offset >= 0 && !p.IsUnsubscribed }
 // hasFailed reports whether the broker has returned an error for this partition of a share group.
 func (p *Partition) hasFailed() bool { return p.isShare && p.Offset < 0 }
 
-func offsetsOf(g *inspect.Group) []lag.Offset {
-	offsets := make([]lag.Offset, len(g.Offsets))
+func offsetsOf(g *inspect.Group) []entity.Offset {
+	offsets := make([]entity.Offset, len(g.Offsets))
 	for i, o := range g.Offsets {
-		offsets[i] = lag.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset}
+		offsets[i] = entity.Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset}
 	}
 	return offsets
 }

@@ -29,7 +29,7 @@ type silentGroup struct {
 	id         string
 	isAtBroker bool
 	standing   entity.TopicPartition // the late partition whose offset stands; zero: a partition has no offset at all
-	pending    []lag.Pending         // the offsets that open transactions have committed for the group
+	pending    []entity.Pending      // the offsets that open transactions have committed for the group
 }
 
 func silentGroupOf(g *lag.Group) (_ silentGroup, isSilent bool) {
@@ -115,7 +115,7 @@ func (f blockerFinder) pollPending(ctx context.Context, b cluster.Brokers, group
 		if !isAsked {
 			producers, isAsked = f.producersOfOffsets(ctx, b), true
 		}
-		g.pending = []lag.Pending{{Partition: g.standing, ProducerID: -1}}
+		g.pending = []entity.Pending{{Partition: g.standing, ProducerID: -1}}
 		if len(producers) > 0 {
 			g.pending[0].ProducerID = producers[entity.Partition(g.id, len(producers))]
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
-	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
@@ -24,7 +23,7 @@ func TestPendingOffsetsOfPolledGroups(t *testing.T) {
 		b.Offsets[g.id] = clustertest.OffsetsOf(cluster.Offset{Topic: "t", Offset: 5})
 	}
 	blockerFinder{inspector: &inspect.Inspector{}}.pollPending(t.Context(), cluster.New(b), groups)
-	if !slices.Equal(blocked.pending, []lag.Pending{{Partition: p, ProducerID: -1}}) || free.pending != nil {
+	if !slices.Equal(blocked.pending, []entity.Pending{{Partition: p, ProducerID: -1}}) || free.pending != nil {
 		t.Error(blocked, free)
 	}
 }

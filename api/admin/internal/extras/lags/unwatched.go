@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // BrokerList has the broker's groups.
@@ -65,7 +66,7 @@ func (s unwatchedSource) Scan(_ int, visit func(lag.Scanned)) error {
 func scannedAtBroker(g *inspect.Group) lag.Scanned {
 	s := lag.Scanned{ID: g.ID, IsAtBroker: true, Offsets: offsetsOf(g), Readers: g.Readers(), IsShare: g.IsShareGroup(), ShareLags: g.ShareLags}
 	if g.HidesMembers() {
-		s.Readers = []lag.Member{{MayReadAny: true}}
+		s.Readers = []entity.Member{{MayReadAny: true}}
 	}
 	s.Members = len(s.Readers)
 	if g.ShareProblem != nil {

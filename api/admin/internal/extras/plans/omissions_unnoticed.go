@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/restore"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
@@ -83,7 +84,7 @@ type groupWithoutMembers struct {
 
 // groupsWithoutMembers returns the wanted groups of both owners that have an offset for one of the partitions.
 func groupsWithoutMembers(n *coordinator.Node, partitions inspect.Selection, isWanted func(id string) bool) (found []groupWithoutMembers, _ error) {
-	isSelected := func(o lag.Offset) bool { return partitions.Has(o.Topic, o.Partition) }
+	isSelected := func(o entity.Offset) bool { return partitions.Has(o.Topic, o.Partition) }
 	visitOwn := func(g group.Scanned) {
 		if g.Members != nil || !isWanted(g.ID) || !slices.ContainsFunc(g.Offsets, isSelected) {
 			return
