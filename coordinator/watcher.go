@@ -47,8 +47,8 @@ func checkNoNames(o Options) error {
 		}
 		found := func(name string) error { return fmt.Errorf("%w, such as %q", ownership.ErrOwnsNames, name) }
 		err = log.Entities(func(name []byte, _ []storage.Located, _ bool) error { return found(string(name)) })
-		if orphans, ok := log.(storage.OrphanLoader); ok && err == nil {
-			err = orphans.LoadOrphans([][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}, func(_ storage.Offset, r storage.Record) error {
+		if err == nil {
+			err = log.LoadOrphans([][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}, func(_ storage.Offset, r storage.Record) error {
 				if name, label, _ := ownership.ParseKey(r.Key); label != ownership.Handover {
 					return found(name)
 				}

@@ -126,6 +126,17 @@ type Log interface {
 	// Load does not see records that are not durable yet. So an entity may be evicted only when all of its records are
 	// durable. The bytes are valid only during visit.
 	Load(entity []byte, visit func(Offset, Record) error) error
+	// ScanBodies visits the latest durable body records of entities, without tombstones and pending records. It is
+	// faster than a Load of each. The entities must be sorted, and visit gets their indexes in this order. The bytes are
+	// valid only during visit.
+	ScanBodies(entities []string, visit func(entity int, at Offset, r Record)) error
+
+	// ScanEntities is like ScanBodies, but also visits each entity's headers before its bodies. Records of other entities
+	// may come in between. If visit returns false, the scan may skip the entity's remaining records.
+	ScanEntities(entities []string, visit func(entity int, at Offset, r Record) (wantsMore bool)) error
+
+	OrphanReader
+
 	// Entities visits every entity that has a durable record other than a tombstone, in byte order. It passes the
 	// entity's headers, in key order, and whether the entity has pending records. The bytes are valid only during
 	// visit.
@@ -144,16 +155,12 @@ type Located struct {
 	Record
 }
 
-// OrphanLoader is a Log that finds orphans by their keys.
-type OrphanLoader interface {
+// OrphanReader is the part of a Log that finds orphans by their keys.
+type OrphanReader interface {
 	// LoadOrphans is like Load, for the orphans whose keys begin with one of the prefixes. It visits the prefixes in
 	// their order, and ignores pending records.
 	LoadOrphans(prefixes [][]byte, visit func(Offset, Record) error) error
-}
 
-// OrphanScanner is an OrphanLoader that can read many orphans in several calls.
-type OrphanScanner interface {
-	OrphanLoader
 	// ScanOrphans is like LoadOrphans for one prefix, but skips the keys that sort before from.
 	ScanOrphans(prefix, from []byte, visit func(Offset, Record) error) error
 }

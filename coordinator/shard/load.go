@@ -166,10 +166,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	if s.o.Memory != nil {
 		s.o.Memory.misses.Add(1)
 	}
-	var prefixes [][]byte
-	if orphans, ok := log.(storage.OrphanLoader); ok {
-		prefixes = private.prefixes(orphans, entity, samples)
-	}
+	prefixes := private.prefixes(log, entity, samples)
 	recs, pending, err := s.read(epoch, log, entity, isStored, prefixes, recs)
 	s.mu.Lock()
 	if s.epoch != epoch {
@@ -253,8 +250,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity 
 	if isStored {
 		err = log.Load([]byte(entity), visit)
 	}
-	if orphans, ok := log.(storage.OrphanLoader); ok && err == nil && len(prefixes) > 0 {
-		err = orphans.LoadOrphans(prefixes, visit)
+	if err == nil && len(prefixes) > 0 {
+		err = log.LoadOrphans(prefixes, visit)
 	}
 	return recs, pending, err
 }

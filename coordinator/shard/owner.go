@@ -36,27 +36,15 @@ func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
 }
 
 // Orphans opens the shard, and returns the reader of its durable orphans. The reader needs no lock.
-func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanScanner, error) {
-	s.mu.Lock()
-	defer s.unlock()
-	defer panics.Exit()
-	if err := s.ensureOpen(); err != nil {
-		return nil, err
-	}
-	if log, ok := s.log.(storage.OrphanScanner); ok {
-		return log, nil
-	}
-	return nil, errors.New("shard: the log is no storage.OrphanScanner")
+func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanReader, error) {
+	return s.openLog()
 }
 
 // PrivateKeys visits the keys of the durable private records that begin with a prefix. It reads without the lock.
 func (s *Shard[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) error {
-	s.mu.Lock()
 	defer panics.Exit()
-	err := s.ensureOpen()
-	log, ok := s.log.(storage.OrphanLoader)
-	s.unlock()
-	if err != nil || !ok {
+	log, err := s.openLog()
+	if err != nil {
 		return err
 	}
 	return log.LoadOrphans([][]byte{[]byte(prefix)}, func(_ storage.Offset, r storage.Record) error {

@@ -18,7 +18,7 @@ func (p *privateNames) add(key []byte) {
 }
 
 // prefixes returns the prefixes of the orphans that the load of a name must read. The argument samples may be nil.
-func (p *privateNames) prefixes(log storage.OrphanLoader, id string, samples []byte) (all [][]byte) {
+func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []byte) (all [][]byte) {
 	if p.mayHave(log, id) {
 		all = ownership.Prefixes(id)
 	}
@@ -29,7 +29,7 @@ func (p *privateNames) prefixes(log storage.OrphanLoader, id string, samples []b
 }
 
 // mayHave returns false only if a name has no private record. It may read the log.
-func (p *privateNames) mayHave(log storage.OrphanLoader, id string) bool {
+func (p *privateNames) mayHave(log storage.OrphanReader, id string) bool {
 	return p.filter.MayHave(id, func() error {
 		prefixes := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)} // KeyPrefix would include the history
 		return log.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -12,7 +13,10 @@ import (
 )
 
 // notedLog has a private record for each of 2,000 names.
-type notedLog struct{ err error }
+type notedLog struct {
+	storage.OrphanReader
+	err error
+}
 
 func (l notedLog) LoadOrphans(_ [][]byte, visit func(storage.Offset, storage.Record) error) error {
 	for i := range 2000 {
@@ -34,6 +38,10 @@ func (l keyLog) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storag
 		}
 	}
 	return nil
+}
+
+func (keyLog) ScanOrphans(_, _ []byte, _ func(storage.Offset, storage.Record) error) error {
+	return errors.ErrUnsupported
 }
 
 // A client waits for the scan, and the history can be most of a shard.
@@ -71,7 +79,7 @@ func TestNewNamesNeedNoRead(t *testing.T) {
 	if got := reads(notedLog{}, "old-"); got != 2000 {
 		t.Errorf("only %d of 2000 names with records are read", got)
 	}
-	if got := reads(notedLog{storage.ErrCorrupt}, "new-"); got != 2000 {
+	if got := reads(notedLog{err: storage.ErrCorrupt}, "new-"); got != 2000 {
 		t.Errorf("only %d of 2000 names are read after a failed scan", got)
 	}
 }

@@ -21,12 +21,6 @@ const (
 	maxPageRecords = 128
 )
 
-// entityScanner is an optional method of a storage.Log. It is like storage.BodyScanner, but visits the headers too.
-type entityScanner interface {
-	storage.OrphanLoader
-	ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) (wantsMore bool)) error
-}
-
 // groupMachine has the optional methods of the machine of groups. Transactional ids have only one record, and no samples.
 type groupMachine interface {
 	SamplesPrefix(id string) []byte
@@ -68,14 +62,13 @@ func (p *pages) take(entity string, now time.Time) []string {
 //
 // REQUIRES: mu held. It is released during the read.
 func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
-	log, canScan := s.log.(entityScanner)
-	if !canScan || s.o.Memory == nil || !s.o.Memory.hasRoom() {
+	if s.o.Memory == nil || !s.o.Memory.hasRoom() {
 		return
 	}
 	page = slices.DeleteFunc(page, func(entity string) bool { return s.m.Has(entity) || s.loads[entity] != nil })
 	epoch, l := s.epoch, &load{done: make(chan struct{})}
 	defer close(l.done)
-	r := pageReader[Rec]{log: log, private: s.private, decode: s.o.Codec.Decode, page: page, since: s.o.Now().Add(-recentTime)}
+	r := pageReader[Rec]{log: s.log, private: s.private, decode: s.o.Codec.Decode, page: page, since: s.o.Now().Add(-recentTime)}
 	for _, entity := range page {
 		s.loads[entity] = l
 		r.samples = append(r.samples, s.samplesPrefix(entity))
@@ -101,7 +94,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
 
 // pageReader reads a page without the shard's lock.
 type pageReader[Rec any] struct {
-	log     entityScanner
+	log     storage.Log
 	private *privateNames
 	decode  func(storage.Record) Rec
 	page    []string

@@ -243,29 +243,21 @@ func testOrphans(t *testing.T, f Factory) {
 	}
 }
 
-// expectOrphans checks the offsets of the orphans with some prefixes, if the log can load them.
+// expectOrphans checks the offsets of the orphans with some prefixes.
 func expectOrphans(t TB, log storage.Log, want []storage.Offset, prefixes ...[]byte) {
 	t.Helper()
-	loader, ok := log.(storage.OrphanLoader)
-	if !ok {
-		return
-	}
 	var got []storage.Offset
-	err := loader.LoadOrphans(prefixes, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
+	err := log.LoadOrphans(prefixes, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
 	if err != nil || !slices.Equal(got, want) {
 		t.Fatalf("the orphans with the prefixes %x are at %v, want %v: %v", prefixes, got, want, err)
 	}
 }
 
-// expectScan checks the offsets of the orphans with a prefix from a key on, if the log can scan them.
+// expectScan checks the offsets of the orphans with a prefix from a key on.
 func expectScan(t TB, log storage.Log, want []storage.Offset, prefix, from []byte) {
 	t.Helper()
-	scanner, ok := log.(storage.OrphanScanner)
-	if !ok {
-		return
-	}
 	var got []storage.Offset
-	err := scanner.ScanOrphans(prefix, from, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
+	err := log.ScanOrphans(prefix, from, func(at storage.Offset, _ storage.Record) error { got = append(got, at); return nil })
 	if err != nil || !slices.Equal(got, want) {
 		t.Fatalf("the orphans with the prefix %x from %x on are at %v, want %v: %v", prefix, from, got, want, err)
 	}

@@ -56,7 +56,34 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 	return check()
 }
 
-// LoadOrphans implements storage.OrphanLoader.
+// ScanBodies implements storage.Log.
+func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error {
+	return l.ScanEntities(entities, func(entity int, at storage.Offset, r storage.Record) bool {
+		if _, class := l.b.index(l.shard.id, r.Key); class == storage.Body {
+			visit(entity, at, r)
+		}
+		return true
+	})
+}
+
+// ScanEntities implements storage.Log. It calls Load for each entity, so Backend.OnLoad applies.
+func (l *Log) ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) bool) error {
+	for i, entity := range entities {
+		wantsMore := true
+		err := l.Load([]byte(entity), func(at storage.Offset, r storage.Record) error {
+			if wantsMore && r.Txn.Kind != storage.Pending {
+				wantsMore = visit(i, at, r)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LoadOrphans implements storage.Log.
 func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
 	l.b.mu.Lock()
 	if err := l.usable("load from"); err != nil {
@@ -80,7 +107,7 @@ func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.
 	return show(recs, visit)
 }
 
-// ScanOrphans implements storage.OrphanScanner.
+// ScanOrphans implements storage.Log.
 func (l *Log) ScanOrphans(prefix, from []byte, visit func(storage.Offset, storage.Record) error) error {
 	return l.LoadOrphans([][]byte{prefix}, func(at storage.Offset, r storage.Record) error {
 		if bytes.Compare(r.Key, from) < 0 {

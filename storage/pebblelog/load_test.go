@@ -37,7 +37,7 @@ func TestLoadOfAnEntityInUse(t *testing.T) {
 	}
 	scan := func() {
 		got, want := int64(0), acknowledged.Load()
-		err := log.(storage.BodyScanner).ScanBodies([]string{"e"}, func(_ int, _ storage.Offset, r storage.Record) {
+		err := log.ScanBodies([]string{"e"}, func(_ int, _ storage.Offset, r storage.Record) {
 			got, _ = strconv.ParseInt(string(r.Value), 10, 64)
 		})
 		if err != nil || got < want {

@@ -12,8 +12,6 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-var _ storage.OrphanScanner = (*Log)(nil)
-
 // orphanKeys selects the keys that have one of the prefixes, and do not sort before from.
 type orphanKeys struct {
 	prefixes [][]byte
@@ -28,12 +26,12 @@ func (k orphanKeys) first(prefix []byte) []byte {
 	return prefix
 }
 
-// LoadOrphans implements storage.OrphanLoader. It rarely needs a fold.
+// LoadOrphans implements storage.Log. It rarely needs a fold.
 func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
 	return l.loadOrphans(orphanKeys{prefixes: prefixes}, visit)
 }
 
-// ScanOrphans implements storage.OrphanScanner.
+// ScanOrphans implements storage.Log.
 func (l *Log) ScanOrphans(prefix, from []byte, visit func(storage.Offset, storage.Record) error) error {
 	return l.loadOrphans(orphanKeys{[][]byte{prefix}, from}, visit)
 }

@@ -69,9 +69,7 @@ func (s *shard) readBatch(batch *recordbatch.Batch, from storage.Offset, visit f
 	return nil
 }
 
-var _ storage.BodyScanner = (*Log)(nil)
-
-// ScanBodies implements storage.BodyScanner.
+// ScanBodies implements storage.Log.
 func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error {
 	return l.scan(entities, []byte{regionBodies}, func(entity int, at storage.Offset, r storage.Record) bool {
 		visit(entity, at, r)
@@ -79,8 +77,7 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	})
 }
 
-// ScanEntities is like ScanBodies, but visits the headers of all entities first. If visit returns false, the scan goes on with
-// the next entity.
+// ScanEntities implements storage.Log. It visits the headers of all entities first.
 func (l *Log) ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) bool) error {
 	return l.scan(entities, []byte{regionHeaders, regionBodies}, visit)
 }

@@ -94,7 +94,7 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 		}
 		if err == nil { // a deleted group can leave private records
 			private := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}
-			err = log.(storage.OrphanLoader).LoadOrphans(private, func(storage.Offset, storage.Record) error { return errHasEntities })
+			err = log.LoadOrphans(private, func(storage.Offset, storage.Record) error { return errHasEntities })
 		}
 		if err != nil {
 			return err
@@ -111,7 +111,7 @@ func moveHistory(b storage.Backend, used, shards int, deletes bool) error {
 			return err
 		}
 		byShard := map[storage.ShardID][]storage.Record{}
-		err = log.(storage.OrphanLoader).LoadOrphans([][]byte{[]byte(history.KeyPrefix)}, func(_ storage.Offset, r storage.Record) error {
+		err = log.LoadOrphans([][]byte{[]byte(history.KeyPrefix)}, func(_ storage.Offset, r storage.Record) error {
 			id, isOfGroup := history.GroupOfKey(r.Key)
 			switch to := storage.ShardID(entity.Partition(id, shards)); {
 			case !isOfGroup || to == from:

@@ -66,7 +66,7 @@ func expectShards(t *testing.T, folder string, shards int) {
 		for shard := range storage.ShardID(20) {
 			log, err := b.Open(shard, func(storage.Offset, error) {})
 			check(t, err)
-			check(t, log.(storage.OrphanLoader).LoadOrphans([][]byte{[]byte(history.KeyPrefix)}, func(_ storage.Offset, r storage.Record) error {
+			check(t, log.LoadOrphans([][]byte{[]byte(history.KeyPrefix)}, func(_ storage.Offset, r storage.Record) error {
 				if _, isRepeated := got[string(r.Key)]; isRepeated || string(r.Value) != string(r.Key) {
 					t.Errorf("shard %d has %q with the value %q", shard, r.Key, r.Value)
 				}

@@ -49,7 +49,7 @@ type Shard[Req, Rec, Resp, Eff any] interface {
 	Owns(entity string) bool
 	Waiting() (gated, parked int)
 
-	Orphans() (storage.OrphanScanner, error)
+	Orphans() (storage.OrphanReader, error)
 	PrivateKeys(prefix string, visit func(key []byte)) error
 	ScanBodies(entities []string, visit func(entity int, at storage.Offset, r storage.Record)) error
 	Stored(entity string, visit func(storage.Offset, storage.Record) error) error

@@ -13,7 +13,7 @@ import (
 // store is the history in one shard.
 type store struct {
 	send    func(history.Put, func(error))
-	orphans func() (storage.OrphanScanner, error) // reads the history's records, which are not loaded with any entity
+	orphans func() (storage.OrphanReader, error) // reads the history's records, which are not loaded with any entity
 	// lock is held from a read until the writes that depend on it are durable. It is a channel, so that waiting can end
 	// with a context.
 	lock chan struct{}

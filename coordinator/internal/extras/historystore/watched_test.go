@@ -38,7 +38,7 @@ func (l *countedLog) open() *Keeper {
 			l.records = append(l.records, p.Records...)
 			reply(nil)
 		},
-		orphans: func() (storage.OrphanScanner, error) { return l, nil },
+		orphans: func() (storage.OrphanReader, error) { return l, nil },
 	}}}
 }
 

@@ -72,12 +72,11 @@ func namesOf(log storage.Log, served []byte) (map[string][]byte, error) {
 		all[string(id)] = served
 		return nil
 	})
-	orphans, hasOrphans := log.(storage.OrphanLoader)
-	if err != nil || !hasOrphans {
+	if err != nil {
 		return all, err
 	}
 	prefixes := [][]byte{[]byte(ownership.RecordPrefix), []byte(ownership.MovePrefix)}
-	return all, orphans.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
+	return all, log.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
 		var m ownership.Move
 		switch id, label, ok := ownership.ParseKey(r.Key); {
 		case !ok, label == ownership.Handover:
