@@ -107,7 +107,7 @@ func TestPanicInScanForLag(t *testing.T) {
 		if err := source.Scan(shard, visit); !errors.Is(err, panics.ErrRecovered) {
 			t.Errorf("a scan: %v", err)
 		}
-		if err := source.(lag.Rereader).Reread(time.Now(), []lag.Suspect{{ID: "g", Shard: shard}}, visit); !errors.Is(err, panics.ErrRecovered) {
+		if err := source.Reread(time.Now(), []lag.Suspect{{ID: "g", Shard: shard}}, visit); !errors.Is(err, panics.ErrRecovered) {
 			t.Errorf("a second read: %v", err)
 		}
 		w.commit("g", 0, 60)

@@ -49,6 +49,13 @@ func (g oddGroups) Scan(_ int, visit func(lag.Scanned)) error {
 	return g.shardErr
 }
 
+func (g oddGroups) Reread(_ time.Time, suspects []lag.Suspect, visit func(lag.Scanned)) error {
+	for _, s := range suspects {
+		visit(lag.Scanned{ID: s.ID, Offsets: g.others[s.ID], Readers: g.readers[s.ID]})
+	}
+	return nil
+}
+
 func (g oddGroups) Ranges([]string) (lag.Ranges, error) {
 	return lag.Ranges{"orders": {0: {End: 10}, 1: {End: 10}}, "emptied": {0: {Start: 10, End: 10}}}, g.brokerErr
 }

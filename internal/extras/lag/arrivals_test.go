@@ -27,6 +27,10 @@ func (*stampedSource) Investigate(*Snapshot, Ranges, Evidence) Evidence {
 
 func (s *stampedSource) Scan(_ int, visit func(Scanned)) error { visit(s.group); return nil }
 
+func (s *stampedSource) Reread(_ time.Time, _ []Suspect, visit func(Scanned)) error {
+	return s.Scan(0, visit)
+}
+
 func (s *stampedSource) end() int64 { return int64(len(s.records)) }
 
 func (s *stampedSource) Ranges([]string) (Ranges, error) {

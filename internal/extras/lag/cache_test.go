@@ -27,6 +27,8 @@ type fakeSource struct {
 
 func (*fakeSource) Shards() int { return 2 }
 
+func (*fakeSource) Reread(time.Time, []Suspect, func(Scanned)) error { return nil }
+
 func (s *fakeSource) Scan(shard int, visit func(Scanned)) error {
 	if shard == 1 {
 		return s.shardErr

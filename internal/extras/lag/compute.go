@@ -29,6 +29,12 @@ type Source interface {
 	Ranges(topics []string) (Ranges, error)
 	// Lines answers queries about the timestamps of records, like timeline.Finder.
 	Lines([]timeline.Query) []*timeline.Line
+	// Reread visits the groups, one at a time, with a state that is at least as new as the call. The error says why some
+	// are missing. The argument began is the start of the computation.
+	//
+	// The scan is older than the ranges, and a watcher's copy is older still. So a computation asks the coordinator
+	// before it reports a loss or another severe finding.
+	Reread(began time.Time, groups []Suspect, visit func(Scanned)) error
 }
 
 // Scanned is a group as a Source provides it.
@@ -164,10 +170,7 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	}
 	c.outage = previous.outage.follow(c.Snapshot, timeOf(c.now))
 	c.followArrivals(previous.arrivals)
-	rereader, _ := source.(Rereader)
-	if rereader != nil {
-		c.losses = c.confirmLosses(rereader, previous.losses)
-	}
+	c.losses = c.confirmLosses(source, previous.losses)
 	if err := c.findLines(source, workers); err != nil {
 		return err
 	}
@@ -178,9 +181,7 @@ func (c *computation) run(source Source, previous *Snapshot, workers int) error 
 	c.LateEnds = c.lateEnds()
 	if investigator != nil {
 		c.evidence = investigator.Investigate(c.Snapshot, byName, previous.evidence)
-		if rereader != nil {
-			c.stalls = c.confirmStalls(rereader, previous.stalls)
-		}
+		c.stalls = c.confirmStalls(source, previous.stalls)
 	}
 	return divide(len(c.shards), workers, func(_, i int) { c.diagnose(&c.shards[i]) })
 }

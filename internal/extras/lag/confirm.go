@@ -10,14 +10,6 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Rereader is a Source that can read some groups again. The scan is older than the ranges, and a watcher's copy is older still.
-// So a computation asks the coordinator before it reports a loss or another severe finding.
-type Rereader interface {
-	// Reread visits the groups, one at a time, with a state that is at least as new as the call. The error says why some
-	// are missing. The argument began is the start of the computation.
-	Reread(began time.Time, groups []Suspect, visit func(Scanned)) error
-}
-
 // Suspect is a group that must be read again.
 type Suspect struct {
 	ID         string
@@ -73,7 +65,7 @@ func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 }
 
 // run reads the groups again. The function holds reports whether a group still agrees with its claim.
-func (q *inquiry) run(source Rereader, began time.Time, holds func(shard int, again *Scanned) bool) checks {
+func (q *inquiry) run(source Source, began time.Time, holds func(shard int, again *Scanned) bool) checks {
 	suspects := append(q.unconfirmed, q.confirmed...) // unconfirmed claims come first, because the time may not suffice for all
 	if len(suspects) == 0 {
 		return q.checks
@@ -95,7 +87,7 @@ func (q *inquiry) run(source Rereader, began time.Time, holds func(shard int, ag
 
 // confirmLosses reads the groups again that have an offset below the start of its log. The start is newer than the scan, so the group
 // may have committed meanwhile. That is common: Kafka Streams deletes records just after it has committed them.
-func (c *computation) confirmLosses(source Rereader, previous checks) checks {
+func (c *computation) confirmLosses(source Source, previous checks) checks {
 	if !c.hasDeletions {
 		return nil
 	}
@@ -159,7 +151,7 @@ func findOffset(sorted []entity.Offset, topic string, partition int32) entity.Of
 }
 
 // confirmStalls reads the groups again that seem to be stuck, or to have no members.
-func (c *computation) confirmStalls(source Rereader, previous checks) checks {
+func (c *computation) confirmStalls(source Source, previous checks) checks {
 	q := inquiry{checks: checks{}, previous: previous}
 	for i, s := range c.shards {
 		for _, p := range s.groups {

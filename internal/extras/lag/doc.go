@@ -4,7 +4,7 @@
 // lag may be slightly too high, but a commit during the computation neither hides it nor seems to be beyond the end. A
 // failed shard or broker removes only its own part, and the Snapshot says that it is incomplete.
 //
-// Lost records and other severe findings need a second read of the group: see Rereader.
+// Lost records and other severe findings need a second read of the group: see Source.Reread.
 //
 // Only waiting records count as lag. Deleted ones count as lost, and a topic that the group has left has no lag. Records in
 // partitions that no member has also count as unassigned: see role. A partition whose lag is unknown is counted,

@@ -24,6 +24,10 @@ func (*steadySource) Shards() int { return 1 }
 
 func (s *steadySource) Scan(_ int, visit func(Scanned)) error { visit(s.group); return nil }
 
+func (s *steadySource) Reread(_ time.Time, _ []Suspect, visit func(Scanned)) error {
+	return s.Scan(0, visit)
+}
+
 func (s *steadySource) end() int64 { return 3600 + int64(time.Since(s.began).Seconds()) }
 
 func (s *steadySource) Ranges([]string) (Ranges, error) {

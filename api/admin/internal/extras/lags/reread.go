@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Reread implements lag.Rereader.
+// Reread implements lag.Source.
 func (s nodeSource) Reread(began time.Time, groups []lag.Suspect, visit func(lag.Scanned)) (err error) {
 	ctx, cancel := stepContext(began)
 	defer cancel()

@@ -18,7 +18,7 @@ import (
 // Source returns the source for the lag of kcoord's groups and the watched ones.
 func Source(n *coordinator.Node, logs *Logs) lag.Source { return nodeSource{n, logs} }
 
-// nodeSource reads the groups of one node. It is a lag.Source, a lag.Investigator and a lag.Rereader.
+// nodeSource reads the groups of one node. It is a lag.Source and a lag.Investigator.
 type nodeSource struct {
 	node *coordinator.Node
 	logs *Logs

@@ -75,7 +75,7 @@ func scannedAtBroker(g *inspect.Group) lag.Scanned {
 	return s
 }
 
-// Reread implements lag.Rereader.
+// Reread implements lag.Source.
 func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	return s.again.visit(s.ctx, s.groups, suspects, visit)
 }
