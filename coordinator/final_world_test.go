@@ -66,7 +66,7 @@ func (w *world) open(o Options) {
 		w.locked(func() { w.messages = append(w.messages, message) })
 	}))
 	o.Checkpoint = func(string) (int64, error) { return 1, nil }
-	o.CoordinatorEpoch, o.RaiseEpoch = w.epoch.Add(1), func() (int32, error) { return w.epoch.Add(1), nil }
+	o.CoordinatorEpoch = w.epoch.Add(1)
 	o.RaiseEpochAbove = func(seen int32) (int32, error) { return w.epoch.Add(max(seen-w.epoch.Load(), 0) + 1), nil }
 	o.Group = group.Config{Retention: 1000 * time.Hour, RetentionCheckInterval: time.Hour}
 	o.Txn = txn.Config{

@@ -59,12 +59,10 @@ type Options struct {
 	// markers are written only to groups.
 	ProducerIDs ProducerIDs
 	Brokers     marker.Brokers
-	// CoordinatorEpoch is sent with markers. It must be higher than at any earlier start. RaiseEpoch returns the next
-	// epoch. If it is nil, the epoch is only incremented in memory.
+	// CoordinatorEpoch is sent with markers. It must be higher than at any earlier start.
 	CoordinatorEpoch int32
-	RaiseEpoch       func() (int32, error)
-	// RaiseEpochAbove is like RaiseEpoch, and its result is also higher than seen. With it, CoordinatorEpoch may go back in a
-	// restore. It must fail if the node has been deposed. It may be nil.
+	// RaiseEpochAbove returns an epoch that is higher than all earlier ones, and than seen. With it, CoordinatorEpoch may go
+	// back in a restore. It must fail if the node has been deposed. If it is nil, the epoch is only incremented in memory.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	// PreviousEpoch is the latest coordinator epoch that was stored before this start; 0: unknown. A marker with a later
 	// epoch proves a restore.
@@ -230,7 +228,7 @@ func Open(o Options) (*Node, error) {
 	n.producerIDs = newIDPool(o.ProducerIDs, n.unusedIDs, o.Log)
 	n.markers = marker.New(marker.Options{
 		Brokers: o.Brokers, Group: n.writeGroupMarker, Groups: o.Shards, Report: n.reportMarkers, Log: o.Log,
-		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpoch: o.RaiseEpoch, RaiseEpochAbove: o.RaiseEpochAbove,
+		CoordinatorEpoch: o.CoordinatorEpoch, RaiseEpochAbove: o.RaiseEpochAbove,
 		MissingOutputs: func(a txn.Attempt) []string { return n.comparison.MissingOutputs(a) },
 	})
 	n.looker = n.newLooker()

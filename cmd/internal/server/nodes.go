@@ -29,9 +29,7 @@ type nodes struct {
 
 // openNode opens a coordinator. The caller sets the options that concern storage.
 func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeNode func(), err error) {
-	raise := o.RaiseEpochAbove
-	o.RaiseEpoch = func() (int32, error) { return raise(0) }
-	if o.CoordinatorEpoch, err = o.RaiseEpoch(); err != nil {
+	if o.CoordinatorEpoch, err = o.RaiseEpochAbove(0); err != nil {
 		return nil, nil, err
 	}
 	c := s.currentConfig()

@@ -87,8 +87,8 @@ func (s *Sender) raiseEpoch() {
 }
 
 func (s *Sender) nextEpoch() (int32, error) {
-	if s.o.RaiseEpoch != nil {
-		return s.o.RaiseEpoch()
+	if s.o.RaiseEpochAbove != nil {
+		return s.o.RaiseEpochAbove(0)
 	}
 	return s.Epoch() + 1, nil
 }

@@ -59,11 +59,9 @@ type Options struct {
 	// CoordinatorEpoch is sent with every marker. It must be higher than that of any earlier Sender, because partitions
 	// refuse markers with a lower one.
 	CoordinatorEpoch int32
-	// RaiseEpoch returns a coordinator epoch that is higher than all earlier ones. All later Senders must start above
-	// it. Nil: the Sender increments the epoch.
-	RaiseEpoch func() (int32, error)
-	// RaiseEpochAbove is like RaiseEpoch, and its result is also higher than seen. It must fail if this node has been
-	// deposed. Nil: a marker waits while its partition has seen a higher epoch.
+	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and than seen. All later Senders
+	// must start above it. It must fail if this node has been deposed. Nil: the Sender increments the epoch after a lost
+	// response, and a marker waits while its partition has seen a higher epoch.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	Log             zerolog.Logger
 }
@@ -76,7 +74,7 @@ type Sender struct {
 	wake   chan struct{}
 	done   sync.WaitGroup // run and its goroutines
 
-	raising sync.Mutex // held while RaiseEpoch runs
+	raising sync.Mutex // held while RaiseEpochAbove runs
 
 	mu     sync.Mutex
 	epoch  int32 // the coordinator epoch of the next markers

@@ -338,7 +338,7 @@ func TestUnknownOffsetsPartition(t *testing.T) {
 func TestLateMarkers(t *testing.T) {
 	inWorld(t, func(w *world) {
 		raised := int32(100)
-		w.s.o.RaiseEpoch = func() (int32, error) {
+		w.s.o.RaiseEpochAbove = func(int32) (int32, error) {
 			if raised++; raised < 104 {
 				return 0, errors.New("disk full")
 			}
