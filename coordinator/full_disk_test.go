@@ -203,8 +203,8 @@ func TestBlockedDiskRefusesInsteadOfWaiting(t *testing.T) {
 		for name, err := range map[string]error{
 			"a report of markers":   reportErr,
 			"the ledger":            n.Versions.NoteMoves(),
-			"a give-back of groups": n.GiveBackGroups(t.Context(), []string{"g"}, false, nil),
-			"a give-back of ids":    n.GiveBackTxns(t.Context(), []string{"x"}, false, nil),
+			"a give-back of groups": n.Move(t.Context(), []string{"g"}, MoveOptions{Kind: entity.Group, To: ownership.Broker}, nil),
+			"a give-back of ids":    n.Move(t.Context(), []string{"x"}, giveBackTxns, nil),
 		} {
 			if !errors.Is(err, ErrLoading) {
 				t.Errorf("%s: %v", name, err)
@@ -215,10 +215,10 @@ func TestBlockedDiskRefusesInsteadOfWaiting(t *testing.T) {
 
 func TestFullDiskTakesNoTransactionalID(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.expectMove(takeTxns, MoveWaiting, "")
 		s.disk.Fill(diskspace.Full)
 		s.sendToBroker(txn.ActCommit, brokersProducer)
 		s.expectOwner(ownership.Broker)
-		s.expectMove((*Node).TakeTxnsNow, MoveRefused, "disk is full")
+		s.expectMove(takeTxnsNow, MoveRefused, "disk is full")
 	})
 }

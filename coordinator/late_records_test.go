@@ -243,11 +243,11 @@ func (w *lateWorld) endAtBroker(commit bool) int16 {
 // move ends the transaction, and moves the id to the other owner.
 func (w *lateWorld) move() {
 	w.end(false)
-	move, last := w.node.GiveBackTxnsNow, MoveReport{}
+	move, last := giveBackTxnsNow, MoveReport{}
 	if w.isAtBroker() {
-		move = w.node.TakeTxnsNow
+		move = takeTxnsNow
 	}
-	if err := move(context.Background(), []string{"x"}, false, func(r MoveReport) { last = r }); err != nil || last.Status != moves.Moved {
+	if err := w.node.Move(context.Background(), []string{"x"}, move, func(r MoveReport) { last = r }); err != nil || last.Status != moves.Moved {
 		w.fatalf("the move ends with %+v, %v", last, err)
 	}
 	w.start()

@@ -5,6 +5,8 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/internal/adoption/moves"
 	"github.com/kcoord/kcoord/coordinator/internal/room"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
@@ -32,39 +34,37 @@ func (n *Node) newGroupMover() *moves.Groups {
 	})
 }
 
-// TakeGroups moves groups from the broker to kcoord. A dry run only checks them. Calls of report do not overlap, and
-// each group gets a last one unless TakeGroups fails. If ctx ends, no further move begins, and the logged ones go on.
-func (n *Node) TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return n.takeGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun}, report)
+// MoveOptions says which kind of names Node.Move moves, where to, and how.
+type MoveOptions struct {
+	Kind   entity.Kind
+	To     ownership.Owner // Kcoord or Broker
+	DryRun bool            // only check the moves
+	// Force applies only to groups. It also takes those whose transactional commits kcoord may refuse, and gives back
+	// those whose applications may have gone past refused offsets.
+	Force bool
+	// Now applies only to transactional ids. A move then waits only for an open transaction, and a running producer gets
+	// one abortable error.
+	Now bool
 }
 
-// ForceTakeGroups is like TakeGroups, but also takes the groups whose transactional commits kcoord may refuse.
-func (n *Node) ForceTakeGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return n.takeGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun, Force: true}, report)
-}
-
-func (n *Node) takeGroups(ctx context.Context, groups []string, c moves.GroupCommand, report func(MoveReport)) error {
-	if err := room.Check(n.o.Space); err != nil {
+// Move moves groups or transactional ids between kcoord and the broker. Calls of report do not overlap, and each name gets
+// a last one unless Move fails. If ctx ends, no further move begins, and the logged ones go on.
+//
+// A transactional id moves with the next response that gives its producer a producer id, so the producer gets no error. If
+// that takes more than a few seconds, the status is MoveWaiting. The move then waits until it is made, or until a move to
+// the other owner cancels it.
+func (n *Node) Move(ctx context.Context, names []string, o MoveOptions, report func(MoveReport)) error {
+	if o.Kind == entity.Txn {
+		return n.txnOwners.mover.Move(ctx, names, moves.TxnCommand{To: o.To, DryRun: o.DryRun, Now: o.Now}, report)
+	}
+	checkRoom, move := room.Check, n.groupMover.Take
+	if o.To == ownership.Broker {
+		checkRoom, move = room.CheckReserve, n.groupMover.GiveBack
+	}
+	if err := checkRoom(n.o.Space); err != nil {
 		return err
 	}
-	return n.groupMover.Take(ctx, groups, c, report)
-}
-
-// GiveBackGroups moves groups from kcoord to the broker. Otherwise it is like TakeGroups.
-func (n *Node) GiveBackGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return n.giveBackGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun}, report)
-}
-
-// ForceGiveBackGroups is like GiveBackGroups, but also moves the groups whose applications may have gone past refused offsets.
-func (n *Node) ForceGiveBackGroups(ctx context.Context, groups []string, dryRun bool, report func(MoveReport)) error {
-	return n.giveBackGroups(ctx, groups, moves.GroupCommand{DryRun: dryRun, Force: true}, report)
-}
-
-func (n *Node) giveBackGroups(ctx context.Context, groups []string, c moves.GroupCommand, report func(MoveReport)) error {
-	if err := room.CheckReserve(n.o.Space); err != nil {
-		return err
-	}
-	return n.groupMover.GiveBack(ctx, groups, c, report)
+	return move(ctx, names, moves.GroupCommand{DryRun: o.DryRun, Force: o.Force}, report)
 }
 
 // GiveBackSoon starts to give a group back, because a transaction of the broker commits to it. It does not wait, and

@@ -155,10 +155,15 @@ func (s *txnSite) open() {
 	}
 }
 
-type moveTxns func(*Node, context.Context, []string, bool, func(MoveReport)) error
+var (
+	takeTxns        = MoveOptions{Kind: entity.Txn, To: ownership.Kcoord}
+	takeTxnsNow     = MoveOptions{Kind: entity.Txn, To: ownership.Kcoord, Now: true}
+	giveBackTxns    = MoveOptions{Kind: entity.Txn, To: ownership.Broker}
+	giveBackTxnsNow = MoveOptions{Kind: entity.Txn, To: ownership.Broker, Now: true}
+)
 
-func (s *txnSite) move(move moveTxns) (last MoveReport) {
-	err := move(s.Node, s.t.Context(), []string{"x"}, false, func(r MoveReport) { last = r })
+func (s *txnSite) move(move MoveOptions) (last MoveReport) {
+	err := s.Move(s.t.Context(), []string{"x"}, move, func(r MoveReport) { last = r })
 	if err != nil {
 		s.t.Error(err)
 	}
@@ -167,7 +172,7 @@ func (s *txnSite) move(move moveTxns) (last MoveReport) {
 
 // crashDuring starts a move, and crashes when the given number of writes is durable. It returns false if the move has
 // fewer writes.
-func (s *txnSite) crashDuring(move moveTxns, writes int) (isInterrupted bool) {
+func (s *txnSite) crashDuring(move MoveOptions, writes int) (isInterrupted bool) {
 	n, old, ended := s.Node, s.backend, make(chan struct{})
 	old.Hold()
 	go func() {
@@ -224,11 +229,11 @@ func TestTxnMovesWithCrashes(t *testing.T) {
 		var owners []ownership.Owner
 		for writes, isInterrupted := 0, true; isInterrupted; writes++ {
 			inTxnSite(t, func(s *txnSite) {
-				p, move := brokersProducer, moveTxns((*Node).TakeTxnsNow)
+				p, move := brokersProducer, takeTxnsNow
 				if !isTake {
 					s.move(move)
 					p, _ = s.goOn(p)
-					move = (*Node).GiveBackTxnsNow
+					move = giveBackTxnsNow
 				} else {
 					err := s.Versions.NoteMoves()
 					if err != nil {
@@ -254,7 +259,7 @@ func TestTakeWaitsForTheTransaction(t *testing.T) {
 		}
 		s.broker.state = "Ongoing"
 		result := make(chan MoveReport)
-		go func() { result <- s.move((*Node).TakeTxnsNow) }()
+		go func() { result <- s.move(takeTxnsNow) }()
 		time.Sleep(10 * time.Second)
 		got := fmt.Sprint(pass(txn.ActAddImplicit).Code, pass(txn.ActCommit).Code, pass(txn.ActAddImplicit).Code)
 		if got != "0 0 51" {
@@ -278,7 +283,7 @@ func TestUnsafeTakesAreRefused(t *testing.T) {
 	} {
 		inTxnSite(t, func(s *txnSite) {
 			change(s.broker)
-			r := s.move((*Node).TakeTxnsNow)
+			r := s.move(takeTxnsNow)
 			if r.Status != MoveRefused || !strings.Contains(r.Detail, reason) {
 				t.Errorf("%s: %+v", reason, r)
 			}
@@ -298,7 +303,7 @@ func TestCommitToOwnGroupDuringATake(t *testing.T) {
 		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
 		var moving sync.WaitGroup
 		defer moving.Wait()
-		moving.Go(func() { s.move((*Node).TakeTxnsNow) })
+		moving.Go(func() { s.move(takeTxnsNow) })
 		time.Sleep(time.Millisecond / 2) // each request to the broker takes a millisecond
 		for {
 			code := firstCode(s.refuseBrokersCommit(r, txn.Pass{TransactionalID: "x", Producer: brokersProducer, Action: txn.ActAddImplicit}))
@@ -315,7 +320,7 @@ func TestCommitToOwnGroupDuringATake(t *testing.T) {
 // The broker has three partitions, and kcoord has four shards.
 func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.move((*Node).TakeTxnsNow)
+		s.move(takeTxnsNow)
 		p, _ := s.goOn(brokersProducer)
 		begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
 		verdict, failed := txnAsk[txn.WriteVerdict](s.Node, begin)
@@ -337,7 +342,7 @@ func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 func TestCommitAfterImplicitOffsetsAtTheBroker(t *testing.T) {
 	for _, isUnanswered := range []bool{false, true} {
 		inTxnSite(t, func(s *txnSite) {
-			s.move((*Node).TakeTxnsNow)
+			s.move(takeTxnsNow)
 			p, _ := s.goOn(brokersProducer)
 			begin := txn.BeginOffsets{Implicit: true, VerifyOffsets: txn.VerifyOffsets{TransactionalID: "x", Producer: p, Group: "g"}}
 			verdict, _ := txnAsk[txn.WriteVerdict](s.Node, begin)

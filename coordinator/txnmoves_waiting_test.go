@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-func (s *txnSite) expectMove(move moveTxns, status MoveStatus, detail string) {
+func (s *txnSite) expectMove(move MoveOptions, status MoveStatus, detail string) {
 	s.t.Helper()
 	r := s.move(move)
 	if r.Status != status || !strings.Contains(r.Detail, detail) {
@@ -91,7 +91,7 @@ func (s *txnSite) end(p txn.Producer) txn.Producer {
 // take returns the producer after a take without an error.
 func (s *txnSite) take() txn.Producer {
 	s.t.Helper()
-	s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+	s.expectMove(takeTxns, MoveWaiting, "")
 	p := s.sendToBroker(txn.ActCommit, brokersProducer)
 	s.expectOwner(ownership.Kcoord)
 	return p
@@ -110,7 +110,7 @@ func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
 		}
 		p = s.commit(p)
 
-		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.expectMove(giveBackTxns, MoveWaiting, "")
 		s.restart()
 		time.Sleep(10 * time.Minute)
 		s.expectOwner(ownership.Kcoord)
@@ -125,7 +125,7 @@ func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
 
 func TestAStartMovesAnID(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.expectMove(takeTxns, MoveWaiting, "")
 		s.restart()
 		time.Sleep(2 * time.Hour) // the broker's id lasts longer than kcoord's would
 		s.expectOwner(ownership.Broker)
@@ -135,7 +135,7 @@ func TestAStartMovesAnID(t *testing.T) {
 		}
 		s.commit(s.sendToBroker(txn.ActInit, txnstate.NoProducer))
 
-		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.expectMove(giveBackTxns, MoveWaiting, "")
 		refused := initOf("x")
 		refused.TransactionTimeoutMillis = -1
 		txnAsk[*kmsg.InitProducerIDResponse](s.Node, refused)
@@ -167,19 +167,19 @@ func TestAMoveNeverIssuesEpoch0(t *testing.T) {
 	commitAtBroker := func(s *txnSite, p txn.Producer) txn.Producer { return s.sendToBroker(txn.ActCommit, p) }
 	abort := func(s *txnSite, p txn.Producer) txn.Producer { p, _ = s.goOn(p); return p }
 	for name, c := range map[string]struct {
-		move moveTxns
+		move MoveOptions
 		to   ownership.Owner
 		next func(*txnSite, txn.Producer) txn.Producer
 	}{
-		"a start takes":                {(*Node).TakeTxns, ownership.Kcoord, startAtBroker},
-		"a commit takes":               {(*Node).TakeTxns, ownership.Kcoord, commitAtBroker},
-		"a start follows a take":       {(*Node).TakeTxnsNow, ownership.Kcoord, startAtKcoord},
-		"an abort follows a take":      {(*Node).TakeTxnsNow, ownership.Kcoord, abort},
-		"a new epoch follows a take":   {(*Node).TakeTxnsNow, ownership.Kcoord, (*txnSite).start},
-		"a start gives back":           {(*Node).GiveBackTxns, ownership.Broker, startAtKcoord},
-		"a commit gives back":          {(*Node).GiveBackTxns, ownership.Broker, (*txnSite).commit},
-		"a start follows a give-back":  {(*Node).GiveBackTxnsNow, ownership.Broker, startAtBroker},
-		"an abort follows a give-back": {(*Node).GiveBackTxnsNow, ownership.Broker, abort},
+		"a start takes":                {takeTxns, ownership.Kcoord, startAtBroker},
+		"a commit takes":               {takeTxns, ownership.Kcoord, commitAtBroker},
+		"a start follows a take":       {takeTxnsNow, ownership.Kcoord, startAtKcoord},
+		"an abort follows a take":      {takeTxnsNow, ownership.Kcoord, abort},
+		"a new epoch follows a take":   {takeTxnsNow, ownership.Kcoord, (*txnSite).start},
+		"a start gives back":           {giveBackTxns, ownership.Broker, startAtKcoord},
+		"a commit gives back":          {giveBackTxns, ownership.Broker, (*txnSite).commit},
+		"a start follows a give-back":  {giveBackTxnsNow, ownership.Broker, startAtBroker},
+		"an abort follows a give-back": {giveBackTxnsNow, ownership.Broker, abort},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTxnSite(t, func(s *txnSite) {
@@ -205,7 +205,7 @@ func TestThePlanOfAGiveBackNamesOwedMarkers(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.take()
 		s.txnOwners.mover.OwedMarkers = func(string) []string { return []string{"paid-0", "paid-1"} }
-		s.expectMove(planOf((*Node).GiveBackTxns), MovePlanned, "owes markers to paid-0, paid-1")
+		s.expectMove(planOf(giveBackTxns), MovePlanned, "owes markers to paid-0, paid-1")
 	})
 }
 
@@ -213,22 +213,21 @@ func TestThePlanOfAGiveBackNamesOwedMarkers(t *testing.T) {
 func TestThePlanOfAGiveBackAsksForANewSavepoint(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.take()
-		for _, move := range []moveTxns{(*Node).GiveBackTxns, (*Node).GiveBackTxnsNow} {
+		for _, move := range []MoveOptions{giveBackTxns, giveBackTxnsNow} {
 			s.expectMove(planOf(move), MovePlanned, "A Flink job needs a new savepoint")
 		}
 	})
 }
 
-func planOf(move moveTxns) moveTxns {
-	return func(n *Node, ctx context.Context, ids []string, _ bool, report func(MoveReport)) error {
-		return move(n, ctx, ids, true, report)
-	}
+func planOf(move MoveOptions) MoveOptions {
+	move.DryRun = true
+	return move
 }
 
 func TestTheOppositeCommandCancelsAWaitingMove(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
-		s.expectMove((*Node).GiveBackTxns, MoveUnchanged, "cancelled")
+		s.expectMove(takeTxns, MoveWaiting, "")
+		s.expectMove(giveBackTxns, MoveUnchanged, "cancelled")
 		s.sendToBroker(txn.ActCommit, brokersProducer)
 		s.expectOwner(ownership.Broker)
 	})
@@ -237,7 +236,7 @@ func TestTheOppositeCommandCancelsAWaitingMove(t *testing.T) {
 // The reason may arise long after the command.
 func TestAnUnsafeMoveKeepsWaiting(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.expectMove(takeTxns, MoveWaiting, "")
 		time.Sleep(time.Minute)
 		s.broker.set(func() { s.broker.verifies = "true" })
 		p := s.sendToBroker(txn.ActCommit, brokersProducer)
@@ -249,7 +248,7 @@ func TestAnUnsafeMoveKeepsWaiting(t *testing.T) {
 		s.broker.set(func() { s.broker.verifies = "false" })
 		s.sendToBroker(txn.ActCommit, p)
 		s.expectOwner(ownership.Kcoord)
-		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.expectMove(giveBackTxns, MoveWaiting, "")
 		s.expectProblem("")
 	})
 }
@@ -268,7 +267,7 @@ func (s *txnSite) downgradeToLevel0() {
 const version2Refusal = "its producer uses transaction version 2"
 
 func TestVersion2IsNotGivenToABrokerAtLevel0(t *testing.T) {
-	for _, move := range []moveTxns{(*Node).GiveBackTxns, (*Node).GiveBackTxnsNow} {
+	for _, move := range []MoveOptions{giveBackTxns, giveBackTxnsNow} {
 		inTxnSite(t, func(s *txnSite) {
 			p := s.commit(s.take())
 			s.broker.set(func() { s.broker.isAtLevel0 = true })
@@ -286,8 +285,8 @@ func TestAGiveBackAtLevel0WaitsForANewProducer(t *testing.T) {
 		s.downgradeToLevel0()
 		p = s.commit(p)
 		s.restart() // forgets the producer's version
-		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "its producer may use transaction version 2")
-		s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+		s.expectMove(giveBackTxnsNow, MoveRefused, "its producer may use transaction version 2")
+		s.expectMove(giveBackTxns, MoveWaiting, "")
 		s.commit(p)
 		s.expectOwner(ownership.Kcoord)
 		s.expectProblem(version2Refusal)
@@ -312,7 +311,7 @@ func TestVersion1IsGivenToABrokerAtLevel0(t *testing.T) {
 				s.restart()
 			}
 			s.broker.set(func() { s.broker.isAtLevel0 = true })
-			s.move((*Node).GiveBackTxnsNow)
+			s.move(giveBackTxnsNow)
 			s.expectOwner(ownership.Broker)
 		})
 	}
@@ -334,14 +333,14 @@ func (s *txnSite) writeTo(topic txn.HiddenTopic) {
 func TestAHiddenTopicBlocksATakeUntilItsRightIsGranted(t *testing.T) {
 	for _, topic := range hiddenTopics {
 		inTxnSite(t, func(s *txnSite) {
-			s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+			s.expectMove(takeTxns, MoveWaiting, "")
 			s.writeTo(topic)
 			s.restart()
 			time.Sleep(30 * time.Minute)
 			s.sendToBroker(txn.ActInit, txnstate.NoProducer)
 			s.expectOwner(ownership.Broker)
 			s.expectProblem("grant kcoord's account Describe")
-			s.expectMove((*Node).TakeTxnsNow, MoveRefused, "grant kcoord's account Describe")
+			s.expectMove(takeTxnsNow, MoveRefused, "grant kcoord's account Describe")
 			s.broker.set(func() { s.broker.hidesTopic = false })
 			s.sendToBroker(txn.ActInit, txnstate.NoProducer)
 			s.expectOwner(ownership.Kcoord)
@@ -355,7 +354,7 @@ func TestAHiddenTopicDoesNotExpireWhileItIsWritten(t *testing.T) {
 			s.writeTo(hiddenTopics[0])
 			time.Sleep(50 * time.Minute) // ids expire after an hour
 		}
-		s.expectMove((*Node).TakeTxns, MoveRefused, "grant kcoord's account Describe")
+		s.expectMove(takeTxns, MoveRefused, "grant kcoord's account Describe")
 	})
 }
 
@@ -369,14 +368,14 @@ func TestADrainedTransactionWritesToAHiddenTopic(t *testing.T) {
 			s.writeTo(hiddenTopics[0])
 			s.broker.set(func() { s.broker.state = "CompleteCommit" })
 		})
-		s.expectMove((*Node).TakeTxnsNow, MoveRefused, `the topic "secret"`)
+		s.expectMove(takeTxnsNow, MoveRefused, `the topic "secret"`)
 	})
 }
 
 func TestAnIdleProducerNeedsKcoordAfterAGiveBack(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		p := s.take()
-		s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
+		s.expectMove(giveBackTxnsNow, MoveDone, "")
 		before := s.notes()
 		s.goOn(p)
 		if !before.NeedsKcoord || s.notes().NeedsKcoord {
@@ -392,12 +391,12 @@ func TestAGiveBackWaitsForALateInit(t *testing.T) {
 	} {
 		inTxnSite(t, func(s *txnSite) {
 			p := s.take()
-			s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+			s.expectMove(giveBackTxns, MoveWaiting, "")
 			s.broker.losesInit = true
 			p = s.commit(p)
 			s.restart()
 			p = s.commit(p)
-			s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+			s.expectMove(giveBackTxnsNow, MoveRefused, "could still fence")
 			time.Sleep(20 * time.Second)
 			settle(s)
 			p = s.commit(p)
@@ -411,8 +410,8 @@ func TestAGiveBackWaitsForALateInit(t *testing.T) {
 func TestAGiveBackWaitsForTheLateInitOfATake(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.broker.losesInit = true
-		s.expectMove((*Node).TakeTxnsNow, MoveDone, "")
-		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+		s.expectMove(takeTxnsNow, MoveDone, "")
+		s.expectMove(giveBackTxnsNow, MoveRefused, "could still fence")
 	})
 }
 
@@ -421,14 +420,14 @@ func TestALateInitOutlastsAJumpOfTheClock(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		time.Sleep(10 * time.Minute)
 		s.broker.set(func() { s.broker.losesInit = true })
-		s.expectMove((*Node).TakeTxnsNow, MoveDone, "")
-		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+		s.expectMove(takeTxnsNow, MoveDone, "")
+		s.expectMove(giveBackTxnsNow, MoveRefused, "could still fence")
 		s.Close()
 		time.Sleep(10 * time.Minute)
 		s.open()
-		s.expectMove((*Node).GiveBackTxnsNow, MoveRefused, "could still fence")
+		s.expectMove(giveBackTxnsNow, MoveRefused, "could still fence")
 		time.Sleep(2 * time.Minute)
-		s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
+		s.expectMove(giveBackTxnsNow, MoveDone, "")
 	})
 }
 
@@ -436,16 +435,16 @@ func TestOnlyTheCurrentProducerDisprovesABypass(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.broker.state, s.broker.started = "Ongoing", time.Now().UnixMilli()+1
 		for _, p := range []txn.Producer{txnstate.NoProducer, {ID: brokersProducer.ID, Epoch: brokersProducer.Epoch - 1}, brokersProducer} {
-			s.expectMove((*Node).TakeTxns, MoveRefused, "bypasses kcoord")
+			s.expectMove(takeTxns, MoveRefused, "bypasses kcoord")
 			txnAsk[txn.Passage](s.Node, txn.Pass{TransactionalID: "x", Producer: p, Action: txn.ActInit})
 		}
-		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.expectMove(takeTxns, MoveWaiting, "")
 	})
 }
 
 func TestAStartIsNeverSkipped(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
-		s.expectMove((*Node).TakeTxns, MoveWaiting, "")
+		s.expectMove(takeTxns, MoveWaiting, "")
 		<-time.After(time.Minute)
 		s.broker.set(func() { s.broker.verifies = "true" })
 		s.sendToBroker(txn.ActInit, txnstate.NoProducer)
@@ -462,14 +461,14 @@ func TestAWaitingMoveOvertakesAnImmediateOne(t *testing.T) {
 		inTxnSite(t, func(s *txnSite) {
 			p := s.take()
 			txnAsk[txn.Result](s.Node, txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}})
-			s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+			s.expectMove(giveBackTxns, MoveWaiting, "")
 			var committing sync.WaitGroup
 			defer committing.Wait()
 			committing.Go(func() {
 				<-time.After(delay)
 				endOf(s.Node, "x", &kmsg.InitProducerIDResponse{ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}, true)
 			})
-			s.expectMove((*Node).GiveBackTxnsNow, MoveDone, "")
+			s.expectMove(giveBackTxnsNow, MoveDone, "")
 		})
 	}
 }
@@ -480,7 +479,7 @@ func TestAWaitingMoveOvertakesARepeatedCommand(t *testing.T) {
 		inTxnSite(t, func(s *txnSite) {
 			p := s.take()
 			txnAsk[txn.Result](s.Node, txn.AddImplicit{TransactionalID: "x", Producer: p, Topics: []txn.Topic{{Name: "t", Partitions: []int32{0}}}})
-			s.expectMove((*Node).GiveBackTxns, MoveWaiting, "")
+			s.expectMove(giveBackTxns, MoveWaiting, "")
 			var committing sync.WaitGroup
 			defer committing.Wait()
 			committing.Go(func() {
@@ -488,7 +487,7 @@ func TestAWaitingMoveOvertakesARepeatedCommand(t *testing.T) {
 				endOf(s.Node, "x", &kmsg.InitProducerIDResponse{ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}, true)
 			})
 			s.broker.nextDelay.Store(int64(time.Second))
-			r := s.move((*Node).GiveBackTxns)
+			r := s.move(giveBackTxns)
 			if r.Status != MoveDone && r.Status != MoveUnchanged {
 				s.t.Errorf("after %v: %+v", delay, r)
 			}

@@ -17,7 +17,9 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -60,7 +62,7 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 		return status.Errorf(codes.FailedPrecondition, "nothing can be moved: %v", err)
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
-	move, by := mover(m.node(), kind, req), auditCaller(stream.Context())
+	n, by := m.node(), auditCaller(stream.Context())
 	ctx, cancel := context.WithCancel(history.WithActor(stream.Context(), actorOf(stream.Context())))
 	defer cancel()
 
@@ -81,7 +83,7 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 			reports.update(func() { reports.unsent = append(reports.unsent, moveReport(r)) })
 		}
 		var reportErr error
-		err := move(ctx, names, dryRun, func(r coordinator.MoveReport) {
+		err := n.Move(ctx, names, moveOptions(kind, req, dryRun), func(r coordinator.MoveReport) {
 			reportErr = cmp.Or(reportErr, panics.Catch(func() { report(r) }))
 		})
 		for name := range running {
@@ -92,24 +94,15 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	return reports.send(stream, m.draining)
 }
 
-func mover(n *coordinator.Node, kind audit.Move, req *adminpb.MovesRequest) func(context.Context, []string, bool, func(coordinator.MoveReport)) error {
-	switch {
-	case kind.IsTxn && req.GetNow() && kind.ToBroker:
-		return n.GiveBackTxnsNow
-	case kind.IsTxn && req.GetNow():
-		return n.TakeTxnsNow
-	case kind.IsTxn && kind.ToBroker:
-		return n.GiveBackTxns
-	case kind.IsTxn:
-		return n.TakeTxns
-	case kind.ToBroker && req.GetForce():
-		return n.ForceGiveBackGroups
-	case kind.ToBroker:
-		return n.GiveBackGroups
-	case req.GetForce():
-		return n.ForceTakeGroups
+func moveOptions(kind audit.Move, req *adminpb.MovesRequest, dryRun bool) coordinator.MoveOptions {
+	o := coordinator.MoveOptions{Kind: entity.Group, To: ownership.Kcoord, DryRun: dryRun, Force: req.GetForce(), Now: req.GetNow()}
+	if kind.IsTxn {
+		o.Kind = entity.Txn
 	}
-	return n.TakeGroups
+	if kind.ToBroker {
+		o.To = ownership.Broker
+	}
+	return o
 }
 
 func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {

@@ -12,6 +12,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -36,7 +38,7 @@ type request struct {
 type giver interface {
 	CheckOwners() error
 	GiveBackEmpty(ctx context.Context, group, newType string) (isAtBroker bool, err error)
-	TakeGroups(ctx context.Context, groups []string, dryRun bool, report func(coordinator.MoveReport)) error
+	Move(ctx context.Context, names []string, o coordinator.MoveOptions, report func(coordinator.MoveReport)) error
 }
 
 func (r request) handle() {
@@ -171,7 +173,8 @@ func (r request) takeBack(node giver) {
 			r.k.Server.Log.Info().Str("group", m.Name).Str("reason", m.Detail).Msg("a group that was given back for a refused member stays with the broker")
 		}
 	}
-	if err := node.TakeGroups(ctx, []string{strings.Clone(r.group)}, false, report); err != nil {
+	take := coordinator.MoveOptions{Kind: entity.Group, To: ownership.Kcoord}
+	if err := node.Move(ctx, []string{strings.Clone(r.group)}, take, report); err != nil {
 		r.k.Server.Log.Warn().Err(err).Str("group", r.group).Msg("the broker has refused a member of a group that was given back for it: run kcoord groups take")
 	}
 	r.k.Recheck(call.OfGroup(r.group, "").Name) // a deleted group has left nothing to take

@@ -17,7 +17,7 @@ import (
 
 // planGiveBack returns the plan for the group g, as "status: detail".
 func (w *world) planGiveBack() (plan string) {
-	w.must(w.kcoord.GiveBackGroups(w.t.Context(), []string{"g"}, true, func(r coordinator.MoveReport) { plan = string(r.Status) + ": " + r.Detail }))
+	w.must(w.kcoord.Move(w.t.Context(), []string{"g"}, planGiveBack, func(r coordinator.MoveReport) { plan = string(r.Status) + ": " + r.Detail }))
 	return plan
 }
 

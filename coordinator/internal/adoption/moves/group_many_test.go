@@ -43,9 +43,9 @@ func (w *world) expectAll(ids []string, owner *coordinator.Node, added int64) {
 }
 
 // runAll returns the groups of each final status.
-func (w *world) runAll(c command, ids []string) map[coordinator.MoveStatus][]string {
+func (w *world) runAll(c coordinator.MoveOptions, ids []string) map[coordinator.MoveStatus][]string {
 	results := map[coordinator.MoveStatus][]string{}
-	w.must(c(w.kcoord, w.t.Context(), ids, false, func(r coordinator.MoveReport) { results[r.Status] = append(results[r.Status], r.Name) }))
+	w.must(w.kcoord.Move(w.t.Context(), ids, c, func(r coordinator.MoveReport) { results[r.Status] = append(results[r.Status], r.Name) }))
 	return results
 }
 
@@ -84,7 +84,7 @@ func TestManyGroupsShareTheirWork(t *testing.T) {
 		w.expect(take, "moved") // the first move holds a mutex during a sync, which would stop the fake clock
 		for _, step := range []struct {
 			name  string
-			run   command
+			run   coordinator.MoveOptions
 			owner *coordinator.Node
 		}{{"plan", planTake, w.broker}, {"take", take, w.kcoord}, {"give-back", giveBack, w.broker}} {
 			requests, syncs := w.countWork(func() { w.runAll(step.run, ids) })
@@ -154,9 +154,9 @@ func TestGroupInUseWaitsForNoBatch(t *testing.T) {
 func TestInterruptedCommandCanRunAgain(t *testing.T) {
 	inWorld(t, "take and give back", func(w *world) {
 		ids := w.addIdleGroups(600)
-		for i, c := range []command{take, giveBack} {
+		for i, c := range []coordinator.MoveOptions{take, giveBack} {
 			ctx, interrupt := context.WithCancel(w.t.Context())
-			err := c(w.kcoord, ctx, ids, false, func(r coordinator.MoveReport) {
+			err := w.kcoord.Move(ctx, ids, c, func(r coordinator.MoveReport) {
 				if r.Status == coordinator.MoveDone {
 					interrupt()
 				}
@@ -200,7 +200,7 @@ func TestGiveBackBeginsWithStoppedGroups(t *testing.T) {
 		done, before := 0, -1
 		ctx, interrupt := context.WithCancel(w.t.Context())
 		defer interrupt()
-		_ = giveBack(w.kcoord, ctx, append(ids, m.group, assigner), false, func(r coordinator.MoveReport) { // ends with the interrupt
+		_ = w.kcoord.Move(ctx, append(ids, m.group, assigner), giveBack, func(r coordinator.MoveReport) { // ends with the interrupt
 			if (r.Name == m.group || r.Name == assigner) && before < 0 {
 				before = done
 				interrupt()

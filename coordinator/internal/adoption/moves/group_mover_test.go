@@ -31,7 +31,7 @@ func (w *world) must(err error) {
 }
 
 // expect runs a command for the group g.
-func (w *world) expect(c command, want string) {
+func (w *world) expect(c coordinator.MoveOptions, want string) {
 	w.t.Helper()
 	got := run(w.t.Context(), w.kcoord, c, "g")
 	if !strings.Contains(got, want) {
@@ -63,7 +63,7 @@ func (w *world) runningAtKcoord(isConsumer bool) member {
 }
 
 // crashAfter runs a command and crashes kcoord when some steps are durable. It reports whether the command had ended.
-func (w *world) crashAfter(steps int, c command, meanwhile func(*coordinator.Node)) (hasEnded bool) {
+func (w *world) crashAfter(steps int, c coordinator.MoveOptions, meanwhile func(*coordinator.Node)) (hasEnded bool) {
 	synctest.Wait() // background work must not keep a mutex while the disk is held, or the time would stand still
 	w.disk.Hold()
 	w.disk.Release(steps)
@@ -206,7 +206,9 @@ func TestTake(t *testing.T) {
 		for _, want := range []coordinator.MoveStatus{coordinator.MovePlanned, coordinator.MoveDone} {
 			results := 0
 			w.fake.SentBatches = 0
-			w.must(w.kcoord.TakeGroups(w.t.Context(), ids, want == coordinator.MovePlanned, func(r coordinator.MoveReport) {
+			c := take
+			c.DryRun = want == coordinator.MovePlanned
+			w.must(w.kcoord.Move(w.t.Context(), ids, c, func(r coordinator.MoveReport) {
 				if r.Status == want {
 					results++
 				}

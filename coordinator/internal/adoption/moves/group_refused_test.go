@@ -29,7 +29,7 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 			w.t.Errorf("%+v, %v", report, err)
 		}
 		w.expect(giveBack, advice)
-		w.expect((*coordinator.Node).ForceGiveBackGroups, "moved")
+		w.expect(forceGiveBack, "moved")
 		if report, _ := w.kcoord.MemberChecks(); !report.Groups[0].IsAtBroker || report.Groups[0].Refusals.Count != 0 {
 			w.t.Errorf("%+v", report)
 		}
@@ -56,7 +56,7 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 		refuse(w)
 		w.must(outsider("g").commit(w.kcoord, 15))
 		expectCopy(10)
-		w.expect((*coordinator.Node).ForceGiveBackGroups, "it is held")
+		w.expect(forceGiveBack, "it is held")
 		cure(w)
 		expectCopy(15)
 
@@ -85,11 +85,11 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 	})
 	inWorld(t, "the first refusal comes during a forced move", func(w *world) {
 		refuseDuringMove(w)
-		w.expect((*coordinator.Node).ForceGiveBackGroups, advice)
+		w.expect(forceGiveBack, advice)
 	})
 	inWorld(t, "the refusals go on during a forced move", func(w *world) {
 		refuse(w)
 		refuseDuringMove(w)
-		w.expect((*coordinator.Node).ForceGiveBackGroups, "moved")
+		w.expect(forceGiveBack, "moved")
 	})
 }

@@ -1,7 +1,6 @@
 package moves_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -27,10 +26,6 @@ func (w *world) denyTopic(topic string) {
 	w.fake.Refusals[kmsg.OffsetDelete] = kerr.GroupAuthorizationFailed.Code
 	w.mu.Unlock()
 	w.start()
-}
-
-func planTake(n *coordinator.Node, ctx context.Context, ids []string, _ bool, report func(coordinator.MoveReport)) error { //nolint:revive // it is a command
-	return n.TakeGroups(ctx, ids, true, report)
 }
 
 func TestTakeChecksTopicRights(t *testing.T) {
@@ -59,7 +54,7 @@ func TestTakeChecksTopicRights(t *testing.T) {
 			id := prepare(w)
 			w.denyTopic("t")
 			w.owner("g", id)
-			for _, c := range []command{planTake, take} {
+			for _, c := range []coordinator.MoveOptions{planTake, take} {
 				w.expect(c, `refused: kcoord's account lacks the right Read on the topic "t"`)
 			}
 			w.denyTopic("other")
@@ -190,7 +185,7 @@ func TestTakeChecksReplicas(t *testing.T) {
 			CheckOffsetsReplicas: func() error { return errors.New("no sidecar") },
 		})
 		var last coordinator.MoveReport
-		err := w.kcoord.TakeGroups(t.Context(), []string{"g"}, false, func(r coordinator.MoveReport) { last = r })
+		err := w.kcoord.Move(t.Context(), []string{"g"}, take, func(r coordinator.MoveReport) { last = r })
 		if err != nil || last.Status != coordinator.MoveRefused || last.Detail != "no sidecar" || w.kcoord.HasGroup("g") {
 			t.Errorf("got %+v, %v", last, err)
 		}

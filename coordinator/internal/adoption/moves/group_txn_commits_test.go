@@ -81,8 +81,6 @@ func TestTakeChecksTxnCommits(t *testing.T) {
 	}
 }
 
-var forceTake command = (*coordinator.Node).ForceTakeGroups
-
 // TestTakeOfStoppedGroups has groups whose commits have not passed through kcoord.
 func TestTakeOfStoppedGroups(t *testing.T) {
 	inWorld(t, "three groups", func(w *world) {
@@ -92,9 +90,10 @@ func TestTakeOfStoppedGroups(t *testing.T) {
 		commitInTxn(w.broker, "exempt", 5)
 		commitInTxn(w.broker, "g", 5)
 		endTxn(w.broker, true)
-		expect := func(c command, dryRun bool, want string) {
+		expect := func(c coordinator.MoveOptions, dryRun bool, want string) {
 			got := map[string]coordinator.MoveStatus{}
-			w.must(c(w.kcoord, w.t.Context(), []string{"exempt", "g", "plain"}, dryRun, func(r coordinator.MoveReport) {
+			c.DryRun = dryRun
+			w.must(w.kcoord.Move(w.t.Context(), []string{"exempt", "g", "plain"}, c, func(r coordinator.MoveReport) {
 				got[r.Name] = r.Status
 				if r.Status == coordinator.MovePlanned && strings.Contains(r.Detail, "would refuse") != (r.Name == "g") {
 					w.t.Errorf("the plan for %s: %s", r.Name, r.Detail)

@@ -285,13 +285,18 @@ func membersAt(n *coordinator.Node, id string) int {
 	return len(do[group.Observed](n, group.Observe{Group: id}).Members)
 }
 
-type command func(n *coordinator.Node, ctx context.Context, ids []string, dryRun bool, report func(coordinator.MoveReport)) error
-
-var take, giveBack command = (*coordinator.Node).TakeGroups, (*coordinator.Node).GiveBackGroups
+var (
+	take          = coordinator.MoveOptions{Kind: entity.Group, To: ownership.Kcoord}
+	planTake      = coordinator.MoveOptions{Kind: entity.Group, To: ownership.Kcoord, DryRun: true}
+	forceTake     = coordinator.MoveOptions{Kind: entity.Group, To: ownership.Kcoord, Force: true}
+	giveBack      = coordinator.MoveOptions{Kind: entity.Group, To: ownership.Broker}
+	planGiveBack  = coordinator.MoveOptions{Kind: entity.Group, To: ownership.Broker, DryRun: true}
+	forceGiveBack = coordinator.MoveOptions{Kind: entity.Group, To: ownership.Broker, Force: true}
+)
 
 // run returns the last report of a command, as "status: detail".
-func run(ctx context.Context, n *coordinator.Node, c command, id string) (result string) {
-	if err := c(n, ctx, []string{id}, false, func(r coordinator.MoveReport) { result = string(r.Status) + ": " + r.Detail }); err != nil {
+func run(ctx context.Context, n *coordinator.Node, c coordinator.MoveOptions, id string) (result string) {
+	if err := n.Move(ctx, []string{id}, c, func(r coordinator.MoveReport) { result = string(r.Status) + ": " + r.Detail }); err != nil {
 		return "error: " + err.Error()
 	}
 	return result
