@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/storage/memlog"
@@ -244,7 +245,7 @@ func TestScansKeepGroupsInUse(t *testing.T) {
 			"mirror":    each(func(id string) group.Request { return group.Copy{Group: id} }),
 			"downgrade": each(func(id string) group.Request { return machine.Rewrite{ID: id} }),
 			"deleted topic": each(func(id string) group.Request {
-				return group.DeleteTopicOffsets{Group: id, Topics: map[string][16]byte{"other": {}}}
+				return setaside.Remove{Group: id, Topics: map[string][16]byte{"other": {}}}
 			}),
 		} {
 			scan()

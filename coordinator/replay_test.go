@@ -14,6 +14,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/machine"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -328,7 +329,7 @@ func (s *script) mayDelete(g string) { s.committed[g] = append(s.committed[g], &
 
 func (s *script) forgetTopic(c *client) {
 	s.mayDelete(c.group)
-	s.ask(group.DeleteTopicOffsets{Group: c.group, Topics: map[string][16]byte{"t": {}}}, nil)
+	s.ask(setaside.Remove{Group: c.group, Topics: map[string][16]byte{"t": {}}}, nil)
 }
 
 func (s *script) deleteGroup(c *client) {

@@ -6,7 +6,7 @@ import "github.com/kcoord/kcoord/coordinator/internal/topicids"
 type Topics = topicids.Topics
 
 // DeleteTopicOffsets deletes the offsets of deleted topics in every group that has some. For the argument
-// topics, see group.DeleteTopicOffsets. It returns the number of deleted offsets once the deletions are durable.
+// topics, see setaside.Remove. It returns the number of deleted offsets once the deletions are durable.
 // If a topic returns with the same id, the node puts its offsets back.
 func (n *Node) DeleteTopicOffsets(topics map[string][16]byte) (offsets int, err error) {
 	return n.topics.DeleteOffsets(topics)

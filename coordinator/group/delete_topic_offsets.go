@@ -37,11 +37,6 @@ func hasTopic(g *state.Group, topics map[string][16]byte) (has bool) {
 	return has
 }
 
-func (m *Machine) deleteTopicOffsets(e *entry, r DeleteTopicOffsets, out *output) DeletedOffsets {
-	done := m.removeTopicOffsets(e, setaside.Remove{Topics: r.Topics, Until: r.Until}, out)
-	return DeletedOffsets{Offsets: done.Offsets}
-}
-
 // removeTopicOffsets deletes a group's offsets of deleted topics, and sets them aside. It works for groups of all kinds
 // and in all states.
 func (m *Machine) removeTopicOffsets(e *entry, r setaside.Remove, out *output) (done setaside.Result) {
@@ -92,5 +87,3 @@ func (m *Machine) removeTopicOffsets(e *entry, r setaside.Remove, out *output) (
 	}
 	return done
 }
-
-func refuseDeleteTopicOffsets(DeleteTopicOffsets, int16) DeletedOffsets { return DeletedOffsets{} }

@@ -73,7 +73,7 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 		ev.By, ev.Detail, isOfGroup = r.By, r.Detail, false
 	case DeleteOffsets:
 		ev.By, isOfGroup = r.By, false
-	case DeleteTopicOffsets, setaside.Remove:
+	case setaside.Remove:
 		ev.Detail, isOfGroup = history.TopicDeleted.Phrase(), false
 	case setaside.PutBack:
 		ev.Detail, isOfGroup = history.TopicReturned.Phrase(), false

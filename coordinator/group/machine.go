@@ -146,7 +146,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		m.check(e, out)
 		out.Reply(in.Token, Checked{})
 		return
-	case DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
+	case setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
 		op.run(in.Req)
 		m.remember(e, in.Req, out)
 		return

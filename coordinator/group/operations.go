@@ -21,7 +21,7 @@ type operation struct {
 // both a handler and a refusal.
 func (o *operation) run(req Request) {
 	switch req.(type) {
-	case Commit, TxnCommit, Fetch, DeleteTopicOffsets, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
+	case Commit, TxnCommit, Fetch, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
 	default:
 		o.m.ownMembers(o.e)
 	}
@@ -53,8 +53,6 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).leave, refuseLeave)
 	case DeleteOffsets:
 		answer(o, r, (*Machine).deleteOffsets, refuseDeleteOffsets)
-	case DeleteTopicOffsets:
-		answer(o, r, (*Machine).deleteTopicOffsets, refuseDeleteTopicOffsets)
 	case setaside.Remove:
 		answer(o, r, (*Machine).removeTopicOffsets, refuseSetAside)
 	case setaside.PutBack:

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/storage"
 )
 
@@ -168,7 +169,7 @@ func (w *walk) step() {
 	case "delete":
 		w.h.do("delete", Delete{Group: w.group()})
 	case "delete topic":
-		w.h.do("delete topic", DeleteTopicOffsets{Group: w.group(), Topics: map[string][16]byte{w.topic(): {}}})
+		w.h.do("delete topic", setaside.Remove{Group: w.group(), Topics: map[string][16]byte{w.topic(): {}}})
 	case "list":
 		w.h.do("list", List{})
 		w.h.do("ids", IDs{})

@@ -27,7 +27,7 @@ func (m *Machine) Limit(req Request) int {
 		return math.MaxInt
 	}
 	switch req.(type) {
-	case Delete, DeleteOffsets, DeleteTopicOffsets:
+	case Delete, DeleteOffsets:
 		return maxDeletion
 	case SetOffsets:
 		return math.MaxInt // maySetOffsets applies the limit, because a dry run has no records

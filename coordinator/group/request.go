@@ -1,8 +1,6 @@
 package group
 
 import (
-	"time"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/classic"
@@ -95,19 +93,6 @@ type GroupDeleted struct {
 	Changes []OffsetChange
 }
 
-// DeleteTopicOffsets deletes a group's offsets of deleted topics. The response is a DeletedOffsets.
-type DeleteTopicOffsets struct {
-	Group string
-	// Topics contains the deleted topics by name. If there is a new topic with the same name, the value is the id of
-	// the new topic, whose offsets stay.
-	Topics map[string][16]byte
-	// Until may contain a time for a topic. Offsets without a topic id stay if they were committed after this time.
-	Until map[string]time.Time
-}
-
-// DeletedOffsets contains the number of deleted offsets.
-type DeletedOffsets struct{ Offsets int }
-
 // FindTopics asks which groups of the shard have offsets of some topics. It loads no group. The response is a TopicsFound.
 type FindTopics struct{ Topics map[string][16]byte }
 
@@ -138,17 +123,16 @@ type Problem struct {
 	Err        error
 }
 
-func (r Sync) Entity() (string, bool)               { return r.Group, true }
-func (r Heartbeat) Entity() (string, bool)          { return r.Group, true }
-func (r Leave) Entity() (string, bool)              { return r.Group, true }
-func (r Commit) Entity() (string, bool)             { return r.Group, true }
-func (r Fetch) Entity() (string, bool)              { return r.Group, true }
-func (r DeleteOffsets) Entity() (string, bool)      { return r.Group, true }
-func (r Describe) Entity() (string, bool)           { return r.Group, true }
-func (r Delete) Entity() (string, bool)             { return r.Group, true }
-func (r DeleteTopicOffsets) Entity() (string, bool) { return r.Group, true }
-func (r List) Entity() (string, bool)               { return "", false }
-func (r IDs) Entity() (string, bool)                { return "", false }
-func (r FindTopics) Entity() (string, bool)         { return "", false }
-func (r PendingOf) Entity() (string, bool)          { return "", false }
-func (r Quarantined) Entity() (string, bool)        { return "", false }
+func (r Sync) Entity() (string, bool)          { return r.Group, true }
+func (r Heartbeat) Entity() (string, bool)     { return r.Group, true }
+func (r Leave) Entity() (string, bool)         { return r.Group, true }
+func (r Commit) Entity() (string, bool)        { return r.Group, true }
+func (r Fetch) Entity() (string, bool)         { return r.Group, true }
+func (r DeleteOffsets) Entity() (string, bool) { return r.Group, true }
+func (r Describe) Entity() (string, bool)      { return r.Group, true }
+func (r Delete) Entity() (string, bool)        { return r.Group, true }
+func (r List) Entity() (string, bool)          { return "", false }
+func (r IDs) Entity() (string, bool)           { return "", false }
+func (r FindTopics) Entity() (string, bool)    { return "", false }
+func (r PendingOf) Entity() (string, bool)     { return "", false }
+func (r Quarantined) Entity() (string, bool)   { return "", false }

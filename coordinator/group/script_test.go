@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/internal/setaside"
 	"github.com/kcoord/kcoord/coordinator/shard/shardtest"
 )
 
@@ -284,7 +285,7 @@ func (s *script) commitTopics() (topics []kmsg.OffsetCommitRequestTopic) {
 // deleteTopics deletes the offsets of the topics in the argument topics=t,u. The argument id=n means that there are new
 // topics with the same names, which have this topic id.
 func (s *script) deleteTopics() {
-	r := DeleteTopicOffsets{Group: s.group(), Topics: map[string][16]byte{}}
+	r := setaside.Remove{Group: s.group(), Topics: map[string][16]byte{}}
 	for _, t := range s.List("topics") {
 		r.Topics[t] = s.topicID()
 	}

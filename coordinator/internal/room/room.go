@@ -57,7 +57,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 		} else if r.MemberEpoch < 0 {
 			return diskspace.Blocked
 		}
-	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets, group.DeleteTopicOffsets,
+	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets,
 		setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Begin, group.EndRefusals, membercheck.Expire,
 		membercheck.Guard, membercheck.Follow, group.GuardedCommit,
 		group.Drain, group.Marker, txn.End, txn.ForceEnd, txn.RetireID, txn.MarkersDone, txn.PartitionsDeleted, txn.NoteDoubt, txn.Looked,

@@ -74,11 +74,14 @@ func Decode(value []byte) Record {
 	return r
 }
 
-// Remove is like group.DeleteTopicOffsets, but sets the offsets aside. The response is a Result.
+// Remove deletes a group's offsets of deleted topics, and sets them aside. The response is a Result.
 type Remove struct {
-	Group  string
+	Group string
+	// Topics contains the deleted topics by name. If there is a new topic with the same name, the value is the id of
+	// the new topic, whose offsets stay.
 	Topics map[string][16]byte
-	Until  map[string]time.Time
+	// Until may contain a time for a topic. Offsets without a topic id stay if they were committed after this time.
+	Until map[string]time.Time
 	// OldIDs has the ids of the topics that seem deleted. A topic without an id cannot be recognized if it returns, so only
 	// the history keeps its offsets.
 	OldIDs map[string][16]byte
