@@ -32,7 +32,8 @@ func (n *Node) noteDoubt(r txn.NoteDoubt) error {
 	return cmp.Or(err, kerr.ErrorForCode(result.Code))
 }
 
-// loadDoubts loads each transactional id that has a handover, because it may have partitions in doubt. An idle producer would
+// loadDoubts loads each transactional id that has the record ownership.ProducerChange, because it may have partitions in
+// doubt. An idle producer would
 // not load its id, so the sweeps would miss its late records.
 func (n *Node) loadDoubts() {
 	for {

@@ -96,7 +96,7 @@ func TestOffsetsAtTheBrokerStopWaiting(t *testing.T) {
 		w.expectNow("the offsets", offsets, "abort")
 	})
 	inWorld(t, "after a deletion that kcoord has seen", func(w *world) {
-		var topics witnessedTopic
+		var topics proxiedTopic
 		topics.show(1)
 		w.reopen(&notedBackend{Backend: w.store.Crash()}, Options{Topics: &topics, Catalog: topics.catalog.Load})
 		_, offsets := end(w, true)

@@ -44,11 +44,11 @@ func TestMissingPartitionGetsItsMarker(t *testing.T) {
 	}
 }
 
-// witnessedTopic is a cluster whose deletions pass through kcoord.
-type witnessedTopic struct{ changingTopic }
+// proxiedTopic is a cluster whose deletions pass through kcoord.
+type proxiedTopic struct{ changingTopic }
 
-func (*witnessedTopic) SawDeletion([16]byte) bool { return true }
-func (*witnessedTopic) SilentSince() time.Time    { return time.Time{} }
+func (*proxiedTopic) SawDeletion([16]byte) bool { return true }
+func (*proxiedTopic) SilentSince() time.Time    { return time.Time{} }
 
 func TestMirrorWaitsForMissingMarker(t *testing.T) {
 	end := func(w *world, isCommit bool) {
@@ -90,7 +90,7 @@ func TestMirrorWaitsForMissingMarker(t *testing.T) {
 		expectHeld(w, false)
 	})
 	inWorld(t, "not after a deletion that kcoord has seen", func(w *world) {
-		var topics witnessedTopic
+		var topics proxiedTopic
 		topics.show(1)
 		w.reopen(&notedBackend{Backend: w.store.Crash()}, Options{Topics: &topics, Catalog: topics.catalog.Load})
 		end(w, true)
@@ -105,13 +105,13 @@ func TestMissingMarkerExpires(t *testing.T) {
 		w.hide(0)
 		p.end(true)
 		w.wait(30*24*time.Hour - time.Minute)
-		if got := w.node.comparison.OwedMarkers("p"); !slices.Equal(got, []string{"t-0"}) {
-			w.fatalf("before the retention time, the owed markers are %q", got)
+		if got := w.node.comparison.UnwrittenMarkers("p"); !slices.Equal(got, []string{"t-0"}) {
+			w.fatalf("before the retention time, the unwritten markers are %q", got)
 		}
 		w.wait(2 * time.Minute)
 		w.restart()
-		if got := w.node.comparison.OwedMarkers("p"); len(got) > 0 {
-			w.fatalf("after the retention time, the owed markers are %q", got)
+		if got := w.node.comparison.UnwrittenMarkers("p"); len(got) > 0 {
+			w.fatalf("after the retention time, the unwritten markers are %q", got)
 		}
 	})
 }

@@ -147,7 +147,7 @@ func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group
 	return err
 }
 
-// Committing asks the shards first, because a commit is stored as owed before its shard completes it.
+// Committing asks the shards first, because a commit's unwritten markers are stored before its shard completes it.
 func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 	responses, err := s.n.txns.AskAll(txn.ListCommitting{})
 	for _, resp := range responses {
@@ -156,8 +156,8 @@ func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 			all = append(all, s.commitOf(c, nil))
 		}
 	}
-	for _, owed := range s.n.comparison.OwedCommits() {
-		all = append(all, s.commitOf(owed.Committing, owed.Partitions))
+	for _, unmarked := range s.n.comparison.UnmarkedCommits() {
+		all = append(all, s.commitOf(unmarked.Committing, unmarked.Partitions))
 	}
 	return all, err
 }

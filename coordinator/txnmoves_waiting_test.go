@@ -105,7 +105,7 @@ func TestCommitsMoveAnIDWithoutAnError(t *testing.T) {
 			s.t.Errorf("the commit has issued %v, and its retry %v, after %d InitProducerIds", p, again, s.broker.inits)
 		}
 		status, _ := s.Inspect(s.t.Context(), entity.Name{Kind: entity.Txn, ID: "x"})
-		if h := string(status.Records[ownership.Handover]); !strings.Contains(h, `"isTold":true`) {
+		if h := string(status.Records[ownership.ProducerChange]); !strings.Contains(h, `"isTold":true`) {
 			s.t.Errorf("after a restore, a give-back would look like the fence of this take: %s", h)
 		}
 		p = s.commit(p)
@@ -201,11 +201,11 @@ func TestAMoveNeverIssuesEpoch0(t *testing.T) {
 	}
 }
 
-func TestThePlanOfAGiveBackNamesOwedMarkers(t *testing.T) {
+func TestThePlanOfAGiveBackNamesUnwrittenMarkers(t *testing.T) {
 	inTxnSite(t, func(s *txnSite) {
 		s.take()
-		s.txnOwners.mover.OwedMarkers = func(string) []string { return []string{"paid-0", "paid-1"} }
-		s.expectMove(planOf(giveBackTxns), MovePlanned, "owes markers to paid-0, paid-1")
+		s.txnOwners.mover.UnwrittenMarkers = func(string) []string { return []string{"paid-0", "paid-1"} }
+		s.expectMove(planOf(giveBackTxns), MovePlanned, "must still write markers to paid-0, paid-1")
 	})
 }
 

@@ -49,7 +49,7 @@ func checkNoNames(o Options) error {
 		err = log.Entities(func(name []byte, _ []storage.Located, _ bool) error { return found(string(name)) })
 		if err == nil {
 			err = log.LoadOrphans([][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}, func(_ storage.Offset, r storage.Record) error {
-				if name, label, _ := ownership.ParseKey(r.Key); label != ownership.Handover {
+				if name, label, _ := ownership.ParseKey(r.Key); label != ownership.ProducerChange {
 					return found(name)
 				}
 				return nil

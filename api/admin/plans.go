@@ -49,7 +49,7 @@ func resetOf(req *adminpb.PlanOffsetsRequest) *plans.Reset {
 	return r
 }
 
-// PlanRestore plans the way back to earlier offsets.
+// PlanRestore plans a reset to earlier offsets.
 func (h *historyService) PlanRestore(ctx context.Context, req *adminpb.PlanRestoreRequest) (*adminpb.PlanRestoreResponse, error) {
 	r, err := h.planner.PlanRestore(ctx, restoreOf(req))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// PlanRestores plans the way back for many groups.
+// PlanRestores plans a reset of many groups to earlier offsets.
 func (h *historyService) PlanRestores(req *adminpb.PlanRestoresRequest, stream grpc.ServerStreamingServer[adminpb.PlanRestoresResponse]) error {
 	many := &plans.RestoreMany{Each: *restoreOf(req.GetEach())}
 	if req.GetSinceMs() != 0 {

@@ -340,7 +340,7 @@ func TestSendOffsetsOfOutsider(t *testing.T) {
 	for id, refusal := range map[string]string{"missing": "GROUP_ID_NOT_FOUND", "empty": "UNKNOWN_MEMBER_ID", "stable": "UNKNOWN_MEMBER_ID"} {
 		for generation, want := range map[int]string{-2: "generation is missing", -1: "generation is missing", 0: refusal, 1: refusal} {
 			st, _ := w.mustFail("Transactions/SendOffsetsToTransaction", fmt.Sprintf(`{"transactional_id":"pay-1","producer_id":1000,"producer_epoch":0,`+
-				`"group":{"group":%q,"generation":%d,"member_id":"stranger"},"offsets":[{"topic":"orders","offset":5}]}`, id, generation))
+				`"group":{"group":%q,"generation":%d,"member_id":"unknown"},"offsets":[{"topic":"orders","offset":5}]}`, id, generation))
 			if !strings.Contains(st.Message(), want) {
 				t.Errorf("group %s, generation %d: got %v, want %s", id, generation, st, want)
 			}

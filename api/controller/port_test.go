@@ -119,9 +119,9 @@ func TestTLSIsMutual(t *testing.T) {
 	node, _ := open(t, withTLS(t, settings))
 	plain, _ := open(t, Options{})
 	settings.KeystoreLocation = ssltest.NewCA(t, "ca").Issue(t, "node").Keystore
-	stranger, _ := open(t, withTLS(t, settings))
+	untrusted, _ := open(t, withTLS(t, settings))
 	anonymous, _ := open(t, withTLS(t, ssl.Settings{TruststoreLocation: ca.Truststore}))
-	for name, other := range map[string]*Port{"no TLS": plain, "another certificate": stranger, "no certificate": anonymous} {
+	for name, other := range map[string]*Port{"no TLS": plain, "another certificate": untrusted, "no certificate": anonymous} {
 		if echo(t, other, node.Addr().String()) == nil || echo(t, node, other.Addr().String()) == nil {
 			t.Errorf("a node with %s was accepted", name)
 		}

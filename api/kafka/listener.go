@@ -11,7 +11,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/internal/net/ssl"
-	"github.com/kcoord/kcoord/internal/peer/handover"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
 // Listener is one entry of the setting listeners. It stands in front of one listener of the brokers.
@@ -44,7 +44,7 @@ type port struct {
 	listener  *Listener
 	node      int32 // the broker whose clients use it; -1: kcoord's own port
 	l         net.Listener
-	gate      *handover.Gate // nil unless a quorum can move the broker to another gateway
+	gate      *reroute.Gate // nil unless a quorum can move the broker to another gateway
 	dials     dialQueue
 	announced atomic.Pointer[announcement]
 	versions  atomic.Pointer[kmsg.ApiVersionsResponse] // see shareVersions

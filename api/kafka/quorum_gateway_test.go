@@ -15,7 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
-	"github.com/kcoord/kcoord/internal/peer/handover"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
 // pipedGateway runs a test with fake time. Its port belongs to a gateway, and gives each connection to a broker to the test.
@@ -49,18 +49,18 @@ func received(t *testing.T, broker net.Conn) []byte {
 	return request
 }
 
-// TestHandover moves a broker while a producer has one request at the broker, and sends the next one.
-func TestHandover(t *testing.T) {
+// TestReroute moves a broker while a producer has one request at the broker, and sends the next one.
+func TestReroute(t *testing.T) {
 	pipedGateway(t, func(t *testing.T, s saslServer, brokers chan net.Conn) {
-		gate := handover.NewGate(nil)
+		gate := reroute.NewGate(nil)
 		s.port.node, s.port.gate = 1, gate
-		gate.Set(handover.Assigned)
+		gate.Set(reroute.Assigned)
 		producer, record := s.connect(), plainRecord(-1)
 		first := producer.send(7, record)
 		broker := <-brokers
 		request := received(t, broker)
 
-		gate.Set(handover.Draining)
+		gate.Set(reroute.Draining)
 		producer.send(7, record)
 		synctest.Wait()
 		if !gate.IsClaimed() {
@@ -72,7 +72,7 @@ func TestHandover(t *testing.T) {
 			t.Error("the broker may not move, although it has answered")
 		}
 
-		gate.Set(handover.Moved)
+		gate.Set(reroute.Moved)
 		broker.SetReadDeadline(time.Now().Add(patience))
 		if _, err := readFrame(broker); err == nil {
 			t.Error("the held request has reached the broker")

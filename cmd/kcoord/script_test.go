@@ -64,7 +64,7 @@ func TestScripts(t *testing.T) {
 	}
 	t.Cleanup(func() { busy.Close() }) // the scripts run after this function has returned
 	ca := ssltest.NewCA(t, "ca")
-	alice, stranger := ca.Issue(t, "alice"), ssltest.NewCA(t, "ca").Issue(t, "alice")
+	alice, untrusted := ca.Issue(t, "alice"), ssltest.NewCA(t, "ca").Issue(t, "alice")
 	sets := t.TempDir()
 	copySegments(t, sets)
 	params := testscript.Params{
@@ -75,7 +75,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("GOGC", "400") // most commands then end before their first garbage collection
 			env.Setenv("CA", ca.Truststore)
 			env.Setenv("CERT", alice.Keystore)
-			env.Setenv("UNTRUSTED_CERT", stranger.Keystore)
+			env.Setenv("UNTRUSTED_CERT", untrusted.Keystore)
 			env.Setenv("DOCS", docs)
 			env.Setenv("BUSY", busy.Addr().String())
 			env.Setenv("ODD", "odd\x1b[31m\n\u009bname")

@@ -232,7 +232,7 @@ func (m *Machine) becomeConsumer(e *entry, r consumer.Heartbeat, out *output) (r
 		return nil, failure
 	}
 	if old != nil {
-		old.HandOver(&m.step)
+		old.RejoinParked(&m.step)
 	}
 	m.close(e)
 	e.members = &consumerMembers{g, m}

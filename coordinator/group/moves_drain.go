@@ -165,7 +165,7 @@ func (m *Machine) drain(e *entry, _ Drain, _ *output) Drained {
 	switch {
 	case !e.isDraining():
 	case e.classic() != nil:
-		e.classic().HandOver(&m.step)
+		e.classic().RejoinParked(&m.step)
 	case e.consumer() != nil && m.cfg.Consumer.Enabled:
 		e.consumer().RemoveAbsent()
 	}

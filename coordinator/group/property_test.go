@@ -93,7 +93,7 @@ func (w *walk) seldom(what string, of int) bool { return rapid.IntRange(1, of).D
 
 // client returns a client, in most cases with the right member id, instance and generation.
 func (w *walk) client() client {
-	if len(w.clients) == 0 || w.seldom("stranger", 12) || w.goesBack && w.seldom("no member", 3) {
+	if len(w.clients) == 0 || w.seldom("unknown member", 12) || w.goesBack && w.seldom("no member", 3) {
 		return client{group: w.group(), id: rapid.SampledFrom([]string{"", "nobody"}).Draw(w.t, "id"), generation: -1, instance: w.instance()}
 	}
 	c := *rapid.SampledFrom(w.recent()).Draw(w.t, "client")

@@ -102,7 +102,7 @@ func TestTxnCommitFence(t *testing.T) {
 			for _, config := range []string{"legacy=" + policy + " legacy-of=h:" + other, "legacy=" + other + " legacy-of=g:" + policy} {
 				t.Run(g.name+"/"+config, func(t *testing.T) {
 					g.expect(t, config, policy, 2, fenceCommit{epoch: -1})
-					for _, member := range []string{"", "a", "stranger"} {
+					for _, member := range []string{"", "a", "unknown"} {
 						for _, instance := range []string{"", "i", "unknown"} {
 							for epoch := int32(-3); epoch <= 5; epoch++ {
 								g.expect(t, config, policy, 3, fenceCommit{member, instance, epoch})

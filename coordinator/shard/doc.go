@@ -16,7 +16,7 @@
 //
 // # Locking
 //
-// The caller runs the step and holds the shard's lock. A goroutine for each shard would add two handovers to every
+// The caller runs the step and holds the shard's lock. A goroutine for each shard would add two goroutine switches to every
 // request. The functions that receive replies are called after the lock is released. They may call the shard again, but
 // must not block.
 //

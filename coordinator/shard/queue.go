@@ -3,7 +3,7 @@ package shard
 import "github.com/kcoord/kcoord/storage"
 
 // maxCopied is the largest number of released deliveries that are copied, so that their slice can be used again. If
-// there are more, the whole slice is handed over.
+// there are more, the caller gets the whole slice.
 const maxCopied = 2
 
 // position counts the records and confirmations that a shard has requested, or that its log has completed.
@@ -32,7 +32,7 @@ func (q *queue[Resp, Eff]) popTo(end position, out []delivery[Resp, Eff]) []deli
 	for n < len(q.items) && end.reaches(q.items[n].gate) {
 		n++
 	}
-	if n == len(q.items) && len(out) == 0 && n-q.head > maxCopied { // hand over a long queue without a copy
+	if n == len(q.items) && len(out) == 0 && n-q.head > maxCopied { // return a long queue without a copy
 		out = q.items[q.head:]
 		q.items, q.head = nil, 0
 		return out

@@ -70,7 +70,7 @@ func TestSecondMoveDropsFencedProducers(t *testing.T) {
 		"committed":   {false, Former{Producer: next, Status: state.CompleteCommit}, 1},
 		"later epoch": {false, Former{Producer: Producer{ID: 8, Epoch: 1}, Status: state.Empty}, 1},
 	} {
-		h := handover{Next: next, IsUsed: tc.isUsed, Formers: []Former{{Producer: Producer{ID: 7}}}}
+		h := producerChange{Next: next, IsUsed: tc.isUsed, Formers: []Former{{Producer: Producer{ID: 7}}}}
 		got := h.followedBy(tc.latest)
 		if len(got) != tc.want {
 			t.Errorf("%s: got %+v, want %d producers", name, got, tc.want)
@@ -80,7 +80,7 @@ func TestSecondMoveDropsFencedProducers(t *testing.T) {
 
 // TestGiveBackWithTheOldProducerID covers a broker that still has the producer id from before the take.
 func TestGiveBackWithTheOldProducerID(t *testing.T) {
-	h := handover{Next: Producer{ID: 7, Epoch: 4}, Formers: []Former{{Producer: Producer{ID: 7, Epoch: 3}}}}
+	h := producerChange{Next: Producer{ID: 7, Epoch: 4}, Formers: []Former{{Producer: Producer{ID: 7, Epoch: 3}}}}
 	for epoch, isFenced := range map[Epoch]bool{3: true, 4: false, 5: false} {
 		got := h.answer(Pass{Action: ActCommit, Producer: Producer{ID: 7, Epoch: epoch}}, false)
 		if (got.Code == producerFenced) != isFenced {

@@ -205,7 +205,7 @@ func record(r state.Record) string {
 	case r.Kind == state.KindOther:
 		id, label, _ := ownership.ParseKey(r.Key)
 		s := fmt.Sprintf("record %s: %s deleted=%t", id, label, r.Tombstone)
-		for _, d := range cmp.Or(decodeHandover(r.Value), &handover{}).Doubts {
+		for _, d := range cmp.Or(decodeProducerChange(r.Value), &producerChange{}).Doubts {
 			s += fmt.Sprintf("; doubt about %s until %s", doubt(d), shardtest.Elapsed(d.Until))
 		}
 		return s

@@ -58,12 +58,12 @@ func (m *Machine) save(e *entry, ev *Event) {
 
 // hasBudget reports whether the id may write a routine event now.
 func (m *Machine) hasBudget(e *entry) bool {
-	debt := time.Duration(e.budgetFull-m.now.UnixMilli()) * time.Millisecond
-	if debt > burstOfWrites*writeInterval { // the clock was set back
+	untilFull := time.Duration(e.budgetFull-m.now.UnixMilli()) * time.Millisecond
+	if untilFull > burstOfWrites*writeInterval { // the clock was set back
 		e.budgetFull = 0
 		return true
 	}
-	return debt <= (burstOfWrites-1)*writeInterval
+	return untilFull <= (burstOfWrites-1)*writeInterval
 }
 
 // saveDelayed tries again to write the events that wait.

@@ -188,13 +188,13 @@ func (m *Machine) look(e *entry, d Doubt, topics Topics, isAwaited bool, out *ou
 // withoutPendingMarkers leaves out the partitions in which kcoord still has to end a transaction of a producer id.
 func (m *Machine) withoutPendingMarkers(e *entry, id ProducerID, topics Topics) Topics {
 	if m.awaitsMarker != nil {
-		var owed Topics
+		var unmarked Topics
 		for topic, partition := range topics.All() {
 			if one := (Topics{{Name: topic, Partitions: []int32{partition}}}); m.awaitsMarker(id, one) {
-				owed = append(owed, one...)
+				unmarked = append(unmarked, one...)
 			}
 		}
-		topics = topics.Without(state.TopicsOf(owed...))
+		topics = topics.Without(state.TopicsOf(unmarked...))
 	}
 	if t := m.hard.Txn(e.id); t != nil && t.Producer.ID == id {
 		return topics.Without(t.Topics)
@@ -240,19 +240,19 @@ func (m *Machine) dropDoubts(e *entry, id ProducerID, out *output) {
 	}
 }
 
-// storeDoubts replaces the doubts of an id. They are part of the handover, because that record is valid for both owners.
+// storeDoubts replaces the doubts of an id. They are part of the producerChange, because that record is valid for both owners.
 func (m *Machine) storeDoubts(e *entry, doubts []Doubt, out *output) {
-	h := cmp.Or(e.handover(), &handover{Next: state.NoProducer})
+	h := cmp.Or(e.producerChange(), &producerChange{Next: state.NoProducer})
 	h.Doubts = slices.DeleteFunc(doubts, func(d Doubt) bool { return len(d.Topics) == 0 && !d.IsEpochOver })
 	h.At = m.now
 	h.store(e.id, out)
 }
 
-// applyDoubts follows a change of the handover. It ignores the doubts in a restored log, because their partitions may hold
+// applyDoubts follows an update of the producerChange. It ignores the doubts in a restored log, because their partitions may hold
 // later transactions.
 func (m *Machine) applyDoubts(e *entry, isRestored bool) {
 	e.doubts = nil
-	if h := e.handover(); h != nil && !isRestored {
+	if h := e.producerChange(); h != nil && !isRestored {
 		e.doubts = h.Doubts
 	}
 	switch {

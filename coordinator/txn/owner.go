@@ -52,7 +52,7 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	}
 	e := m.dir.Entry(id)
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
-	if label == ownership.Handover {
+	if label == ownership.ProducerChange {
 		m.applyDoubts(e, offset < m.cfg.RestoredBefore)
 	}
 	m.dir.Applied(e, offset)

@@ -55,13 +55,13 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 	if e.own.Move() != nil || r.IsAtBroker != (t == nil) || t != nil && t.Status.Open() {
 		return Result{concurrentTransactions}
 	}
-	h := cmp.Or(e.handover(), &handover{Next: state.NoProducer})
+	h := cmp.Or(e.producerChange(), &producerChange{Next: state.NoProducer})
 	h.Retired, h.LastUsed, h.At = &r.AtBroker, r.LastUsed, m.now
 	if t != nil {
 		h.RetiredID = t.Producer.ID
 	}
 	h.IsUsed = h.IsAtBroker // no former producer may get h.Next any more
-	writeHandover(e, h, out)
+	writeProducerChange(e, h, out)
 	if t == nil {
 		return Result{none}
 	}
@@ -74,7 +74,7 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 }
 
 // retired returns the producer that an id has at its owner for as long as it is retired, or nil. h may be nil.
-func (e *entry) retired(h *handover) *Producer {
+func (e *entry) retired(h *producerChange) *Producer {
 	switch {
 	case h == nil || h.Retired == nil:
 		return nil

@@ -127,7 +127,7 @@ func TestFailedDowngradeKeepsConsumers(t *testing.T) {
 			t.Errorf("a heartbeat during the checkpoint got %v", err)
 		}
 		if err := commitAs(t, n, "g", "zombie", epoch, 9); err == nil {
-			t.Error("a stranger has committed during the checkpoint")
+			t.Error("an unknown member has committed during the checkpoint")
 		}
 		return 0, errors.New("the disk is full")
 	}, withConsumers)

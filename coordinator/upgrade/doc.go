@@ -21,7 +21,7 @@
 //
 // The package does not know what a shard stores. It uses shards only through the type Shard.
 //
-// # The way back
+// # Undoing a downgrade
 //
 // Undo keeps the current log, because its offsets, transactions and private records must agree with each other and with
 // the brokers. It takes a record from the checkpoint only if the current one is exactly the result of rewriting it. So no

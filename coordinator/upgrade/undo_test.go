@@ -107,8 +107,8 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 }
 
 func TestEpochsDoNotRepeatAfterADowngrade(t *testing.T) {
-	for _, wayBack := range []string{"upgrade", "restore"} {
-		t.Run(wayBack, func(t *testing.T) {
+	for _, method := range []string{"upgrade", "restore"} {
+		t.Run(method, func(t *testing.T) {
 			fs := vfs.NewMem()
 			b := openPebble(t, fs)
 			defer b.Close()
@@ -116,11 +116,11 @@ func TestEpochsDoNotRepeatAfterADowngrade(t *testing.T) {
 			old := joinConsumer(t, n, "g", "zombie")
 			checkpoint := forceOldFormats(t, n, fs)
 			var err error
-			if wayBack == "upgrade" {
+			if method == "upgrade" {
 				_, err = n.Versions.Change(t.Context(), upgrade.Change{To: metadataversion.TargetOf(metadataversion.Latest)})
 			}
 			n.Close()
-			if wayBack == "restore" {
+			if method == "restore" {
 				err = undoAll(b, checkpoint)
 			}
 			if err != nil {

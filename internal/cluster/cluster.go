@@ -29,7 +29,7 @@ var coordinatorFailures = []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNot
 type Client struct {
 	Sender
 
-	overdue *sync.Map // the node ids of the witnesses that still owe a response to an earlier call
+	overdue *sync.Map // the node ids of the brokers that have not answered an earlier call yet
 	shared  *Client
 }
 
@@ -116,7 +116,7 @@ func (c *Client) Each(ctx context.Context, req kmsg.Request) (all []kmsg.Respons
 	return all, err
 }
 
-// Topic returns a topic and the ids of the live brokers, as the witness with the highest leader epochs shows them. It does
+// Topic returns a topic and the ids of the live brokers, as the broker with the highest leader epochs shows them. It does
 // not retry, and does not create the topic. The topic's error code is returned as a *kerr.Error, together with the brokers.
 func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataResponseTopic, live []int32, err error) {
 	v, err := c.newestView(ctx, name, 0, lenient)
@@ -127,7 +127,7 @@ func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataRespons
 }
 
 // Locate returns the coordinators of names, in their order. It does not retry. A name has the error COORDINATOR_NOT_AVAILABLE
-// if the witnesses differ and the leader epochs do not decide, for example because the account may not describe them.
+// if the brokers' answers differ and the leader epochs do not decide, for example because the account may not describe them.
 func (c *Client) Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error) {
 	return c.locate(ctx, kind, ids, lenient)
 }
@@ -139,17 +139,17 @@ func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) erro
 	if err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(first.witnesses(nil), func(id int32) bool { return id == node })
+	others := slices.DeleteFunc(first.pollOrder(nil), func(id int32) bool { return id == node })
 	if len(others) == 0 {
 		return nil
 	}
-	views, err := poll(ctx, c, append([]int32{node}, others...), lenient, func(ctx context.Context, witness int32) (view, error) {
-		return c.viewAt(ctx, witness, entity.Topic(kind))
+	views, err := poll(ctx, c, append([]int32{node}, others...), lenient, func(ctx context.Context, id int32) (view, error) {
+		return c.viewAt(ctx, id, entity.Topic(kind))
 	})
 	if err != nil {
 		return err
 	}
-	own := slices.IndexFunc(views, func(v view) bool { return v.witness == node })
+	own := slices.IndexFunc(views, func(v view) bool { return v.source == node })
 	if own < 0 || slices.ContainsFunc(views, func(v view) bool { return v.deposes(views[own]) }) {
 		return fmt.Errorf("broker %d may be cut off from its cluster: %w", node, kerr.CoordinatorNotAvailable)
 	}
@@ -160,7 +160,7 @@ func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) erro
 type coordinators = []kmsg.FindCoordinatorResponseCoordinator
 
 func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r rigor) (coordinators, error) {
-	ids = slices.Clone(ids) // an overdue witness uses them after the call
+	ids = slices.Clone(ids) // an overdue request uses them after the call
 	find := func(ctx context.Context, node int32) (coordinators, error) { return c.find(ctx, node, kind, ids) }
 	first, err := c.viewAt(ctx, AnyBroker)
 	switch {
@@ -177,8 +177,8 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 			return found, err
 		}
 	}
-	witnesses := first.witnesses(nil)
-	answers, err := poll(ctx, c, witnesses, r, find)
+	brokers := first.pollOrder(nil)
+	answers, err := poll(ctx, c, brokers, r, find)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 		progress int64
 		found    coordinators
 	}
-	all, err := poll(ctx, c, witnesses, r, func(ctx context.Context, node int32) (dated, error) {
+	all, err := poll(ctx, c, brokers, r, func(ctx context.Context, node int32) (dated, error) {
 		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // first, so that the coordinators are at least as new
 		if err != nil {
 			return dated{}, err

@@ -307,7 +307,7 @@ func TestSilentBrokers(t *testing.T) {
 }
 
 func TestPanicIsNoAnswer(t *testing.T) {
-	inWorld(t, "witnesses", 3, func(w *world) {
+	inWorld(t, "the brokers that are asked", 3, func(w *world) {
 		panicstest.Expect(w.t, 2, 0)
 		w.brokers[2].hasBug, w.brokers[3].hasBug = true, true
 		if w.located() != failed {

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// A poll asks witnessesAtOnce brokers, and replaces those that fail, up to maxWitnesses in all.
-	witnessesAtOnce, maxWitnesses = 3, 8
+	// A poll asks askedAtOnce brokers, and replaces those that fail, up to maxAsked in all.
+	askedAtOnce, maxAsked = 3, 8
 	// After its first answer, a poll waits secondWait for the next one. After that it waits thirdWait for the last one.
 	secondWait, thirdWait = time.Second, 250 * time.Millisecond
-	// maxOverdue limits the request to a witness. A broker that hangs delays the calls once in this time.
+	// maxOverdue is the timeout of the request to one broker. A broker that hangs delays the calls once in this time.
 	maxOverdue = 10 * time.Second
 )
 
@@ -34,10 +34,10 @@ func poll[T any](ctx context.Context, c *Client, brokers []int32, r rigor, ask f
 		err    error
 	}
 	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOverdue)
-	results, pending, rest := make(chan result, maxWitnesses), map[int32]bool{}, brokers
+	results, pending, rest := make(chan result, maxAsked), map[int32]bool{}, brokers
 	var timeout <-chan time.Time
 	for asked, isLate := 0, false; !isLate; {
-		for ; len(rest) > 0 && len(pending)+len(answers) < witnessesAtOnce && asked < maxWitnesses; rest = rest[1:] {
+		for ; len(rest) > 0 && len(pending)+len(answers) < askedAtOnce && asked < maxAsked; rest = rest[1:] {
 			node := rest[0]
 			if _, isOverdue := c.overdue.Load(node); !isOverdue {
 				pending[node], asked = true, asked+1

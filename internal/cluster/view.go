@@ -13,7 +13,7 @@ import (
 
 // view is one broker's answer about the live brokers, and about at most one topic.
 type view struct {
-	witness int32 // may be AnyBroker
+	source  int32 // the broker that has answered; may be AnyBroker
 	brokers []kmsg.MetadataResponseBroker
 	topic   kmsg.MetadataResponseTopic
 }
@@ -31,21 +31,21 @@ func (c *Client) viewAt(ctx context.Context, node int32, topic ...string) (view,
 	if len(resp.Topics) < len(topic) || len(resp.Brokers) == 0 {
 		return view{}, errors.New("the broker's metadata is incomplete")
 	}
-	v := view{witness: node, brokers: resp.Brokers}
+	v := view{source: node, brokers: resp.Brokers}
 	if len(topic) > 0 {
 		v.topic = resp.Topics[0]
 	}
 	return v, nil
 }
 
-// newestView returns the view with the highest leader epochs. The witnesses are the replicas of the given partition if
+// newestView returns the view with the highest leader epochs. It asks the replicas of the given partition if
 // possible, because a new leader is one of them.
 func (c *Client) newestView(ctx context.Context, topic string, partition int32, r rigor) (view, error) {
 	newest, err := c.viewAt(ctx, AnyBroker, topic)
 	if err != nil || len(newest.brokers) == 1 || errors.Is(newest.err(), kerr.TopicAuthorizationFailed) {
 		return newest, err
 	}
-	views, err := poll(ctx, c, newest.witnesses(newest.partition(partition).Replicas), r, func(ctx context.Context, node int32) (view, error) {
+	views, err := poll(ctx, c, newest.pollOrder(newest.partition(partition).Replicas), r, func(ctx context.Context, node int32) (view, error) {
 		return c.viewAt(ctx, node, topic)
 	})
 	for _, v := range views {
@@ -73,14 +73,14 @@ func (v view) progress() (sum int64) {
 	return sum
 }
 
-// deposes reports whether v has a later leader epoch for a partition that the other witness claims to lead. If the
+// deposes reports whether v has a later leader epoch for a partition that the source of the other view claims to lead. If the
 // account may not see the epochs, the live brokers decide: the controller fences a broker that it cannot reach.
 func (v view) deposes(other view) bool {
 	if len(v.topic.Partitions) == 0 || len(other.topic.Partitions) == 0 {
-		return !slices.Contains(v.live(), other.witness)
+		return !slices.Contains(v.live(), other.source)
 	}
 	return slices.ContainsFunc(other.topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-		return p.Leader == other.witness && v.partition(p.Partition).LeaderEpoch > p.LeaderEpoch
+		return p.Leader == other.source && v.partition(p.Partition).LeaderEpoch > p.LeaderEpoch
 	})
 }
 
@@ -101,9 +101,9 @@ func (v view) live() (ids []int32) {
 	return ids
 }
 
-// witnesses returns the live brokers in the order in which they are asked: the preferred ones, and then one of each rack,
+// pollOrder returns the live brokers in the order in which they are asked: the preferred ones, and then one of each rack,
 // because a rack may lose the controller as a whole. The order is stable, so that few connections are needed.
-func (v view) witnesses(preferred []int32) []int32 {
+func (v view) pollOrder(preferred []int32) []int32 {
 	rank, inRack := map[int32]int{}, map[string]int{}
 	for _, b := range slices.SortedFunc(slices.Values(v.brokers), func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }) {
 		rack := *cmp.Or(b.Rack, new(""))

@@ -62,7 +62,7 @@ func (b *Backend) commitLoop() {
 	}
 }
 
-// limitTails slows the caller down to the speed of the folds.
+// limitTails blocks the writer while too many records wait to be copied to the key table.
 func (b *Backend) limitTails() { b.shortenTails(maxExcess * b.opts.FoldTotalBytes) }
 
 // takeWriteSet takes the shard's oldest write set.

@@ -23,7 +23,7 @@ type Reach struct {
 	HasBroker bool
 	// IsStopping means that a sidecar's broker seems to shut down.
 	IsStopping bool
-	// Missed has the running brokers to which the node cannot connect. It is nil if they are unknown.
+	// Missed lists the running brokers that the node cannot reach. It is nil if they are unknown.
 	Missed []int32
 	// IsFound means that the address which clients get for the node leads to it. IsLost means that it leads elsewhere, or no
 	// longer works. IsUnverified means that the node cannot connect to it. All are false until the node has tried.

@@ -73,7 +73,7 @@ func TestServicesCheckTheCluster(t *testing.T) {
 	simulate(t, 3, func(o *Options) {
 		o.ServeService = func(service byte, c net.Conn) error {
 			if service != 'm' {
-				t.Error("a stranger has reached a service")
+				t.Error("a node of another cluster has reached a service")
 			}
 			_, err := c.Write([]byte{service})
 			return errors.Join(err, c.Close())
@@ -86,11 +86,11 @@ func TestServicesCheckTheCluster(t *testing.T) {
 		}
 		conn.Close()
 
-		stranger := c.newNode()
-		stranger.options.ClusterID, stranger.options.ServeService = "other", nil
-		_, err := c.start(stranger).DialService(l.alive, a.addressOf(l.options.Self), 's')
+		foreign := c.newNode()
+		foreign.options.ClusterID, foreign.options.ServeService = "other", nil
+		_, err := c.start(foreign).DialService(l.alive, a.addressOf(l.options.Self), 's')
 		if err == nil || !strings.Contains(err.Error(), "cluster id") {
-			t.Errorf("a stranger got %v", err)
+			t.Errorf("a node of another cluster got %v", err)
 		}
 	})
 }

@@ -185,7 +185,7 @@ func TestNodesUpdateThemselves(t *testing.T) {
 	}
 }
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestForeignNodesAreRefused(t *testing.T) {
 	for text, change := range map[string]func(*Options){
 		"it has the cluster id other":  func(o *Options) { o.ClusterID = "other" },
 		"must be equal on all nodes":   func(o *Options) { o.Settings = "shards=1" },

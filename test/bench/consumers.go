@@ -202,14 +202,14 @@ func (b *bench) prepareConvergence(s *server, topics []string, size int) func() 
 				}
 				mu.Lock()
 				delete(ready, m)
-				if !m.OwesAck && m.Partitions() == partitionsPerMember {
+				if !m.MustAck && m.Partitions() == partitionsPerMember {
 					ready[m] = true
 				}
 				if len(ready) == size {
 					finish()
 				}
 				mu.Unlock()
-				if m.OwesAck {
+				if m.MustAck {
 					continue
 				}
 				select {

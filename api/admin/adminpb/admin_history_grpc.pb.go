@@ -30,7 +30,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// History shows the past events of groups, and plans the way back. Offsets.ApplyOffsets applies its plans. Times are
+// History shows the past events of groups, and plans resets to earlier offsets. Offsets.ApplyOffsets applies its plans. Times are
 // in milliseconds since 1970.
 type HistoryClient interface {
 	// ListGroupEvents lists the history of a group, also of a deleted one, the oldest event first.
@@ -122,7 +122,7 @@ type History_PlanRestoresClient = grpc.ServerStreamingClient[PlanRestoresRespons
 // All implementations must embed UnimplementedHistoryServer
 // for forward compatibility.
 //
-// History shows the past events of groups, and plans the way back. Offsets.ApplyOffsets applies its plans. Times are
+// History shows the past events of groups, and plans resets to earlier offsets. Offsets.ApplyOffsets applies its plans. Times are
 // in milliseconds since 1970.
 type HistoryServer interface {
 	// ListGroupEvents lists the history of a group, also of a deleted one, the oldest event first.

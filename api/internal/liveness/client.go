@@ -36,7 +36,8 @@ func (u *User) SetClient(socket *net.TCPConn, isIdle func() bool) {
 	u.client.Store(&client{socket: socket, isIdle: isIdle})
 }
 
-// probeClient makes the client's host owe packets, or returns to the rare probes that Go sets for an accepted connection.
+// probeClient sends frequent probes, which the client's host must answer. Or it returns to the rare probes that Go
+// sets for an accepted connection.
 func (u *User) probeClient(isOn bool) {
 	c := u.client.Load()
 	if c == nil || c.isProbed == isOn {

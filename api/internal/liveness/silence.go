@@ -11,7 +11,7 @@ import (
 // do this, because it also ends connections whose peer acknowledges each probe of its full window.
 
 const (
-	// maxSilence is how long a peer may send no packet although it owes one.
+	// maxSilence is how long a peer may stay silent while an acknowledgement is due.
 	maxSilence = 10 * time.Second
 	// recheck is the last part of maxSilence. It gives the peer time to answer a packet that has just left.
 	recheck = time.Second
@@ -19,13 +19,13 @@ const (
 	suspicion = maxSilence - 3*time.Second
 )
 
-// keepAlive makes the peer of an idle connection owe packets.
+// keepAlive sends probes on an idle connection, so that a live peer is never silent for long.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: maxProbes}
 
 // silence is the kernel's view of a peer.
 type silence struct {
-	length  time.Duration // since its latest packet
-	owesAck bool          // for a probe or a retransmission
+	length   time.Duration // since its latest packet
+	isAckDue bool          // for a probe or a retransmission
 }
 
 // CloseWhenSilent returns a connection that ends if its peer's host stops answering. On other systems than Linux, this works
@@ -73,7 +73,7 @@ type silenceWatch struct {
 	end          func()
 }
 
-func (w silenceWatch) checkAfter(delay time.Duration, owedAck bool) {
+func (w silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
 	time.AfterFunc(delay, func() {
 		switch s, err := w.read(); {
 		case err != nil: // the connection is closed
@@ -83,9 +83,9 @@ func (w silenceWatch) checkAfter(delay time.Duration, owedAck bool) {
 		case s.length < maxSilence-recheck:
 			w.probeClient(true)
 			w.checkAfter(maxSilence-recheck-s.length, false)
-		case !s.owesAck || !owedAck:
+		case !s.isAckDue || !wasAckDue:
 			w.probeClient(true)
-			w.checkAfter(recheck, s.owesAck)
+			w.checkAfter(recheck, s.isAckDue)
 		case w.isClientAway():
 			w.awaitClient()
 		default:

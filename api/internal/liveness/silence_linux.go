@@ -34,13 +34,13 @@ func silenceIn(info *unix.TCPInfo) silence {
 	if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
 		// The peer has room, but gets nothing. If packets are lost only towards it, its own retransmissions still arrive.
 		// Before Linux 6.15, so many retransmissions take 13 s. Before 5.4, the window is unknown.
-		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, owesAck: true}
+		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, isAckDue: true}
 	}
 	// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
 	hasSentSinceAck := info.Unacked > 0 && info.Last_data_sent < info.Last_ack_recv
 	return silence{
-		length:  time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond,
-		owesAck: info.Probes > 0 || hasSentSinceAck,
+		length:   time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond,
+		isAckDue: info.Probes > 0 || hasSentSinceAck,
 	}
 }
 

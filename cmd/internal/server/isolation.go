@@ -37,7 +37,7 @@ func (s *server) watchIsolation() {
 }
 
 // standing asks the other sidecars if this node has no leader. It uses their client ports, because the quorum ports may
-// be the problem. Releases up to 0.4.0 give no evidence.
+// be the problem.
 func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // an unmoved broker does not need its sidecar
 		return sidecars.Connected
@@ -54,13 +54,13 @@ func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 		q.roles.route(ctx) // returns when this node has a leader
 		cancel()
 	})
-	witnesses := q.witnesses(status)
-	answers := make(chan bool, len(witnesses))
-	for _, ports := range witnesses {
+	others := q.otherSidecars(status)
+	answers := make(chan bool, len(others))
+	for _, ports := range others {
 		probes.Go(func() { answers <- reportsLeader(ctx, q.probe, ports) })
 	}
-	missing := neededWitnesses(status)
-	for range witnesses {
+	missing := neededConfirmations(status)
+	for range others {
 		if <-answers {
 			missing--
 		}
@@ -71,9 +71,9 @@ func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 	return sidecars.NoEvidence
 }
 
-// neededWitnesses returns how many other voters must have a leader. A voter that cannot pass requests on may still
+// neededConfirmations returns how many other voters must have a leader. A voter that cannot pass requests on may still
 // replicate, and the quorum may depend on that.
-func neededWitnesses(s quorum.Status) int {
+func neededConfirmations(s quorum.Status) int {
 	if s.HasLeader && s.Role != quorum.Observer {
 		return len(s.Voters)/2 + 1
 	}
@@ -104,8 +104,8 @@ func (q *quorumNode) otherVoters(status quorum.Status) map[int32][]peerPort {
 	return all
 }
 
-// witnesses returns the ports of the other sidecars. A node with an empty log knows no voters, and tries the other brokers.
-func (q *quorumNode) witnesses(status quorum.Status) map[int32][]peerPort {
+// otherSidecars returns the ports to probe. A node with an empty log knows no voters, and tries the other brokers.
+func (q *quorumNode) otherSidecars(status quorum.Status) map[int32][]peerPort {
 	all := q.otherVoters(status)
 	if len(all) > 0 {
 		return all

@@ -17,9 +17,9 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-func TestVoterThatReplicatesNeedsAMajorityOfWitnesses(t *testing.T) {
+func TestVoterThatReplicatesNeedsAMajorityOfOtherSidecars(t *testing.T) {
 	s := quorum.Status{Role: quorum.Follower, HasLeader: true, Voters: make([]quorum.Member, 5)}
-	if got := neededWitnesses(s); got != 3 {
+	if got := neededConfirmations(s); got != 3 {
 		t.Errorf("got %d, want 3", got)
 	}
 }

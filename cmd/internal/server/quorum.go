@@ -45,7 +45,7 @@ type quorumNode struct {
 
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
 	workingPorts                 *workingPorts // only for gateways
-	gates                        sync.Map      // only for gateways: brokerPort → *handover.Gate
+	gates                        sync.Map      // only for gateways: brokerPort → *reroute.Gate
 	wakeWatch                    chan struct{} // signals a shutdown, or a change of a gate
 }
 
@@ -157,7 +157,7 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	return b
 }
 
-// linger is how long a node keeps serving after it has handed over its brokers or the leadership. Consumers learn of the new
+// linger is how long a node keeps serving after its brokers or the leadership have gone to other nodes. Consumers learn of the new
 // leader from their next heartbeat, which most libraries send every three seconds.
 const linger = 4 * time.Second
 

@@ -51,9 +51,9 @@ type info struct {
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
 	// ClosedPorts has the entries that have left Ports. They may open again while the reader is cut off.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
-	// Claims has the entries of Ports that clients must keep getting until their producers are drained: see package handover.
+	// Claims has the entries of Ports that clients must keep getting until their producers are drained: see package reroute.
 	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
-	// Missed has the running brokers to which this node cannot connect. It is nil in older releases.
+	// Missed lists the running brokers that this node cannot reach.
 	Missed []int32 `json:"missed"`
 	// Shared is nil without sidecar.takes.port.
 	Shared *sidecars.SharedPorts `json:"shared,omitempty"`

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/internal/peer/handover"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 	"github.com/kcoord/kcoord/internal/wait"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -97,26 +97,26 @@ type brokerPort struct {
 }
 
 // Gate gives package kafka the gate of a broker's port.
-func (q *quorumNode) Gate(listener string, broker int32) *handover.Gate {
+func (q *quorumNode) Gate(listener string, broker int32) *reroute.Gate {
 	gate, ok := q.gates.Load(brokerPort{listener, broker})
 	if !ok {
-		gate, _ = q.gates.LoadOrStore(brokerPort{listener, broker}, handover.NewGate(q.wakeWatch))
+		gate, _ = q.gates.LoadOrStore(brokerPort{listener, broker}, reroute.NewGate(q.wakeWatch))
 	}
-	return gate.(*handover.Gate)
+	return gate.(*reroute.Gate)
 }
 
 // gateState compares the address of this gateway's port with the address that its broker is assigned to, and with the one that
 // clients get.
-func gateState(own, assigned, named proxy.Address) handover.State {
+func gateState(own, assigned, named proxy.Address) reroute.State {
 	switch {
 	case assigned == proxy.Address{}:
-		return handover.Unrouted
+		return reroute.Unrouted
 	case assigned == own:
-		return handover.Assigned
+		return reroute.Assigned
 	case named == own:
-		return handover.Draining
+		return reroute.Draining
 	}
-	return handover.Moved
+	return reroute.Moved
 }
 
 // claims returns those of this gateway's ports whose gates claim their brokers.
@@ -184,12 +184,12 @@ func routes(voters []info, listener string) map[int32]proxy.Address {
 	return chosen
 }
 
-// announceLeaving waits briefly until the quorum knows that this gateway stops, and until it has handed over its brokers.
+// announceLeaving waits briefly until the quorum knows that this gateway stops, and until other gateways serve its brokers.
 // Clients that lose their connection then get another gateway's address at once.
 func (q *quorumNode) announceLeaving(ctx context.Context) {
 	q.isLeaving.Store(true)
 	wait.Signal(q.wakeWatch)
-	ctx, cancel := context.WithTimeout(ctx, min(handover.MaxHold, q.s.currentConfig().ShutdownTimeout/4))
+	ctx, cancel := context.WithTimeout(ctx, min(reroute.MaxHold, q.s.currentConfig().ShutdownTimeout/4))
 	defer cancel()
 	for {
 		s := q.replica.Status()

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/internal/peer/handover"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 	"github.com/kcoord/kcoord/storage/quorum"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
@@ -108,15 +108,15 @@ func TestClaimsDelayAMove(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change  func(a, b *info)
 		named   string
-		state   handover.State // of b's gate
+		state   reroute.State // of b's gate
 		hasLeft bool
 	}{
-		"running":        {func(_, b *info) { b.IsLeaving = false }, "b", handover.Assigned, false},
-		"draining":       {func(_, _ *info) {}, "b", handover.Draining, false},
-		"drained":        {func(_, b *info) { b.Claims = nil }, "a", handover.Moved, true},
-		"silent":         {func(a, _ *info) { a.Silent = []int32{1} }, "a", handover.Moved, false},
-		"no successor":   {func(a, _ *info) { a.HasBroker = false }, "", handover.Unrouted, true},
-		"shared address": {func(a, _ *info) { a.Ports = portOf("b") }, "b", handover.Assigned, true},
+		"running":        {func(_, b *info) { b.IsLeaving = false }, "b", reroute.Assigned, false},
+		"draining":       {func(_, _ *info) {}, "b", reroute.Draining, false},
+		"drained":        {func(_, b *info) { b.Claims = nil }, "a", reroute.Moved, true},
+		"silent":         {func(a, _ *info) { a.Silent = []int32{1} }, "a", reroute.Moved, false},
+		"no successor":   {func(a, _ *info) { a.HasBroker = false }, "", reroute.Unrouted, true},
+		"shared address": {func(a, _ *info) { a.Ports = portOf("b") }, "b", reroute.Assigned, true},
 	} {
 		a := info{Port: 1, HasBroker: true, Ports: portOf("a")}
 		b := info{Port: 1, HasBroker: true, Ports: portOf("b"), Claims: portOf("b"), IsLeaving: true}

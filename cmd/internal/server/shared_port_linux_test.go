@@ -195,14 +195,14 @@ func TestForgottenEditIsNamed(t *testing.T) {
 	}
 }
 
-// The test's user stands for a stranger, who listens on both ports.
-func TestStrangerGetsNothing(t *testing.T) {
+// The test's user stands for another user, who listens on both ports.
+func TestOtherUserGetsNothing(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	strangers := []net.Listener{must(net.Listen("tcp", m.loopback)), must(net.Listen("tcp", m.public()))}
+	foreign := []net.Listener{must(net.Listen("tcp", m.loopback)), must(net.Listen("tcp", m.public()))}
 	n := m.startSidecar(t, os.Geteuid()+1, "SSL")
 	expectFailure(t, n, "/readyz", "stop the process that listens there, or correct sidecar.broker.user")
-	for _, l := range strangers {
+	for _, l := range foreign {
 		defer l.Close()
 		nc := must(l.Accept())
 		if sent, err := nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {

@@ -15,8 +15,8 @@ func (g *Group) Roster() kind.Roster {
 	return r
 }
 
-// HandOver tells the members with parked requests to join again, because a group of another kind has taken them over.
-func (g *Group) HandOver(s *Step) { g.replyToParked(s, rebalanceInProgress) }
+// RejoinParked tells the members with parked requests to join again, because a group of another kind has taken them over.
+func (g *Group) RejoinParked(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 
 // Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
 // The group rebalances to name its leader, because only the leader reacts to new partitions (KAFKA-21860).

@@ -109,7 +109,7 @@ func (r *Reader) advance(ctx context.Context, consume Consume) (err error) {
 	return err
 }
 
-// ask sends a request to the broker that the witnesses name as the leader.
+// ask sends a request to the partition's leader, as several brokers name it.
 func (r *Reader) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
 }

@@ -262,7 +262,7 @@ func (v review) ofConsumer(e history.Event) history.Event {
 		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
 	case v.any(func(m *move) bool { return m.isLone }):
 		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.CameOnce
-	case v.any(func(m *move) bool { return m.isStranger }):
+	case v.any(func(m *move) bool { return m.isOtherSender }):
 		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.SmallStep
 	default:
 		e.Kind = history.Committed

@@ -244,7 +244,7 @@ func TestIsNewer(t *testing.T) {
 }
 
 // The history lacks the deletion of the topic a.
-func TestWayBackIsNotOfAnEarlierTopic(t *testing.T) {
+func TestOffsetIsNotOfAnEarlierTopic(t *testing.T) {
 	events := parse("1 sample a:>5 b:>7")
 	events[0].Changes[0].After.TopicID, events[0].Changes[1].After.TopicID = [16]byte{1}, [16]byte{2}
 	got := BeforeRefusals(events, time.Unix(2, 0), nil, func(string) [16]byte { return [16]byte{2} })

@@ -32,7 +32,7 @@ type move struct {
 	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
 	isJump                    bool              // it goes much further than before and after
 	isLone                    bool              // it has a consumer's client id, but its sender has come once
-	isStranger                bool              // like isLone, but its step is ordinary
+	isOtherSender             bool              // like isLone, but its step is ordinary
 	mayBeRetry, isOneStep     bool              // it goes back by a few commits, or by one
 	isMadeUp                  bool              // the consumer has since reached its previous offset
 	isMinor                   bool              // the consumers have since read more records than it has passed
@@ -307,15 +307,15 @@ func (t track) measure(isConsumer func(*move) bool) {
 	}
 	t.findRetries()
 	t.excuseBursts()
-	t.findStrangers()
+	t.findOtherSenders()
 }
 
 // hasSuccessor reports whether the sender of a move has committed the partition again.
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
-// findStrangers sets isStranger for the moves that may come from a tool with the consumer's client id. A move counts if
-// its sender commits only once, and if the previous sender kept committing or was a stranger too.
-func (t track) findStrangers() {
+// findOtherSenders sets isOtherSender for the moves that may come from a tool with the consumer's client id. A move counts if
+// its sender commits only once, and if the previous sender kept committing or was such a sender too.
+func (t track) findOtherSenders() {
 	if t.oftenCommitsOnce() {
 		return
 	}
@@ -329,8 +329,8 @@ func (t track) findStrangers() {
 		isOther := m.Committer > history.SameCommitter || hasOtherHost
 		wasSteadyBeforeRestart := previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter || wasSteadyBeforeRestart
-		// A stranger may be the consumer's last commit on a new connection, so it must not hide the next one.
-		m.isStranger = isOther && (wasSteady || previous.isStranger)
+		// Such a move may be the consumer's last commit on a new connection, so it must not hide the next one.
+		m.isOtherSender = isOther && (wasSteady || previous.isOtherSender)
 	}
 }
 

@@ -75,15 +75,15 @@ func (c *Commit) MayBeOrdinary(causes Cause) bool {
 // Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
 // cause cannot hide a rare one.
 type Habit struct {
-	client, session  uint16 // of the latest Committer; client is 0 if that is unknown
-	step             Step   // the usual one; it follows a larger step faster than a smaller one
-	handovers, jumps uint8  // the two counters of recent events; a handover is a change of the committer
-	flags            habitFlags
+	client, session      uint16 // of the latest Committer; client is 0 if that is unknown
+	step                 Step   // the usual one; it follows a larger step faster than a smaller one
+	newCommitters, jumps uint8  // the two counters of recent events
+	flags                habitFlags
 }
 
 // Bits returns the habit as a number. Watched groups store it, so the layout never changes.
 func (h Habit) Bits() uint64 {
-	return uint64(h.client) | uint64(h.session)<<16 | uint64(h.step)<<32 | uint64(h.handovers)<<40 | uint64(h.jumps)<<48 | uint64(h.flags)<<56
+	return uint64(h.client) | uint64(h.session)<<16 | uint64(h.step)<<32 | uint64(h.newCommitters)<<40 | uint64(h.jumps)<<48 | uint64(h.flags)<<56
 }
 
 // HabitOf is the reverse of Habit.Bits.
@@ -106,14 +106,14 @@ const (
 	hasMoved                             // the latest commit has moved the offset, or is a tool's Edit
 	isNoted                              // the latest commit has an event
 	// The commit after an event shows whether the sender keeps committing, and at which pace. So the limits do not apply to it.
-	awaitsHandover // record the next commit if it has another committer
-	awaitsAny      // record the next commit in any case
+	awaitsNewCommitter // record the next commit if it has another committer
+	awaitsAny          // record the next commit in any case
 )
 
 // period is the time in which each counter of a Habit goes down by one.
 const period = 30 * time.Minute
 
-// A handover gets an event only while Habit.handovers is below the limit for its kind.
+// A change of the committer gets an event only while Habit.newCommitters is below the limit for its kind.
 const (
 	maxNewSessions = 8 // also limits the commits of a tool on one connection
 	maxNewClients  = 16
@@ -135,18 +135,18 @@ const (
 	GoesBack Cause = 1 << iota
 	// LooksLikeTool means that a tool's client id has taken over, or a client that is no member has taken over from one.
 	LooksLikeTool
-	isHandover   // another committer has taken over, or a tool commits again
-	isJump       // the step is much larger than the usual one
-	needsContext // restore.Judge needs the whole commit, but no counter grows
+	isNewCommitter // another committer has taken over, or a tool commits again
+	isJump         // the step is much larger than the usual one
+	needsContext   // restore.Judge needs the whole commit, but no counter grows
 )
 
 // Follow returns the habit after a commit has changed the offset, and the causes for an event. The argument committed
 // is the time of the previous offset. If any partition of the commit has a cause, the caller must call Note for all.
 func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Cause) {
-	if h.handovers|h.jumps != 0 && h.flags&hasClientTime == 0 {
+	if h.newCommitters|h.jumps != 0 && h.flags&hasClientTime == 0 {
 		const ms = int64(period / time.Millisecond)
 		periods := uint8(min(max(c.At.UnixMilli()/ms-committed.UnixMilli()/ms, 0), 255))
-		h.handovers, h.jumps = h.handovers-min(h.handovers, periods), h.jumps-min(h.jumps, periods)
+		h.newCommitters, h.jumps = h.newCommitters-min(h.newCommitters, periods), h.jumps-min(h.jumps, periods)
 	}
 	h.flags &^= isDated | hasClientTime | hasMoved | isNoted
 	if c.HasClientTime {
@@ -159,7 +159,7 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 	case from != to:
 		cause = h.causeOf(c, from, to)
 	case from >= 0 && h.isEditOfTool(c):
-		cause = isHandover | LooksLikeTool
+		cause = isNewCommitter | LooksLikeTool
 	default: // a consumer repeats the offset of a reset until it reads a record, and must not be taken for its sender
 		return h, 0
 	}
@@ -167,7 +167,7 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 		h.step = h.step.follow(StepOf(to - from))
 	}
 	h.setCommitter(c.By)
-	h.flags = h.flags&^(awaitsHandover|awaitsAny) | hasMoved
+	h.flags = h.flags&^(awaitsNewCommitter|awaitsAny) | hasMoved
 	return h, cause
 }
 
@@ -181,7 +181,7 @@ func (h *Habit) setCommitter(c Committer) {
 // isEditOfTool judges a commit that keeps the offset. Some applications replace their metadata with each commit, also
 // without being members. A tool that knows nothing of the metadata erases it.
 func (h *Habit) isEditOfTool(c *Commit) bool {
-	if c.Edit == NoEdit || c.IsPending || h.handovers >= maxTools {
+	if c.Edit == NoEdit || c.IsPending || h.newCommitters >= maxTools {
 		return false
 	}
 	relation := h.relationTo(c.By.client, c.By.session, c.By.isMember)
@@ -211,16 +211,16 @@ func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
 	case relation != SameCommitter:
 		limit = maxNewClients
 	}
-	if h.handovers < limit {
-		cause |= isHandover
+	if h.newCommitters < limit {
+		cause |= isNewCommitter
 	}
 	if to < from {
 		cause |= GoesBack
 	} else if step := to - from; from >= 0 && step > MinJump && step>>((max(h.jumps, freeJumps)-freeJumps)/2)/JumpFactor > h.step.Records() {
 		cause |= isJump
 	}
-	mustShowHandover := relation != SameCommitter && (h.flags&awaitsHandover != 0 || to < from)
-	if h.flags&awaitsAny != 0 || mustShowHandover {
+	mustShowCommitter := relation != SameCommitter && (h.flags&awaitsNewCommitter != 0 || to < from)
+	if h.flags&awaitsAny != 0 || mustShowCommitter {
 		cause |= needsContext
 	}
 	if isTool && cause != 0 && (relation != SameCommitter || to < from) {
@@ -245,14 +245,14 @@ func (h *Habit) relationTo(client, session uint16, isMember bool) Relation {
 func (h *Habit) Note(causes Cause) {
 	const most = 200
 	var flags habitFlags
-	if causes&isHandover != 0 {
-		h.handovers, flags = min(h.handovers+1, most), awaitsHandover
+	if causes&isNewCommitter != 0 {
+		h.newCommitters, flags = min(h.newCommitters+1, most), awaitsNewCommitter
 	}
 	if causes&isJump != 0 {
 		h.jumps = min(h.jumps+1, most)
 	}
-	isHandoverToTool := causes&isHandover != 0 && causes&LooksLikeTool != 0
-	if causes&isJump != 0 || isHandoverToTool {
+	isNewTool := causes&isNewCommitter != 0 && causes&LooksLikeTool != 0
+	if causes&isJump != 0 || isNewTool {
 		flags = awaitsAny
 	}
 	if h.flags&hasMoved != 0 && causes != GoesBack {
@@ -278,7 +278,7 @@ func SharedHabit(all iter.Seq[*Habit]) (shared Habit) {
 		if h.client != shared.client || h.session != shared.session {
 			shared.client = 0
 		}
-		shared.step, shared.handovers, shared.jumps = max(shared.step, h.step), max(shared.handovers, h.handovers), max(shared.jumps, h.jumps)
+		shared.step, shared.newCommitters, shared.jumps = max(shared.step, h.step), max(shared.newCommitters, h.newCommitters), max(shared.jumps, h.jumps)
 		shared.flags = shared.flags&h.flags | (shared.flags|h.flags)&hasClientTime
 	}
 	return shared

@@ -33,8 +33,8 @@ const (
 
 	Compaction // any other Gap
 	Expiry
-	HandedOver // a give-back that has brought kcoord's offsets to the broker
-	Discarded  // kcoord has dropped its copy of a group, and the broker keeps its own offsets
+	MovedToBroker // a give-back that has brought kcoord's offsets to the broker
+	Discarded     // kcoord has dropped its copy of a group, and the broker keeps its own offsets
 
 	FirstCommit // the group had no offsets before; only kcoord's own groups have this origin
 )
@@ -73,7 +73,7 @@ var origins = [...]struct {
 	ClockWentBack:  {phrase: "the clock has gone back", reversedBy: noUndo},
 	Compaction:     {reversedBy: noUndo},
 	Expiry:         {reversedBy: anyUndo},
-	HandedOver:     {reversedBy: noUndo, isByClient: true},
+	MovedToBroker:  {reversedBy: noUndo, isByClient: true},
 	Discarded:      {reversedBy: noUndo},
 	FirstCommit:    {phrase: "first commit", reversedBy: anyUndo, isByClient: true},
 }
@@ -83,7 +83,7 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 	named := originNamed(text)
 	switch {
 	case kind == GivenBack && text == "":
-		return HandedOver
+		return MovedToBroker
 	case kind == GivenBack:
 		return Discarded
 	case kind == OffsetsExpired, kind == GroupExpired:

@@ -35,7 +35,7 @@ func (h *Habit) Presume(c Committer) {
 
 // AwaitsNext reports whether restore.Judge needs the next commit to judge the latest one, if it comes from this committer.
 func (h Habit) AwaitsNext(c Committer) bool {
-	return h.flags&awaitsAny != 0 || h.flags&awaitsHandover != 0 && !h.IsOf(c)
+	return h.flags&awaitsAny != 0 || h.flags&awaitsNewCommitter != 0 && !h.IsOf(c)
 }
 
 // Usual returns the records of an ordinary commit, or 0 if they are unknown.
@@ -50,7 +50,7 @@ func (h *Habit) LimitUsual(records int64) {
 
 // IsSettledWith is like IsOf, but it is false while restore.Judge needs the next commit to judge the latest one.
 func (h Habit) IsSettledWith(c Committer) bool {
-	return h.IsOf(c) && h.flags&(awaitsHandover|awaitsAny) == 0
+	return h.IsOf(c) && h.flags&(awaitsNewCommitter|awaitsAny) == 0
 }
 
 // IsUsual reports whether a forward step differs from the usual one by at most JumpFactor.

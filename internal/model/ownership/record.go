@@ -20,13 +20,13 @@ type Record struct {
 	Value []byte
 }
 
-// Handover is the label of the record that leads a producer to the new owner of its id. Unlike other private records, it
+// ProducerChange is the label of the record that leads a producer to the new owner of its id. Unlike other private records, it
 // does not make the name kcoord's, and it outlasts a give-back.
-const Handover = "txn.handover"
+const ProducerChange = "txn.handover"
 
 // Guard is the label of the record that keeps the member check on for a group of the broker. It is a membercheck.Record. It shares
-// the label Handover, because earlier releases would take the group for their own if it had any other.
-const Guard = Handover
+// the label ProducerChange, because any other label makes the group kcoord's.
+const Guard = ProducerChange
 
 // Key returns the key of a name's private record.
 func Key(id, label string) []byte { return append(keyOf(RecordPrefix, id), label...) }

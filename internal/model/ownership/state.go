@@ -117,7 +117,7 @@ func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.recordsByLa
 
 // hasRecords reports whether private records make the name kcoord's.
 func (s *State) hasRecords() bool {
-	return s.records != nil && (s.records.next != nil || s.records.label != Handover)
+	return s.records != nil && (s.records.next != nil || s.records.label != ProducerChange)
 }
 
 // IsGuarded reports whether the member check applies to a group that kcoord does not have.
@@ -293,7 +293,7 @@ func (s *State) log(now time.Time, current Answer, r Log, write func(key, value 
 		return
 	}
 	for _, label := range s.Labels() {
-		if label != Handover {
+		if label != ProducerChange {
 			write(Key(r.ID, label), nil)
 		}
 	}

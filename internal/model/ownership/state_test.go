@@ -52,23 +52,23 @@ func TestAdmit(t *testing.T) {
 		n    *testName
 		want error
 	}{
-		"unknown":             {newName(), ErrUnknown},
-		"stored":              {&testName{has: true}, nil},
-		"private record":      {withRecords("mirror"), nil},
-		"only a handover":     {withRecords(Handover), ErrUnknown},
-		"handover and more":   {withRecords(Handover, "mirror"), nil},
-		"move, kcoord serves": {newName(phase(Kcoord)), nil},
-		"move, broker serves": {newName(phase(Broker)), ErrAtBroker},
-		"move, nobody serves": {newName(phase(Nobody)), ErrHeld},
-		"at the broker":       {newName(foundAtBroker).after(idleAfter - 1), ErrAtBroker},
-		"idle at the broker":  {newName(foundAtBroker).after(idleAfter), ErrUnknown},
-		"new":                 {newName(foundNew).after(newFor - 1), nil},
-		"no longer new":       {newName(foundNew).after(newFor), ErrUnknown},
-		"hidden":              {newName(foundHidden).after(idleAfter - 1), nil},
-		"hidden, just asked":  {newName(foundHidden).after(idleAfter + handledWithin - 1), nil},
-		"hidden for too long": {newName(foundHidden).after(idleAfter + handledWithin), ErrUnknown},
-		"no owner found":      {newName(Learn{}), ErrUnknown},
-		"taken, then deleted": {newName(foundAtBroker, Log{Move: Move{Phase: Done, Serves: Kcoord}}), ErrUnknown},
+		"unknown":                  {newName(), ErrUnknown},
+		"stored":                   {&testName{has: true}, nil},
+		"private record":           {withRecords("mirror"), nil},
+		"only a producer change":   {withRecords(ProducerChange), ErrUnknown},
+		"producer change and more": {withRecords(ProducerChange, "mirror"), nil},
+		"move, kcoord serves":      {newName(phase(Kcoord)), nil},
+		"move, broker serves":      {newName(phase(Broker)), ErrAtBroker},
+		"move, nobody serves":      {newName(phase(Nobody)), ErrHeld},
+		"at the broker":            {newName(foundAtBroker).after(idleAfter - 1), ErrAtBroker},
+		"idle at the broker":       {newName(foundAtBroker).after(idleAfter), ErrUnknown},
+		"new":                      {newName(foundNew).after(newFor - 1), nil},
+		"no longer new":            {newName(foundNew).after(newFor), ErrUnknown},
+		"hidden":                   {newName(foundHidden).after(idleAfter - 1), nil},
+		"hidden, just asked":       {newName(foundHidden).after(idleAfter + handledWithin - 1), nil},
+		"hidden for too long":      {newName(foundHidden).after(idleAfter + handledWithin), ErrUnknown},
+		"no owner found":           {newName(Learn{}), ErrUnknown},
+		"taken, then deleted":      {newName(foundAtBroker, Log{Move: Move{Phase: Done, Serves: Kcoord}}), ErrUnknown},
 	} {
 		err := tc.n.Admit(tc.n.now, tc.n.has)
 		if !errors.Is(err, tc.want) {
@@ -159,11 +159,11 @@ func TestFirstPhaseChecksTheOwner(t *testing.T) {
 	}
 }
 
-func TestGiveBackKeepsOnlyTheHandover(t *testing.T) {
-	n := withRecords("mirror", Handover)
+func TestGiveBackKeepsOnlyTheProducerChange(t *testing.T) {
+	n := withRecords("mirror", ProducerChange)
 	n.do(Log{Move: Move{Phase: Done, Serves: Broker}})
 	n.do(Write{Records: []Record{{Label: "late", Value: []byte("{}")}}})
-	if !slices.Equal(n.Labels(), []string{Handover}) {
+	if !slices.Equal(n.Labels(), []string{ProducerChange}) {
 		t.Errorf("the records are %q", n.Labels())
 	}
 }

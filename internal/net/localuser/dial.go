@@ -10,10 +10,10 @@ import (
 	"syscall"
 )
 
-// StrangerError means that another user than the expected one listens on an address.
-type StrangerError struct{ Found, Expected User }
+// OtherUserError means that another user than the expected one listens on an address.
+type OtherUserError struct{ Found, Expected User }
 
-func (e StrangerError) Error() string {
+func (e OtherUserError) Error() string {
 	return fmt.Sprintf("the port belongs to the user %q, not to %q", e.Found.Name, e.Expected.Name)
 }
 

@@ -20,13 +20,13 @@ func TestDialChecksTheOwner(t *testing.T) {
 		defer l.Close()
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		_, err = Dial(t.Context(), "localhost:"+port, User{ID: self.ID + 1})
-		if stranger, _ := errors.AsType[StrangerError](err); stranger.Found != self {
+		if other, _ := errors.AsType[OtherUserError](err); other.Found != self {
 			t.Fatalf("%s of another user: got %v", address, err)
 		}
 		if nc, err := l.Accept(); err != nil {
 			t.Fatal(err)
 		} else if sent, err := io.ReadAll(nc); len(sent) > 0 || err != nil {
-			t.Errorf("%s: the stranger got %q and %v", address, sent, err)
+			t.Errorf("%s: the other user got %q and %v", address, sent, err)
 		}
 		nc, err := Dial(t.Context(), ":"+port, self)
 		if err != nil {

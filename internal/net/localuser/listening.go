@@ -19,10 +19,10 @@ type Socket struct {
 	inode      uint64
 }
 
-// BelongsTo returns a StrangerError if the socket has another owner.
+// BelongsTo returns an OtherUserError if the socket has another owner.
 func (s Socket) BelongsTo(u User) error {
 	if s.uid != u.ID {
-		return StrangerError{ByID(s.uid), u}
+		return OtherUserError{ByID(s.uid), u}
 	}
 	return nil
 }

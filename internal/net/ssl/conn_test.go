@@ -45,7 +45,7 @@ func as(stores *ssl.Stores, cert *tls.Certificate) connectFunc {
 
 func TestClientAuth(t *testing.T) {
 	ca := ssltest.NewCA(t, "ca")
-	alice, stranger := ca.Issue(t, "alice"), ssltest.NewCA(t, "other").Issue(t, "alice")
+	alice, untrusted := ca.Issue(t, "alice"), ssltest.NewCA(t, "other").Issue(t, "alice")
 	settings, client := ca.Settings(t, "server"), ssltest.Open(t, ca.Settings(t, "account"))
 	for mode, want := range map[string][]string{
 		ssl.ClientAuthNone:      {ssl.Anonymous, ssl.Anonymous, ssl.Anonymous},
@@ -54,7 +54,7 @@ func TestClientAuth(t *testing.T) {
 	} {
 		settings.ClientAuth = mode
 		server := ssltest.Open(t, settings)
-		for i, cert := range []*tls.Certificate{&alice.Certificate, nil, &stranger.Certificate} {
+		for i, cert := range []*tls.Certificate{&alice.Certificate, nil, &untrusted.Certificate} {
 			got := "refused"
 			if in, _, err := handshake(t, server, as(client, cert)); err == nil {
 				got = ssl.Principal(in.Peer())

@@ -29,9 +29,9 @@ func changesTopics(seed uint64) bool {
 
 const (
 	ownTopics = 2
-	// witnesses is the number of groups that show whether a topic's offsets were deleted. There are so many that each
+	// canaryGroups is the number of groups that show whether a topic's offsets were deleted. There are so many that each
 	// partition of __consumer_offsets has at least one. Their names sort after those of all other groups.
-	witnesses = 12
+	canaryGroups = 12
 )
 
 var targetNames = [2]string{"kafka", "kcoord"}
@@ -44,7 +44,7 @@ type ownTopic struct {
 
 func (s *sequence) ownName(i int) string { return fmt.Sprint(s.prefix, "t", i) }
 
-func (s *sequence) witness(i int) string { return fmt.Sprint("~", s.prefix, "w", i) }
+func (s *sequence) canaryGroup(i int) string { return fmt.Sprint("~", s.prefix, "w", i) }
 
 // ownTopic returns the name of one of the sequence's own topics.
 func (d *draw) ownTopic() string { return d.s.ownName(d.IntN(ownTopics)) }
@@ -97,7 +97,7 @@ func (s *sequence) changeAt(j, which int, what string, partitions int32, direct 
 	if gone {
 		t.ids[fmt.Sprint(name, "#", len(t.past))] = was.id
 		t.past = append(t.past, was.id)
-		if err := s.commitWitnesses(j, name, was.partitions, 1); err != nil {
+		if err := s.commitToCanaries(j, name, was.partitions, 1); err != nil {
 			return err
 		}
 	}
@@ -117,12 +117,12 @@ func (s *sequence) changeAt(j, which int, what string, partitions int32, direct 
 		return nil
 	case partitions == 0 || direct:
 		// kcoord must first notice the change itself. Until then it may store commits as offsets of the old topic.
-		return s.awaitWitnesses(j, name, was.partitions, -1)
+		return s.awaitCanaries(j, name, was.partitions, -1)
 	}
-	if err := s.commitWitnesses(j, name, partitions, 2); err != nil { // these offsets belong to the new topic
+	if err := s.commitToCanaries(j, name, partitions, 2); err != nil { // these offsets belong to the new topic
 		return err
 	}
-	return s.awaitWitnesses(j, name, partitions, 2)
+	return s.awaitCanaries(j, name, partitions, 2)
 }
 
 // alter sends the requests that create, delete, recreate or grow a topic.
@@ -189,12 +189,12 @@ func (s *sequence) awaitTopic(j int, name string, t *ownTopic, recreated bool, o
 	})
 }
 
-// commitWitnesses commits the same offset for each partition in each witness group, and retries until the commits
+// commitToCanaries commits the same offset for each partition in each canary group, and retries until the commits
 // succeed.
-func (s *sequence) commitWitnesses(j int, topic string, partitions int32, offset int64) error {
-	for i := range witnesses {
+func (s *sequence) commitToCanaries(j int, topic string, partitions int32, offset int64) error {
+	for i := range canaryGroups {
 		c := kmsg.NewPtrOffsetCommitRequest()
-		c.Version, c.Group, c.Generation = 8, s.witness(i), -1
+		c.Version, c.Group, c.Generation = 8, s.canaryGroup(i), -1
 		ct := kmsg.NewOffsetCommitRequestTopic()
 		ct.Topic = topic
 		for p := range partitions {
@@ -220,16 +220,16 @@ func (s *sequence) commitWitnesses(j int, topic string, partitions int32, offset
 	return nil
 }
 
-// awaitWitnesses waits until all witness groups of a target have the given offset. -1 stands for no offset.
-func (s *sequence) awaitWitnesses(j int, topic string, partitions int32, offset int64) error {
+// awaitCanaries waits until all canary groups of a target have the given offset. -1 stands for no offset.
+func (s *sequence) awaitCanaries(j int, topic string, partitions int32, offset int64) error {
 	f := kmsg.NewPtrOffsetFetchRequest()
 	f.Version = 8
 	ft := kmsg.OffsetFetchRequestGroupTopic{Topic: topic}
 	for p := range partitions {
 		ft.Partitions = append(ft.Partitions, p)
 	}
-	for i := range witnesses {
-		f.Groups = append(f.Groups, kmsg.OffsetFetchRequestGroup{Group: s.witness(i), MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{ft}})
+	for i := range canaryGroups {
+		f.Groups = append(f.Groups, kmsg.OffsetFetchRequestGroup{Group: s.canaryGroup(i), MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{ft}})
 	}
 	same := 0
 	return until(fmt.Sprintf("the offsets of a deleted topic do not become %d", offset), func() (bool, error) {

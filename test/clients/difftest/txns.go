@@ -29,13 +29,13 @@ func (t *target) pid(id int64) string {
 	if n, ok := t.pids[id]; ok {
 		return "«" + n + "»"
 	}
-	if id < 100 || id == strangerID {
+	if id < 100 || id == unknownID {
 		return fmt.Sprint(id)
 	}
 	return "«new pid»"
 }
 
-const strangerID = 1 << 50
+const unknownID = 1 << 50
 
 // learnProducer stores the producer id and epoch that a response assigns.
 func (t *target) learnProducer(o *op, a answer) {
@@ -92,7 +92,7 @@ func (d *draw) ownProducer() producer {
 		p.epoch += pick[int16](d, 1, -1, 2)
 	}
 	if d.misbehaves(20) {
-		p = pick(d, producer{-1, -1}, producer{-1, p.epoch}, producer{p.id, -1}, producer{strangerID, 0})
+		p = pick(d, producer{-1, -1}, producer{-1, p.epoch}, producer{p.id, -1}, producer{unknownID, 0})
 	}
 	return p
 }

@@ -19,14 +19,14 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/txnworker"
 )
 
-// forceDowngrade returns the arguments of the command that the downgrade prints as its way back.
+// forceDowngrade returns the arguments of the command that undoes a downgrade, as the downgrade prints it.
 func forceDowngrade(t *testing.T, c *rig.Cluster, to, wantedCommand string) []string {
 	t.Helper()
 	out, err := c.Leader().Admin("downgrade", "--to", to, "--force")
 	rig.Check(t, err)
 	printed := regexp.MustCompile(`(?m)^  kcoord (` + wantedCommand + ` .*)$`).FindStringSubmatch(out)
 	if printed == nil {
-		t.Fatalf("the way back is not kcoord %s: %s", wantedCommand, out)
+		t.Fatalf("the command to undo the downgrade is not kcoord %s: %s", wantedCommand, out)
 	}
 	return strings.Fields(printed[1])
 }
@@ -53,7 +53,7 @@ func restoreLatest(t *testing.T, c *rig.Cluster, printed []string) *rig.Cluster 
 	return rig.Alone(latest)
 }
 
-func TestWaysBackFromDowngrade(t *testing.T) {
+func TestWaysToUndoDowngrade(t *testing.T) {
 	broker := rig.Kafka(t)
 	for i, tc := range []struct {
 		name             string

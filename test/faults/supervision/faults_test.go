@@ -68,9 +68,9 @@ func (r *trial) failSidecar() {
 	})
 	r.step("the sidecar is cut off from its quorum", func() {
 		keystore, truststore := r.config["quorum.ssl.keystore.location"], r.config["quorum.ssl.truststore.location"]
-		stranger := ssltest.NewCA(r.t, "stranger")
-		wrongKeystore := stranger.Issue(r.t, "node").Keystore
-		write(r.t, config, strings.NewReplacer(keystore, wrongKeystore, truststore, stranger.Truststore).Replace(read(r.t, config)))
+		untrusted := ssltest.NewCA(r.t, "untrusted")
+		wrongKeystore := untrusted.Issue(r.t, "node").Keystore
+		write(r.t, config, strings.NewReplacer(keystore, wrongKeystore, truststore, untrusted.Truststore).Replace(read(r.t, config)))
 		victim.signalSidecar(syscall.SIGKILL)
 		r.awaitCommits()
 		rig.Await(r.t, "the broker to stop", func() bool { return !victim.brokerRuns() })
@@ -79,7 +79,7 @@ func (r *trial) failSidecar() {
 			return get(address, "/metrics", time.Minute) == nil && get(address, "/livez", time.Minute) != nil
 		})
 		write(r.t, wrongKeystore, read(r.t, keystore))
-		write(r.t, stranger.Truststore, read(r.t, truststore))
+		write(r.t, untrusted.Truststore, read(r.t, truststore))
 	})
 }
 

@@ -109,7 +109,7 @@ type aborter struct {
 
 	process  *rig.Process
 	input    io.Writer
-	expected int // the number of answers that the process owes since its start
+	expected int // the number of answers that the process should have given since its start
 
 	recovery     recovery
 	hasRestarted bool

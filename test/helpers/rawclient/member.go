@@ -22,7 +22,7 @@ type Member struct {
 
 	Epoch   int32 // 0 joins the group, and -1 leaves it
 	Owned   []kmsg.ConsumerGroupHeartbeatRequestTopic
-	OwesAck bool // the coordinator does not know Owned yet
+	MustAck bool // the coordinator does not know Owned yet
 }
 
 // Request returns the member's next heartbeat. Like a real client's, it leaves out the fields that have not changed.
@@ -33,7 +33,7 @@ func (m *Member) Request() *kmsg.ConsumerGroupHeartbeatRequest {
 		req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.ServerAssignor = int32(ResponseTimeout.Milliseconds()), m.Topics, m.Assignor
 		req.SubscribedTopicRegex = m.Pattern
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	} else if m.OwesAck {
+	} else if m.MustAck {
 		req.Topics = m.Owned
 	}
 	return req
@@ -45,8 +45,8 @@ func (m *Member) Heartbeat(w *Conn) error {
 	if err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode)); err != nil {
 		return fmt.Errorf("heartbeat of %s in group %s: %w", m.ID, m.Group, err)
 	}
-	m.Epoch, m.OwesAck = resp.MemberEpoch, resp.Assignment != nil
-	if m.OwesAck {
+	m.Epoch, m.MustAck = resp.MemberEpoch, resp.Assignment != nil
+	if m.MustAck {
 		m.Owned = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		for _, t := range resp.Assignment.Topics {
 			m.Owned = append(m.Owned, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})
@@ -82,7 +82,7 @@ func Stabilize(w *Conn, members []*Member) error {
 			}
 			owned += m.Partitions()
 		}
-		if owned == 0 || slices.ContainsFunc(members, func(m *Member) bool { return m.OwesAck }) {
+		if owned == 0 || slices.ContainsFunc(members, func(m *Member) bool { return m.MustAck }) {
 			continue
 		}
 		if described, err := DescribeConsumerGroup(w, members[0].Group); err != nil || described.State == "Stable" {

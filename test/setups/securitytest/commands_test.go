@@ -65,8 +65,8 @@ func TestCheckListeners(t *testing.T) {
 	settings := rig.Merge(k.gatewaySettings(), plainAccount)
 	start(t, settings)
 	expectOutput(t, true, "accepts the certificates that kcoord issues", settings, "check")
-	settings["upstream.issuer.ssl.keystore.location"] = ssltest.NewCA(t, "stranger").Keystore
-	expectOutput(t, false, "Add the issuer (CN=stranger) to the trust store", settings, "check")
+	settings["upstream.issuer.ssl.keystore.location"] = ssltest.NewCA(t, "untrusted").Keystore
+	expectOutput(t, false, "Add the issuer (CN=untrusted) to the trust store", settings, "check")
 	plain := rig.Settings{"upstream": k.at["PLAINTEXT"], "listen": "127.0.0.1:0", "gateway.listen": k.gatewayPorts()}
 	plain["authorization.enable"] = "false"
 	expectOutput(t, true, "Remove authorization.enable=false", plain, "check")

@@ -76,7 +76,7 @@ func TestLifeOfACluster(t *testing.T) {
 	l.expect("group.version", 1, "1")
 	progress()
 
-	// The documented way back: with classic members, the consumer protocol can be turned off without a loss.
+	// As the manual says, the consumer protocol can be turned off without a loss once all members are classic.
 	own.restart(rig.Classic)
 	brokers.restart(rig.Classic)
 	progress()

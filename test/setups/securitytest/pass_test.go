@@ -32,11 +32,11 @@ func TestGroupOfTheBrokerPassesThroughWithSASL(t *testing.T) {
 	g.AwaitProgress()
 	g.Leave(rig.Classic, livegroup.Libraries...)
 
-	stranger := kadm.NewClient(at.Franz(t, kgo.SASL(plain.Auth{User: "none", Pass: "none"}.AsMechanism())))
-	if _, err := stranger.FetchOffsets(t.Context(), g.ID); !errors.Is(err, kerr.GroupAuthorizationFailed) {
+	unauthorized := kadm.NewClient(at.Franz(t, kgo.SASL(plain.Auth{User: "none", Pass: "none"}.AsMechanism())))
+	if _, err := unauthorized.FetchOffsets(t.Context(), g.ID); !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		t.Errorf("a user without rights fetches offsets: %v", err)
 	}
-	if listed, err := stranger.ListGroups(t.Context()); err != nil || len(listed) > 0 {
+	if listed, err := unauthorized.ListGroups(t.Context()); err != nil || len(listed) > 0 {
 		t.Errorf("a user without rights lists %v: %v", listed.Groups(), err)
 	}
 }

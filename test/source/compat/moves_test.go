@@ -43,7 +43,7 @@ func TestReleasedMovesAndHistory(t *testing.T) {
 			// The give-back is overdue, unless the recording is less than a minute old.
 			rig.Await(t, "the end of the unfinished give-back", func() bool { return strings.Contains(s.Node().Log(), "did not give up its partitions") })
 			s.expectOffset("readers", 10)
-			s.expectHandover(p.Former)
+			s.expectNewProducerID(p.Former)
 		})
 		t.Run("backup", func(t *testing.T) {
 			dir := unpack(t, file)
@@ -190,8 +190,8 @@ func canReplaceSample(gotMillis, wantMillis any) bool {
 	return got >= want && got-want < float64(time.Hour.Milliseconds())
 }
 
-// expectHandover checks that the producer from before the take gets the id that kcoord has issued for it.
-func (s *recording) expectHandover(former producer) {
+// expectNewProducerID checks that the producer from before the take gets the id that kcoord has issued for it.
+func (s *recording) expectNewProducerID(former producer) {
 	s.t.Helper()
 	resp := ask(s, &kmsg.InitProducerIDRequest{
 		Version: 4, TransactionalID: &former.Name, TransactionTimeoutMillis: 1, ProducerID: former.ID, ProducerEpoch: former.Epoch,

@@ -53,13 +53,13 @@ func (c Cluster) hasDepartureSince(earlier Cluster) bool {
 
 // changes tracks the cluster's latest change. The server's start counts as one.
 type changes struct {
-	mu        sync.Mutex
-	cluster   Cluster
-	changedAt time.Time
-	leftAt    time.Time            // when a node has last stopped or left Metadata
-	owesRound bool                 // no round has woken the unused connections since leftAt
-	wokenAt   map[uint64]time.Time // the wake-ups that may be repeated, by the hash of the client id
-	helped    map[uint64]bool      // the woken producers and the refused lookups since changedAt
+	mu         sync.Mutex
+	cluster    Cluster
+	changedAt  time.Time
+	leftAt     time.Time            // when a node has last stopped or left Metadata
+	needsRound bool                 // no round has woken the unused connections since leftAt
+	wokenAt    map[uint64]time.Time // the wake-ups that may be repeated, by the hash of the client id
+	helped     map[uint64]bool      // the woken producers and the refused lookups since changedAt
 }
 
 // producer is a producer that has added offsets to its transaction.
@@ -87,7 +87,7 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	defer ch.mu.Unlock()
 	hasDeparture := cluster.hasDepartureSince(ch.cluster)
 	if hasDeparture {
-		ch.leftAt, ch.owesRound = now, true
+		ch.leftAt, ch.needsRound = now, true
 	}
 	if ch.helped == nil || hasDeparture || cluster.Role != ch.cluster.Role || !slices.Equal(cluster.Brokers, ch.cluster.Brokers) {
 		ch.changedAt, ch.helped = now, map[uint64]bool{}
@@ -95,9 +95,9 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	ch.cluster = cluster
 	maps.DeleteFunc(ch.wokenAt, func(_ uint64, at time.Time) bool { return now.Sub(at) >= repeatPeriod })
 	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
-	isDepartureDue := ch.owesRound && now.Sub(ch.leftAt) >= 2*WakeDelay
+	isDepartureDue := ch.needsRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
-		ch.owesRound = false
+		ch.needsRound = false
 	}
 	return Round{now: now, wakesProducers: now.Sub(ch.changedAt) <= wakePeriod, wakesUnused: isDepartureDue || cluster.LacksLeader}
 }

@@ -55,7 +55,7 @@ func (d derivation) of(t fataler, text string, earlier []line) (_ derivation, er
 	return d, err
 }
 
-// verify checks a derivation before the move, after it, and after the way back.
+// verify checks a derivation before the move, after it, and after it is undone.
 func (d derivation) verify(t fataler, text string) {
 	moved := text + "\n" + moveText(d.lines)
 	var first config.Config

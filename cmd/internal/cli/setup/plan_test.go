@@ -93,7 +93,7 @@ func (s *site) appendTo(path, text string) { write(s, path, read(s.T, path)+text
 func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, command ...string) (string, error) {
 	text, last := strings.ReplaceAll(strings.Join(command, " "), s.root, ""), command[len(command)-1]
 	switch {
-	case command[0] == "id" && last == "stranger":
+	case command[0] == "id" && last == "outsider":
 		return "4242", nil
 	case command[0] == "id" && command[1] == "-u":
 		return fmt.Sprint(os.Getuid() + strings.Count(last, "operator")), nil
@@ -243,7 +243,7 @@ func TestFirstRun(t *testing.T) {
 
 // afterMove returns the advice of a first run without its part about the move.
 func afterMove(first string) string {
-	return first[:strings.Index(first, "\nWhen kcoord runs")] + first[strings.Index(first, "\nFor the way back"):]
+	return first[:strings.Index(first, "\nWhen kcoord runs")] + first[strings.Index(first, "\nTo undo the move"):]
 }
 
 func TestLaterRunsChangeNothing(t *testing.T) {
@@ -428,7 +428,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 			s.useMutualTLS("PEM", s.ca.Truststore)
 			write(s, s.root+"/etc/kafka/kcoord-client.truststore", read(s.T, s.ca.Truststore))
 		},
-		"the broker is not in the group":   func(s *site) { s.brokerUser = "stranger" },
+		"the broker is not in the group":   func(s *site) { s.brokerUser = "outsider" },
 		"init.json is damaged":             func(s *site) { write(s, s.root+"/etc/kcoord/init.json", "{") },
 		"the variable PASSWORD is not set": func(s *site) { s.useVariable() },
 	} {

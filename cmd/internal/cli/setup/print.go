@@ -73,7 +73,7 @@ func (p *Plan) printSettings(w io.Writer) {
 	}
 }
 
-// PrintNextSteps shows the broker's lines for the move and for the way back.
+// PrintNextSteps shows the broker's lines for the move, and those that undo it.
 func (p *Plan) PrintNextSteps(w io.Writer) {
 	wait := "kcoord wait"
 	if p.node.admin != adminPort {
@@ -93,7 +93,7 @@ func (p *Plan) PrintNextSteps(w io.Writer) {
 	}
 	ways := []struct{ title, lines, file, first string }{
 		{when + " Its new lines are:", moveText(p.record.Lines), moveFile, caution},
-		{"For the way back, the lines are:", backText(p.record.Lines), backFile,
+		{"To undo the move, use these lines:", backText(p.record.Lines), backFile,
 			"First give all groups and transactional ids back to the brokers, and turn their verification on:\n" + manual + "start/production.md#6-remove-kcoord"},
 	}
 	if p.hasMoved {

@@ -199,12 +199,12 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.Down
 		return d.PrintData(r)
 	}
 	fmt.Printf("Downgraded to %s: %s rewritten, %d deleted.\n", r.GetTo(), table.Count(r.GetRewritten(), "record"), r.GetDeleted())
-	return errors.Join(printLost(r), d.PrintNote(wayBack(r, plan, d.ConnectionFlags())))
+	return errors.Join(printLost(r), d.PrintNote(undoOfDowngrade(r, plan, d.ConnectionFlags())))
 }
 
-// wayBack says how to undo a finished downgrade. The plan counts too, because the rewrite misses the losses of records
+// undoOfDowngrade says how to undo a finished downgrade. The plan counts too, because the rewrite misses the losses of records
 // that clients replace first.
-func wayBack(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
+func undoOfDowngrade(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
 	upgrade := "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
 		return upgrade

@@ -50,7 +50,7 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 		}
 		err = printLost(r)
 		if !r.GetUnderWay() && r.GetFrom() != r.GetTo() && r.GetTo() == resp.GetMetadataVersion() {
-			fmt.Println(wayBack(r, nil, d.ConnectionFlags()))
+			fmt.Println(undoOfDowngrade(r, nil, d.ConnectionFlags()))
 		}
 		return err
 	})

@@ -45,7 +45,7 @@ func TestGuardCoversAllUpstreams(t *testing.T) {
 	_, clientErr := b.DialClientAt(t.Context(), address, nil)
 	_, probeErr := Probe(t.Context(), address, c.Listeners[1].Upstream)
 	for _, err := range []error{clientErr, probeErr} {
-		if _, ok := errors.AsType[localuser.StrangerError](err); !ok {
+		if _, ok := errors.AsType[localuser.OtherUserError](err); !ok {
 			t.Errorf("got %v", err)
 		}
 	}

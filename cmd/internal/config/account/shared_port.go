@@ -49,9 +49,9 @@ func (p *SharedPort) Inspect(ctx context.Context) (f Finding) {
 	moved, unmoved := p.l.Upstream, ThroughSidecar(p.l.Upstream, p.l)
 	switch name := p.l.Name; {
 	case hasBehind && !f.HasMoved:
-		f.Mistake = strangerAt(p.upstream, behind.BelongsTo(p.user))
+		f.Mistake = otherUserAt(p.upstream, behind.BelongsTo(p.user))
 	case hasFront && front.BelongsTo(p.user) != nil && !f.HasMoved && front.BelongsTo(localuser.User{ID: os.Geteuid()}) != nil:
-		f.Mistake = strangerAt(p.l.Listen, front.BelongsTo(p.user))
+		f.Mistake = otherUserAt(p.l.Listen, front.BelongsTo(p.user))
 	case f.HasMoved && behind.IsWildcard:
 		f.Mistake = fmt.Errorf("the broker's listener %s is open to the network, so clients can bypass kcoord: "+
 			"set %[1]s://%s in the line listeners of server.properties, and restart the broker", name, p.upstream)
@@ -67,7 +67,7 @@ func (p *SharedPort) Inspect(ctx context.Context) (f Finding) {
 	return f
 }
 
-func strangerAt(address string, cause error) error {
+func otherUserAt(address string, cause error) error {
 	return fmt.Errorf("%s: %w: stop the process that listens there, or correct sidecar.broker.user", address, cause)
 }
 

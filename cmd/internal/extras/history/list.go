@@ -170,7 +170,7 @@ func formatOffsets(e *adminpb.GroupEvent, c *adminpb.OffsetMove) (before, after 
 	switch {
 	case e.GetKind() == history.Taken.Name():
 		return after, after
-	case originOf(e) == history.HandedOver:
+	case originOf(e) == history.MovedToBroker:
 		return before, before
 	case originOf(e) == history.Discarded:
 		return before, "unknown"

@@ -163,7 +163,7 @@ func (e event) effect() string {
 	switch {
 	case e.kind() == history.Taken:
 		return "kcoord took the group from the broker, with its " + offsets
-	case e.origin() == history.HandedOver:
+	case e.origin() == history.MovedToBroker:
 		return "kcoord gave the group back to the broker, with its " + offsets
 	case e.origin() == history.Discarded:
 		return "The group stays at the broker, with the offsets that it has there"

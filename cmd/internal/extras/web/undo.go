@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// undo is the latest change of a group's offsets, and the way back.
+// undo is the latest change of a group's offsets, and how to reverse it.
 type undo struct {
 	event
 	RestoresGroup bool   // the group is gone, and the command brings it back

@@ -83,7 +83,7 @@ func (c Commit) obstacle() error {
 	if len(c.Missing) == 0 {
 		return fmt.Errorf("the commit of the transactional id %q still lacks markers: see kcoord txns describe", c.TransactionalID)
 	}
-	return fmt.Errorf("a commit of the transactional id %q lacks its marker in %s, which the brokers no longer list: %w", c.TransactionalID, c.Missing[0], errOwedMarker)
+	return fmt.Errorf("a commit of the transactional id %q lacks its marker in %s, which the brokers no longer list: %w", c.TransactionalID, c.Missing[0], errUnwrittenMarker)
 }
 
-var errOwedMarker = errors.New("the mirror waits for at most transaction.max.timeout.ms")
+var errUnwrittenMarker = errors.New("the mirror waits for at most transaction.max.timeout.ms")

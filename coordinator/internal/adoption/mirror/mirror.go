@@ -239,7 +239,7 @@ func (m *Mirror) Check(ctx context.Context, group string) error {
 func IsLasting(err error) bool {
 	_, isLate := errors.AsType[LateWrite](err)
 	_, isLarge := errors.AsType[largeMetadata](err)
-	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, errOwedMarker)
+	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, errUnwrittenMarker)
 }
 
 // Resume ends a bypass: it replaces or deletes the offsets that the broker has now. It fails while the group has members there. If the

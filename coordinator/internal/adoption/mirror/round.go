@@ -288,7 +288,8 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	return cmp.Or(first, r.save())
 }
 
-// writeOffsets commits offsets that are in the note. The argument earlier has the note's other commits.
+// writeOffsets commits offsets at the broker. The mirror's note must already list them as sent. The argument earlier has
+// the other commits that the note lists.
 func (r *round) writeOffsets(ctx context.Context, offsets []cluster.Offset, earlier []write, now time.Time) error {
 	written, err := r.commit(ctx, offsets)
 	if isAnswer(err) {

@@ -38,9 +38,9 @@ func TestNeverAhead(t *testing.T) {
 	})
 	run(t, "an earlier commit lacks the marker of a missing partition", func(w *world) {
 		w.mirrored(1)
-		owed := Commit{TransactionalID: "payments", Decided: time.Now(), Concerns: isG, Missing: []string{"paid-0"}}
+		unmarked := Commit{TransactionalID: "payments", Decided: time.Now(), Concerns: isG, Missing: []string{"paid-0"}}
 		other := Commit{TransactionalID: "payments", Decided: time.Now().Add(time.Millisecond), Concerns: func(string) bool { return false }}
-		w.do(func() { w.committing = []Commit{owed, other} })
+		w.do(func() { w.committing = []Commit{unmarked, other} })
 		w.commit("g", 42)
 		w.pass(later)
 		w.expect("g", "", 1)

@@ -320,7 +320,7 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	case err != nil:
 		return keepGroup(err), nil
 	}
-	awaitWatcher(ctx, m.Watcher.Handover, id, maxWatch)
+	awaitWatcher(ctx, m.Watcher.SyncGivenBack, id, maxWatch)
 	return ownership.Move{Phase: deleting, Serves: ownership.Nobody}, nil
 }
 

@@ -32,7 +32,7 @@ func TestGuardedGroups(t *testing.T) {
 		w.config.LegacyTxnCommit = p
 		w.kcoord.Configure(w.config)
 	}
-	handOver := func(w *world) {
+	passToBroker := func(w *world) {
 		setPolicy(w, group.DenyLegacy)
 		w.must(outsider("g").commit(w.kcoord, 10))
 		_, err := w.kcoord.GiveBackEmpty(w.t.Context(), "g", "streams")
@@ -44,7 +44,7 @@ func TestGuardedGroups(t *testing.T) {
 		}
 	}
 	inWorld(t, "the check and the way back outlast a restart, until a cure and a give-back", func(w *world) {
-		handOver(w)
+		passToBroker(w)
 		w.expectCheck(0, kerr.UnknownMemberID)
 		w.kcoord.Close()
 		w.start()
@@ -65,7 +65,7 @@ func TestGuardedGroups(t *testing.T) {
 		w.expectCheck(2, nil)
 	})
 	inWorld(t, "a take keeps a way back from after its plan", func(w *world) {
-		handOver(w)
+		passToBroker(w)
 		w.failWith(func(r kmsg.Request) error {
 			if r.Key() == kmsg.OffsetFetch.Int16() {
 				w.failWith(nil)
@@ -77,7 +77,7 @@ func TestGuardedGroups(t *testing.T) {
 		cure(w, 1)
 	})
 	inWorld(t, "only an accepted commit shows that a producer names a member now", func(w *world) {
-		handOver(w)
+		passToBroker(w)
 		setPolicy(w, group.AllowLegacy)
 		w.expectCheck(0, nil)
 		for rows, outcome := range []history.Outcome{history.NotAccepted, history.Accepted} {
@@ -89,7 +89,7 @@ func TestGuardedGroups(t *testing.T) {
 		}
 	})
 	inWorld(t, "the group has resumed once the broker accepts a transactional commit", func(w *world) {
-		handOver(w)
+		passToBroker(w)
 		w.expectCheck(0, kerr.UnknownMemberID)
 		for _, txnID := range []string{"", "x"} {
 			passage := &history.Passage{Outcome: history.Accepted, By: history.Actor{TransactionalID: txnID, MemberID: "m", Generation: 1}}
@@ -102,14 +102,14 @@ func TestGuardedGroups(t *testing.T) {
 		}
 	})
 	inWorld(t, "an exemption applies once the refused producer has started again", func(w *world) {
-		handOver(w)
+		passToBroker(w)
 		w.expectCheck(0, kerr.UnknownMemberID)
 		setPolicy(w, group.AllowLegacy)
 		w.expectCheck(0, kerr.UnknownMemberID)
 		w.expectCheck(1, nil)
 	})
 	inWorld(t, "a take and an operator's give-back leave no check", func(w *world) {
-		handOver(w)
+		passToBroker(w)
 		w.expect(take, "moved")
 		w.expect(giveBack, "moved")
 		w.expectCheck(0, nil)

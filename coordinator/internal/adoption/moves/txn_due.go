@@ -81,7 +81,7 @@ func (m *Txns) checkStillDue(id string, to ownership.Owner, d txnData, f txnFact
 func (m *Txns) Notes(send func(txn.Request) (txn.Response, error), ids ...string) (map[string]txn.MoveNotes, error) {
 	if len(ids) == 0 {
 		err := m.Owners.EachRecord(entity.Txn, func(id, label string) {
-			if label == ownership.Handover {
+			if label == ownership.ProducerChange {
 				ids = append(ids, id)
 			}
 		})
@@ -104,9 +104,9 @@ func (m *Txns) Notes(send func(txn.Request) (txn.Response, error), ids ...string
 	return all, nil
 }
 
-// ExpireHandovers cancels the moves of ids that have expired, and deletes the records about former producers that are as
+// ExpireProducerChanges cancels the moves of ids that have expired, and deletes the records about former producers that are as
 // old as an expired id. After a failure, the next call tries again.
-func (m *Txns) ExpireHandovers() {
+func (m *Txns) ExpireProducerChanges() {
 	all, _ := m.Notes(m.Txn)
 	m.failed.keep(func(id string) bool { return all[id].WaitsFor != ownership.Nobody })
 	for id, notes := range all {
@@ -121,7 +121,7 @@ func (m *Txns) ExpireHandovers() {
 				return
 			}
 		}
-		_, _ = m.Txn(txn.ExpireHandover{TransactionalID: id})
+		_, _ = m.Txn(txn.ExpireProducerChange{TransactionalID: id})
 	}
 }
 

@@ -38,7 +38,7 @@ const (
 	costOfNow     = "a running producer aborts one transaction. Exactly-once source tasks of Connect fail, and Kafka Streams can fail with transaction version 1"
 	costForGroups = ". If the producer commits offsets to groups of kcoord, give those groups back first. Otherwise its commits fail until kcoord has moved the groups"
 	costForFlink  = ". A Flink job needs a new savepoint after this move, because it cannot start from an older one without kcoord"
-	costOfMarkers = ". kcoord still owes markers to %s, which the brokers no longer list. Unless these partitions were deleted, keep kcoord running until they return"
+	costOfMarkers = ". kcoord must still write markers to %s, which the brokers no longer list. Unless these partitions were deleted, keep kcoord running until they return"
 	costOfRetired = "none, because the id is retired"
 	costOfCancel  = "none, because this only cancels a move that waits"
 )
@@ -54,8 +54,8 @@ type Txns struct {
 	Space      *diskspace.Disk      // may be nil
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
-	// OwedMarkers returns the missing partitions that still need markers of an id.
-	OwedMarkers func(id string) []string
+	// UnwrittenMarkers returns the missing partitions that still need markers of an id.
+	UnwrittenMarkers func(id string) []string
 	// CheckVerification is that of coordinator.Options.
 	CheckVerification func() (isKcoords bool, err error)
 
@@ -227,8 +227,8 @@ func (v *txnMove) cost() string {
 	if v.To == ownership.Broker {
 		cost += costForFlink
 	}
-	if owed := v.OwedMarkers(v.id); len(owed) > 0 && v.To == ownership.Broker {
-		cost += fmt.Sprintf(costOfMarkers, strings.Join(owed, ", "))
+	if missing := v.UnwrittenMarkers(v.id); len(missing) > 0 && v.To == ownership.Broker {
+		cost += fmt.Sprintf(costOfMarkers, strings.Join(missing, ", "))
 	}
 	return cost
 }

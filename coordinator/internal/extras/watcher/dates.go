@@ -80,7 +80,7 @@ func (s *session) forgetAnswersAfterJump() {
 		for _, shard := range s.groups {
 			for _, g := range shard {
 				g.askedAt, g.refusedAt = 0, 0
-				g.identifiedAt, g.handedOver = min(g.identifiedAt, s.tickedAt), min(g.handedOver, s.tickedAt)
+				g.identifiedAt, g.givenBackAt = min(g.identifiedAt, s.tickedAt), min(g.givenBackAt, s.tickedAt)
 			}
 		}
 	})

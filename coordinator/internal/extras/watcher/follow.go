@@ -30,7 +30,7 @@ type follower struct {
 	now        millis    // while records are applied
 
 	results chan fetched
-	busy    map[int32]bool // the leaders that owe a response
+	busy    map[int32]bool // the leaders with a request in flight
 	turn    int            // rotates the partitions of a request
 
 	// These fields describe the first read of the session, until all partitions were current once.

@@ -44,7 +44,7 @@ type group struct {
 
 	latest, sampled millis // the times of the latest change and the latest sample
 	quietUntil      millis // records up to this time are the mirror's, or a comparison has already found their changes
-	handedOver      millis // when the watcher has read the mirror's last record during a give-back; not stored
+	givenBackAt     millis // when the watcher has read the mirror's last record during a give-back; not stored
 	askedAt         millis // the start of the latest poll or comparison that has got its offsets; not stored
 	refusedAt       millis // see wasRefused; not stored
 	// The history lacks the commits in this range. lostSince is set when an offset becomes doubted, and lostUntil when such an offset
@@ -104,7 +104,7 @@ func (g *group) exists() bool { return g.kind != noKind || len(g.topics) > 0 || 
 // forget removes the group's contents without an event.
 func (g *group) forget() {
 	g.membership, g.topics, g.pending = membership{}, nil, nil
-	g.lostSince, g.lostUntil, g.isCopy, g.handedOver, g.isDirty = 0, 0, false, 0, true
+	g.lostSince, g.lostUntil, g.isCopy, g.givenBackAt, g.isDirty = 0, 0, false, 0, true
 }
 
 // leaveToKcoord forgets a group that kcoord has.

@@ -197,13 +197,13 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 	g.wasOwn = isOwn
 	s.leaveFuture(g, at)
-	isMirrors := at <= g.quietUntil
-	if !isMirrors && !g.exists() {
+	isAlreadyKnown := at <= g.quietUntil
+	if !isAlreadyKnown && !g.exists() {
 		g.isCopy = false
 	}
 	return step{
 		g: g, at: max(s.notInFuture(at), g.latest), previous: g.latest, topics: s.o.Catalog(), authors: &s.authors,
-		isRecent: s.hasCaughtUp && s.now.since(at) < recent, isQuiet: isOwn || isMirrors || !s.o.History.Settings().Enabled,
+		isRecent: s.hasCaughtUp && s.now.since(at) < recent, isQuiet: isOwn || isAlreadyKnown || !s.o.History.Settings().Enabled,
 	}
 }
 
@@ -256,8 +256,8 @@ func (s *session) finish(st *step) {
 	}
 	if len(st.events) > 0 && st.previous > 0 { // kcoord may have had the group since its previous change
 		end := s.lastEnd(g)
-		isKnownHandover := g.handedOver > 0 && end.Kind == history.GivenBack
-		if !end.At.Before(st.previous.time()) && !isKnownHandover {
+		isKnownGiveBack := g.givenBackAt > 0 && end.Kind == history.GivenBack
+		if !end.At.Before(st.previous.time()) && !isKnownGiveBack {
 			g.setEnd(end)
 			showsMirrorsWrites := g.partition == polled && !st.continues(end)
 			st.isQuiet = st.at <= g.quietUntil || showsMirrorsWrites

@@ -27,7 +27,7 @@ func (g *group) summary() lag.Scanned {
 	}
 	rebalanced := g.rebalanced
 	if len(g.members) == 0 { // the commits of a give-back must not look like those of a consumer without membership
-		rebalanced = max(rebalanced, g.handedOver, g.quietUntil)
+		rebalanced = max(rebalanced, g.givenBackAt, g.quietUntil)
 	}
 	members := len(g.members)
 	if g.hasHiddenMembers() {

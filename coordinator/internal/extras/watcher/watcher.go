@@ -160,11 +160,12 @@ func (w *Watcher) Save(ctx context.Context, group string) ([]history.Change, err
 	return offsets, nil
 }
 
-// Handover is Sync for a group that kcoord has just written to the broker for the last time. All later records are those of clients.
-func (w *Watcher) Handover(ctx context.Context, group string) error {
+// SyncGivenBack is Sync for a group that kcoord has just written to the broker for the last time.
+// All later records are those of clients.
+func (w *Watcher) SyncGivenBack(ctx context.Context, group string) error {
 	return w.afterSync(ctx, []string{group}, func(s *session) {
 		if g := s.find(group); g != nil {
-			g.wasOwn, g.isCopy, g.quietUntil, g.latest, g.handedOver = false, false, 0, now(), now()
+			g.wasOwn, g.isCopy, g.quietUntil, g.latest, g.givenBackAt = false, false, 0, now(), now()
 			g.sampled = g.latest
 			s.out.save(g)
 		}

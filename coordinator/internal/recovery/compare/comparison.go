@@ -47,9 +47,9 @@ type Comparison struct {
 	hasSearched atomic.Bool // all transactions in doubt are stored: see SearchDoubts
 	deciding    sync.Mutex  // held while the transactions in doubt change
 
-	debts        debtLog
-	debtsChanged chan struct{} // gets a signal if a debt may be due
-	sent         sentDebts
+	unwritten        unwrittenLog
+	unwrittenChanged chan struct{} // gets a signal if an unwritten marker may be due
+	sent             sentMarkers
 
 	known   atomic.Bool // transactions are served
 	mu      sync.Mutex
@@ -60,7 +60,7 @@ type Comparison struct {
 // New reads the notes about earlier restores. Call it before a shard opens.
 func New(o Options) *Comparison {
 	c := &Comparison{o: o, restored: make([]atomic.Int64, len(o.Shards)), froze: make(chan struct{}, 1), surveyor: marker.SurveyorOf(o.Brokers)}
-	c.debtsChanged, c.sent.byName = make(chan struct{}, 1), map[string]*sentDebt{}
+	c.unwrittenChanged, c.sent.byName = make(chan struct{}, 1), map[string]*sentMarker{}
 	c.known.Store(c.surveyor == nil)
 	c.hasSearched.Store(len(o.Versions.Restored()) == 0)
 	for id, end := range o.Versions.Restored() {
@@ -73,7 +73,7 @@ func New(o Options) *Comparison {
 
 // Open reads which partitions still need markers. Call it before a shard opens. Writes stop waiting when the context ends.
 func (c *Comparison) Open(ctx context.Context, backend storage.Backend) error {
-	return c.debts.open(ctx, backend)
+	return c.unwritten.open(ctx, backend)
 }
 
 // IsDone reports whether transactions are served.
@@ -139,8 +139,8 @@ func (c *Comparison) RetireProducers(reason string) error {
 			return err
 		}
 	}
-	for _, d := range c.debts.all(debtDue) {
-		if err := c.debts.put(d.as(debtRestored, d.Topics)); err != nil {
+	for _, m := range c.unwritten.all(markerDue) {
+		if err := c.unwritten.put(m.as(markerRestored, m.Topics)); err != nil {
 			return err
 		}
 	}

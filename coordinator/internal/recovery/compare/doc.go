@@ -25,7 +25,7 @@
 //
 // No timeout and no new producer ends a transaction in doubt: its producer id is retired, and the transactional id goes on with
 // another one. An operator decides. A producer has one transaction at a time, so the decision covers all its partitions in doubt.
-// It is stored as a debt before the first marker is sent. Pending offsets in kcoord's groups are discarded at once,
+// It is stored before the first marker is sent. Pending offsets in kcoord's groups are discarded at once,
 // because they may belong to an earlier, aborted transaction. That repeats records, and skips none.
 //
 // Only epochs count. Timestamps come from other clocks, so they decide nothing. A snapshot without a note or a proof looks
@@ -34,12 +34,12 @@
 // # Missing partitions
 //
 // A deleted topic looks like one that the brokers do not list for a while. So a transaction completes without the markers
-// of missing partitions, but these markers are first stored as a debt. They are written when the partitions return. Until
-// then the producer cannot add these partitions again, because one marker would end both transactions. The debt of a
-// deleted topic stays until a new topic has its name, or for 30 days.
+// of missing partitions, but these markers are stored first. They are written when the partitions return. Until
+// then the producer cannot add these partitions again, because one marker would end both transactions. The unwritten
+// marker of a deleted topic stays until a new topic has its name, or for 30 days.
 //
 // The offsets of a commit must not reach the brokers before its other markers. If kcoord were lost in between, the operator
-// would abort the records, and their input would be skipped. So a debt holds back both ways there: the mirror, and the marker
+// would abort the records, and their input would be skipped. So an unwritten marker delays both the mirror and the marker
 // for a group of the broker. In the second case the transaction stays in PrepareCommit. The wait ends after
 // transaction.max.timeout.ms, and there is none if a client has deleted the topic through kcoord.
 package compare

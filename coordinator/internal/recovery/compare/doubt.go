@@ -25,8 +25,8 @@ type InDoubt struct {
 
 // Search is what the brokers show after a restore.
 type Search struct {
-	// Suspects has the open transactions of producer ids that kcoord does not serve, unless they have debts. A suspect is in doubt if
-	// no coordinator knows it, for example because its id was created after the backup.
+	// Suspects has the open transactions of producer ids that kcoord does not serve, unless they have unwritten markers.
+	// A suspect is in doubt if no coordinator knows it, for example because its id was created after the backup.
 	Suspects map[txn.ProducerID]InDoubt
 	// Unavailable are the partitions that may have further suspects.
 	Unavailable txn.Topics
@@ -35,9 +35,9 @@ type Search struct {
 // InDoubt returns the stored transactions in doubt, sorted by producer id. It asks no broker.
 func (c *Comparison) InDoubt() (all []InDoubt) {
 	byProducer := map[txn.ProducerID]InDoubt{}
-	for _, d := range c.debts.all(debtInDoubt) {
-		x := byProducer[d.Producer.ID]
-		byProducer[d.Producer.ID] = InDoubt{cmp.Or(x.TransactionalID, d.TransactionalID), d.Producer, x.Topics.With(d.Topics), x.MayBeCommit || d.mayBeCommit()}
+	for _, m := range c.unwritten.all(markerInDoubt) {
+		x := byProducer[m.Producer.ID]
+		byProducer[m.Producer.ID] = InDoubt{cmp.Or(x.TransactionalID, m.TransactionalID), m.Producer, x.Topics.With(m.Topics), x.MayBeCommit || m.mayBeCommit()}
 	}
 	for _, id := range slices.Sorted(maps.Keys(byProducer)) {
 		all = append(all, byProducer[id])
@@ -48,7 +48,7 @@ func (c *Comparison) InDoubt() (all []InDoubt) {
 // SearchDoubts forgets the transactions in doubt that were ended with other tools. It also returns the suspects of a restored log,
 // from each start until ConfirmDoubts ends the search. If there is nothing to do, it asks no broker.
 func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
-	if c.hasSearched.Load() && len(c.debts.all(debtInDoubt)) == 0 {
+	if c.hasSearched.Load() && len(c.unwritten.all(markerInDoubt)) == 0 {
 		return Search{}, nil
 	}
 	if _, err := wait.Reply(ctx, func(reply func(struct{}, error)) { c.After(func(err error) { reply(struct{}{}, err) }) }); err != nil {
@@ -74,7 +74,7 @@ func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]InDoubt {
 	suspects := map[txn.ProducerID]InDoubt{}
 	for id, seen := range survey.Producers {
 		_, open := partitionsOf(seen)
-		open = open.Without(c.debts.topicsOf(id, debtDue, debtRestored, debtInDoubt))
+		open = open.Without(c.unwritten.topicsOf(id, markerDue, markerRestored, markerInDoubt))
 		if name, isLogged := ids[id]; len(open) > 0 && !(isLogged && c.serves(name)) {
 			suspects[id] = InDoubt{Topics: open, MayBeCommit: mayHaveMarker(seen)}
 		}
@@ -109,8 +109,8 @@ func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
 	for _, x := range confirmed {
-		topics := x.Topics.Without(c.debts.topicsOf(x.Producer.ID, debtDue, debtRestored, debtInDoubt)) // another caller may have been faster
-		if err := c.debts.put(x.debt(state.Ongoing).as(debtInDoubt, topics)); err != nil {
+		topics := x.Topics.Without(c.unwritten.topicsOf(x.Producer.ID, markerDue, markerRestored, markerInDoubt)) // another caller may have been faster
+		if err := c.unwritten.put(x.unwrittenMarker(state.Ongoing).as(markerInDoubt, topics)); err != nil {
 			return err
 		}
 	}
@@ -125,7 +125,7 @@ func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 func (c *Comparison) Decide(x InDoubt, commit bool) (isDecided bool, err error) {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
-	topics := c.debts.topicsOf(x.Producer.ID, debtInDoubt)
+	topics := c.unwritten.topicsOf(x.Producer.ID, markerInDoubt)
 	if len(topics) == 0 || !topics.Contain(x.Topics) || !x.Topics.Contain(topics) {
 		return false, nil
 	}
@@ -133,24 +133,24 @@ func (c *Comparison) Decide(x InDoubt, commit bool) (isDecided bool, err error) 
 	if commit {
 		decision = state.PrepareCommit
 	}
-	defer wait.Signal(c.debtsChanged)
-	return true, c.debts.put(x.debt(decision).fencing(topics))
+	defer wait.Signal(c.unwrittenChanged)
+	return true, c.unwritten.put(x.unwrittenMarker(decision).fencing(topics))
 }
 
-func (x InDoubt) debt(s state.Status) debt {
-	return debt{
+func (x InDoubt) unwrittenMarker(s state.Status) unwrittenMarker {
+	return unwrittenMarker{
 		TransactionalID: x.TransactionalID, Producer: x.Producer, Latest: x.Producer.Epoch, Status: s.String(), Since: time.Now(), MayHaveMarker: x.MayBeCommit,
 	}
 }
 
 // MayHoldCommit reports whether one of the partitions is in doubt, and a part of its transaction may be committed.
 func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
-	return slices.ContainsFunc(c.debts.of(id), func(d debt) bool {
-		return d.Kind == debtInDoubt && d.mayBeCommit() && len(d.Topics.Within(topics)) > 0
+	return slices.ContainsFunc(c.unwritten.of(id), func(m unwrittenMarker) bool {
+		return m.Kind == markerInDoubt && m.mayBeCommit() && len(m.Topics.Within(topics)) > 0
 	})
 }
 
-// forgetEnded settles the debts in doubt that another tool has ended. That may have been a commit, so it sets MayBeCommit for
+// forgetEnded settles the transactions in doubt that another tool has ended. That may have been a commit, so it sets MayBeCommit for
 // the producer's other partitions.
 func (c *Comparison) forgetEnded(survey marker.Survey) {
 	c.deciding.Lock()
@@ -162,7 +162,7 @@ func (c *Comparison) forgetEnded(survey marker.Survey) {
 			continue
 		}
 		x.MayBeCommit = true
-		d := x.debt(state.Ongoing)
-		_ = c.debts.put(d.as(debtInDoubt, x.Topics.Without(ended)), d.as(debtSettled, ended)) // the next survey tries again
+		m := x.unwrittenMarker(state.Ongoing)
+		_ = c.unwritten.put(m.as(markerInDoubt, x.Topics.Without(ended)), m.as(markerSettled, ended)) // the next survey tries again
 	}
 }

@@ -16,8 +16,8 @@ type evidence struct {
 	unseen txn.Topics
 	// missing are the partitions of the logged transaction that the brokers did not list.
 	missing txn.Topics
-	// owed are the partitions that still get the marker of an earlier transaction.
-	owed txn.Topics
+	// unmarked are the partitions that still get the marker of an earlier transaction.
+	unmarked txn.Topics
 }
 
 func (e *evidence) status() state.Status {
@@ -79,7 +79,7 @@ func (e *evidence) wasExamined() bool {
 func (e *evidence) unlogged() txn.Topics {
 	var topics []txn.Topic
 	for _, p := range e.seen {
-		if p.IsOpen && !e.isLogged(p) && !e.owed.Has(p.Topic, p.Partition) {
+		if p.IsOpen && !e.isLogged(p) && !e.unmarked.Has(p.Topic, p.Partition) {
 			topics = append(topics, topicOf(p))
 		}
 	}

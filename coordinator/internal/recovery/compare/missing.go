@@ -21,9 +21,9 @@ const (
 	maxLookupPause  = 25 * time.Second
 )
 
-// debtRetention limits how long a partition may be missing. If it returns later, an acknowledged commit can be aborted in it.
+// markerRetention limits how long a partition may be missing. If it returns later, an acknowledged commit can be aborted in it.
 // So this is no setting, and much longer than any outage.
-const debtRetention = 30 * 24 * time.Hour
+const markerRetention = 30 * 24 * time.Hour
 
 // VanishedTopics knows the topics that the brokers no longer list.
 type VanishedTopics interface {
@@ -38,47 +38,47 @@ func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopic
 	if err != nil || x.Frozen || !status.Preparing() || !x.Updated.Equal(r.Attempt.Decided) {
 		return err // the shard ignores this report
 	}
-	defer wait.Signal(c.debtsChanged)
-	d := debtOf(x, debtDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...))))
-	d.TopicIDs = map[string][16]byte{}
+	defer wait.Signal(c.unwrittenChanged)
+	m := unwrittenOf(x, markerDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...))))
+	m.TopicIDs = map[string][16]byte{}
 	var deleted txn.Topics
-	for _, t := range d.Topics {
+	for _, t := range m.Topics {
 		name := txn.NameAtBroker(t.Name)
-		d.TopicIDs[t.Name] = vanished.LastID(name)
+		m.TopicIDs[t.Name] = vanished.LastID(name)
 		if vanished.SawDeletion(name) {
 			deleted = append(deleted, t)
 		}
 	}
-	mayReturn, err := c.holdingOffsets(d.as(debtDue, d.Topics.Without(deleted)))
+	mayReturn, err := c.holdingOffsets(m.as(markerDue, m.Topics.Without(deleted)))
 	if err != nil {
 		return err
 	}
-	return c.debts.put(mayReturn, d.as(debtDue, deleted))
+	return c.unwritten.put(mayReturn, m.as(markerDue, deleted))
 }
 
-// OwedMarkers returns the missing partitions that still need markers of a transactional id.
-func (c *Comparison) OwedMarkers(id string) []string {
+// UnwrittenMarkers returns the missing partitions that still need markers of a transactional id.
+func (c *Comparison) UnwrittenMarkers(id string) []string {
 	var topics txn.Topics
-	for _, d := range c.debts.all(debtDue, debtRestored) {
-		if d.TransactionalID == id {
-			topics = topics.With(d.Topics)
+	for _, m := range c.unwritten.all(markerDue, markerRestored) {
+		if m.TransactionalID == id {
+			topics = topics.With(m.Topics)
 		}
 	}
 	return partitionNames(topics)
 }
 
-func (c *Comparison) isOlder(d debt, age time.Duration) bool {
-	return c.o.Until(d.Since.Add(age), age) <= 0
+func (c *Comparison) isOlder(m unwrittenMarker, age time.Duration) bool {
+	return c.o.Until(m.Since.Add(age), age) <= 0
 }
 
-// expireDebts gives up the partitions of old debts that the brokers still do not list.
-func (c *Comparison) expireDebts(routes map[string]marker.Route) error {
-	for _, d := range c.debts.all(debtDue, debtRestored) {
-		if !c.isOlder(d, debtRetention) {
+// expireMarkers gives up old unwritten markers for the partitions that the brokers still do not list.
+func (c *Comparison) expireMarkers(routes map[string]marker.Route) error {
+	for _, m := range c.unwritten.all(markerDue, markerRestored) {
+		if !c.isOlder(m, markerRetention) {
 			continue
 		}
 		var missing []txn.Topic
-		for topic, partition := range d.Topics.All() {
+		for topic, partition := range m.Topics.All() {
 			if _, exists := routes[txn.NameAtBroker(topic)].Leaders[partition]; !exists {
 				missing = append(missing, txn.Topic{Name: topic, Partitions: []int32{partition}})
 			}
@@ -86,11 +86,11 @@ func (c *Comparison) expireDebts(routes map[string]marker.Route) error {
 		if len(missing) == 0 {
 			continue
 		}
-		expired := d.as(debtSettled, state.TopicsOf(missing...))
-		if err := c.debts.put(expired); err != nil {
+		expired := m.as(markerSettled, state.TopicsOf(missing...))
+		if err := c.unwritten.put(expired); err != nil {
 			return err
 		}
-		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Str("state", d.Status).Strs("partitions", partitionNames(expired.Topics)).
+		c.o.Log.Info().Str("transactionalId", m.TransactionalID).Str("state", m.Status).Strs("partitions", partitionNames(expired.Topics)).
 			Msg("missing partitions have not returned for 30 days, so their transaction markers have expired")
 	}
 	return nil
@@ -99,14 +99,14 @@ func (c *Comparison) expireDebts(routes map[string]marker.Route) error {
 // AwaitsMarker reports whether one of the partitions still needs the marker of a producer's completed transaction. In that
 // case it is looked up soon. AwaitsMarker does not block.
 func (c *Comparison) AwaitsMarker(id txn.ProducerID, topics txn.Topics) bool {
-	awaits := len(c.debts.topicsOf(id, debtDue, debtRestored).Within(topics)) > 0
+	awaits := len(c.unwritten.topicsOf(id, markerDue, markerRestored).Within(topics)) > 0
 	if awaits {
-		wait.Signal(c.debtsChanged)
+		wait.Signal(c.unwrittenChanged)
 	}
 	return awaits
 }
 
-// followMissing writes the markers of partitions that return, until the context ends. Only this goroutine settles due debts,
+// followMissing writes the markers of partitions that return, until the context ends. Only this goroutine settles due markers,
 // so it never sends a marker after the producer may use the partition again.
 func (c *Comparison) followMissing(ctx context.Context) {
 	for pause := lookupPause; ; pause = min(pause+lookupPauseStep, maxLookupPause) {
@@ -114,12 +114,12 @@ func (c *Comparison) followMissing(ctx context.Context) {
 			c.o.Log.Debug().Err(err).Msg("the markers of missing partitions wait")
 		}
 		var retry <-chan time.Time
-		if len(c.debts.all(debtDue, debtRestored)) > 0 {
+		if len(c.unwritten.all(markerDue, markerRestored)) > 0 {
 			retry = time.After(pause)
 		}
 		select {
 		case <-retry:
-		case <-c.debtsChanged:
+		case <-c.unwrittenChanged:
 			pause = lookupPause
 		case <-ctx.Done():
 		}
@@ -130,25 +130,25 @@ func (c *Comparison) followMissing(ctx context.Context) {
 }
 
 func (c *Comparison) markReturned(ctx context.Context) error {
-	if err := c.debts.put(c.sent.takeWritten()...); err != nil {
+	if err := c.unwritten.put(c.sent.takeWritten()...); err != nil {
 		return err
 	}
-	returned, routes, err := c.returnedDebts(ctx)
+	returned, routes, err := c.returnedMarkers(ctx)
 	if err != nil || c.o.Brokers == nil {
 		return err
 	}
 	if len(returned) == 0 {
-		return c.expireDebts(routes)
+		return c.expireMarkers(routes)
 	}
 	survey, err := c.survey(ctx)
 	if err != nil {
 		return err
 	}
-	for _, d := range returned {
-		if d.Kind == debtRestored {
-			err = c.judgeReturned(d, survey)
+	for _, m := range returned {
+		if m.Kind == markerRestored {
+			err = c.judgeReturned(m, survey)
 		} else {
-			err = c.sendMarkers(d, survey, routes)
+			err = c.sendMarkers(m, survey, routes)
 		}
 		if err != nil {
 			return err
@@ -157,15 +157,15 @@ func (c *Comparison) markReturned(ctx context.Context) error {
 	return nil
 }
 
-// returnedDebts returns the parts of the debts whose partitions have a leader again, and no marker in flight.
-func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[string]marker.Route, _ error) {
-	debts := c.debts.all(debtDue, debtRestored)
-	if len(debts) == 0 || c.o.Brokers == nil {
+// returnedMarkers returns the unwritten markers for the partitions that have a leader again, and no marker in flight.
+func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenMarker, _ map[string]marker.Route, _ error) {
+	markers := c.unwritten.all(markerDue, markerRestored)
+	if len(markers) == 0 || c.o.Brokers == nil {
 		return nil, nil, nil
 	}
 	var names []string
-	for _, d := range debts {
-		for _, t := range d.Topics {
+	for _, m := range markers {
+		for _, t := range m.Topics {
 			names = append(names, txn.NameAtBroker(t.Name))
 		}
 	}
@@ -174,10 +174,10 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, d := range debts {
+	for _, m := range markers {
 		var led []txn.Topic
-		for topic, partition := range d.Topics.Without(c.sent.topicsOf(d.Producer.ID)).All() {
-			if topic == txn.BrokerOffsetsTopic && c.holdsOwnOffsets(d) {
+		for topic, partition := range m.Topics.Without(c.sent.topicsOf(m.Producer.ID)).All() {
+			if topic == txn.BrokerOffsetsTopic && c.holdsOwnOffsets(m) {
 				continue
 			}
 			if leader, exists := routes[txn.NameAtBroker(topic)].Leaders[partition]; exists && leader >= 0 {
@@ -187,17 +187,17 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[
 		if len(led) == 0 {
 			continue
 		}
-		x, err := c.explain(d.TransactionalID)
+		x, err := c.explain(m.TransactionalID)
 		if err != nil || x.Quarantined {
 			continue
 		}
-		d.Topics = state.TopicsOf(led...)
-		if x.Producer.ID == d.Producer.ID {
+		m.Topics = state.TopicsOf(led...)
+		if x.Producer.ID == m.Producer.ID {
 			// The logged transaction writes its own markers. It is a later one if an earlier release has led meanwhile.
-			d.Topics = d.Topics.Without(x.Topics)
+			m.Topics = m.Topics.Without(x.Topics)
 		}
-		if len(d.Topics) > 0 {
-			returned = append(returned, d)
+		if len(m.Topics) > 0 {
+			returned = append(returned, m)
 		}
 	}
 	return returned, routes, nil
@@ -206,50 +206,50 @@ func (c *Comparison) returnedDebts(ctx context.Context) (returned []debt, _ map[
 // sendMarkers skips a new topic of the same name, which would refuse the producer's next sequence number after a marker.
 // Its partitions do not know the producer. An abort may have no records in a partition either. So a topic with the same id
 // still gets that marker, which fences late requests.
-func (c *Comparison) sendMarkers(d debt, survey marker.Survey, routes map[string]marker.Route) error {
-	known, _ := partitionsOf(survey.Producers[d.Producer.ID])
+func (c *Comparison) sendMarkers(m unwrittenMarker, survey marker.Survey, routes map[string]marker.Route) error {
+	known, _ := partitionsOf(survey.Producers[m.Producer.ID])
 	var replaced txn.Topics
-	for _, t := range d.Topics.Within(survey.Answered).Without(known) {
-		before, now := d.TopicIDs[t.Name], routes[txn.NameAtBroker(t.Name)].TopicID
+	for _, t := range m.Topics.Within(survey.Answered).Without(known) {
+		before, now := m.TopicIDs[t.Name], routes[txn.NameAtBroker(t.Name)].TopicID
 		mayBeNew := before != now && now != [16]byte{}
-		if d.isCommit() || mayBeNew {
+		if m.isCommit() || mayBeNew {
 			replaced = append(replaced, t)
 		}
 	}
-	if due := d.Topics.Without(replaced).Without(survey.Unavailable); len(due) > 0 {
-		c.o.Log.Info().Str("transactionalId", d.TransactionalID).Strs("partitions", partitionNames(due)).
+	if due := m.Topics.Without(replaced).Without(survey.Unavailable); len(due) > 0 {
+		c.o.Log.Info().Str("transactionalId", m.TransactionalID).Strs("partitions", partitionNames(due)).
 			Msg("partitions that were missing or in doubt get their transaction markers")
 		c.o.Markers.Send(txn.SendMarkers{
-			TransactionalID: c.sent.add(d.as(debtDue, due)), Attempt: txn.Attempt{Producer: txn.Producer{ID: d.Producer.ID, Epoch: d.Latest}},
-			Commit: d.isCommit(), Topics: due, TransactionVersion: d.Version,
+			TransactionalID: c.sent.add(m.as(markerDue, due)), Attempt: txn.Attempt{Producer: txn.Producer{ID: m.Producer.ID, Epoch: m.Latest}},
+			Commit: m.isCommit(), Topics: due, TransactionVersion: m.Version,
 		})
 	}
-	return c.debts.put(d.as(debtSettled, replaced))
+	return c.unwritten.put(m.as(markerSettled, replaced))
 }
 
 // judgeReturned gives partitions the verdict that they have missed after a restore.
-func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
+func (c *Comparison) judgeReturned(m unwrittenMarker, survey marker.Survey) error {
 	e := evidence{
-		logged: txn.Explanation{Status: d.Status, Producer: d.Producer, Latest: d.Latest, Version: d.Version, Topics: d.Topics},
-		seen:   survey.Producers[d.Producer.ID], unseen: d.Topics.Within(survey.Hidden),
+		logged: txn.Explanation{Status: m.Status, Producer: m.Producer, Latest: m.Latest, Version: m.Version, Topics: m.Topics},
+		seen:   survey.Producers[m.Producer.ID], unseen: m.Topics.Within(survey.Hidden),
 	}
 	if c.surveyor == nil {
-		e.unseen = d.Topics
+		e.unseen = m.Topics
 	}
-	if silent := d.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
+	if silent := m.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
 		return nil // they may have the only marker of a commit, so the next lookup asks again
 	}
-	d.MayHaveMarker = d.MayHaveMarker || e.mayHaveEndedPartly()
+	m.MayHaveMarker = m.MayHaveMarker || e.mayHaveEndedPartly()
 	known, open := partitionsOf(e.seen)
-	doubtful := d.Topics.Within(state.TopicsOf(e.afterRestore().InDoubt...))
-	marked := d.Topics.Within(open).Without(doubtful)
-	ended := d.Topics.Within(known).With(d.Topics.Within(survey.Answered)).Without(open)
-	if err := c.debts.put(d.fencing(marked), d.as(debtInDoubt, doubtful), d.as(debtSettled, ended)); err != nil {
+	doubtful := m.Topics.Within(state.TopicsOf(e.afterRestore().InDoubt...))
+	marked := m.Topics.Within(open).Without(doubtful)
+	ended := m.Topics.Within(known).With(m.Topics.Within(survey.Answered)).Without(open)
+	if err := c.unwritten.put(m.fencing(marked), m.as(markerInDoubt, doubtful), m.as(markerSettled, ended)); err != nil {
 		return err
 	}
-	c.warnOfDoubt(d.TransactionalID, doubtful)
+	c.warnOfDoubt(m.TransactionalID, doubtful)
 	if len(marked) > 0 {
-		wait.Signal(c.debtsChanged)
+		wait.Signal(c.unwrittenChanged)
 	}
 	return nil
 }
@@ -258,39 +258,39 @@ func (c *Comparison) judgeReturned(d debt, survey marker.Survey) error {
 func (c *Comparison) TakeReport(req txn.Request) bool {
 	switch r := req.(type) {
 	case txn.PartitionsDeleted:
-		return c.sent.update(r.TransactionalID, r.Attempt, func(j *sentDebt) { j.Topics = j.Topics.Without(state.TopicsOf(r.Topics...)) })
+		return c.sent.update(r.TransactionalID, r.Attempt, func(j *sentMarker) { j.Topics = j.Topics.Without(state.TopicsOf(r.Topics...)) })
 	case txn.MarkersDone:
-		return c.sent.update(r.TransactionalID, r.Attempt, func(j *sentDebt) {
+		return c.sent.update(r.TransactionalID, r.Attempt, func(j *sentMarker) {
 			j.isWritten = r.Topics == nil
-			wait.Signal(c.debtsChanged)
+			wait.Signal(c.unwrittenChanged)
 		})
 	}
 	return false
 }
 
-// sentDebts are the debts that the marker.Sender works on. The Sender has one job for each transactional id, so each debt
+// sentMarkers are the markers that the marker.Sender works on. The Sender has one job for each transactional id, so each marker
 // gets a name of its own.
-type sentDebts struct {
+type sentMarkers struct {
 	mu     sync.Mutex
 	count  int
-	byName map[string]*sentDebt
+	byName map[string]*sentMarker
 }
 
-type sentDebt struct {
-	debt
+type sentMarker struct {
+	unwrittenMarker
 	isWritten bool
 }
 
-func (s *sentDebts) add(d debt) (name string) {
+func (s *sentMarkers) add(m unwrittenMarker) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
-	name = fmt.Sprintf("%s (late markers %d)", d.TransactionalID, s.count)
-	s.byName[name] = &sentDebt{debt: d}
+	name = fmt.Sprintf("%s (late markers %m)", m.TransactionalID, s.count)
+	s.byName[name] = &sentMarker{unwrittenMarker: m}
 	return name
 }
 
-func (s *sentDebts) update(name string, a txn.Attempt, change func(*sentDebt)) (exists bool) {
+func (s *sentMarkers) update(name string, a txn.Attempt, change func(*sentMarker)) (exists bool) {
 	if !a.Decided.IsZero() { // the attempt of a shard
 		return false
 	}
@@ -303,7 +303,7 @@ func (s *sentDebts) update(name string, a txn.Attempt, change func(*sentDebt)) (
 	return exists
 }
 
-func (s *sentDebts) topicsOf(id txn.ProducerID) (topics txn.Topics) {
+func (s *sentMarkers) topicsOf(id txn.ProducerID) (topics txn.Topics) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, j := range s.byName {
@@ -314,13 +314,13 @@ func (s *sentDebts) topicsOf(id txn.ProducerID) (topics txn.Topics) {
 	return topics
 }
 
-// takeWritten removes the debts whose markers are written, and returns them as settled.
-func (s *sentDebts) takeWritten() (settled []debt) {
+// takeWritten removes the markers that are written, and returns them as settled.
+func (s *sentMarkers) takeWritten() (settled []unwrittenMarker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, j := range s.byName {
 		if j.isWritten {
-			settled = append(settled, j.as(debtSettled, j.Topics))
+			settled = append(settled, j.as(markerSettled, j.Topics))
 			delete(s.byName, name)
 		}
 	}

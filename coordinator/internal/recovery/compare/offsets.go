@@ -7,58 +7,58 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// holdingOffsets sets the field Commit if the debt belongs to a logged commit. The debt then holds back that commit's offsets.
-func (c *Comparison) holdingOffsets(d debt) (debt, error) {
-	if !d.isCommit() || len(d.Topics) == 0 {
-		return d, nil
+// holdingOffsets sets the field Commit if an unwritten marker belongs to a logged commit. It then holds back that commit's offsets.
+func (c *Comparison) holdingOffsets(m unwrittenMarker) (unwrittenMarker, error) {
+	if !m.isCommit() || len(m.Topics) == 0 {
+		return m, nil
 	}
-	all, err := shards.Ask[[]txn.Committing](c.o.Shards.Of(d.TransactionalID), txn.Request(txn.ListCommitting{}))
-	if i := slices.IndexFunc(all, func(commit txn.Committing) bool { return commit.TransactionalID == d.TransactionalID }); i >= 0 {
-		d.Commit = &all[i]
+	all, err := shards.Ask[[]txn.Committing](c.o.Shards.Of(m.TransactionalID), txn.Request(txn.ListCommitting{}))
+	if i := slices.IndexFunc(all, func(commit txn.Committing) bool { return commit.TransactionalID == m.TransactionalID }); i >= 0 {
+		m.Commit = &all[i]
 	}
-	return d, err
+	return m, err
 }
 
-// awaitedOutputs returns the partitions of a debt whose markers must be written before the commit's offsets reach the
+// awaitedOutputs returns the partitions that must get an unwritten marker before the commit's offsets reach the
 // brokers. They count for transaction.max.timeout.ms, because a deleted topic would hold the offsets forever.
-func (c *Comparison) awaitedOutputs(d debt) txn.Topics {
-	if d.Commit == nil || d.Kind == debtInDoubt || c.isOlder(d, c.o.Config().MaxTimeout) {
+func (c *Comparison) awaitedOutputs(m unwrittenMarker) txn.Topics {
+	if m.Commit == nil || m.Kind == markerInDoubt || c.isOlder(m, c.o.Config().MaxTimeout) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(d.Topics), func(t txn.Topic) bool { return t.Name == txn.BrokerOffsetsTopic })
+	return slices.DeleteFunc(slices.Clone(m.Topics), func(t txn.Topic) bool { return t.Name == txn.BrokerOffsetsTopic })
 }
 
-// OwedCommit is a commit that lacks the markers of missing partitions.
-type OwedCommit struct {
+// UnmarkedCommit is a commit that lacks the markers of missing partitions.
+type UnmarkedCommit struct {
 	txn.Committing
 	Partitions []string // such as "orders-0"
 }
 
-// OwedCommits returns the commits that the mirror must still wait for.
-func (c *Comparison) OwedCommits() (owed []OwedCommit) {
-	for _, d := range c.debts.all(debtDue, debtRestored) {
-		if outputs := c.awaitedOutputs(d); len(outputs) > 0 {
-			owed = append(owed, OwedCommit{*d.Commit, partitionNames(outputs)})
+// UnmarkedCommits returns the commits that the mirror must still wait for.
+func (c *Comparison) UnmarkedCommits() (commits []UnmarkedCommit) {
+	for _, m := range c.unwritten.all(markerDue, markerRestored) {
+		if outputs := c.awaitedOutputs(m); len(outputs) > 0 {
+			commits = append(commits, UnmarkedCommit{*m.Commit, partitionNames(outputs)})
 		}
 	}
-	return owed
+	return commits
 }
 
 // MissingOutputs implements that function of marker.Options.
 func (c *Comparison) MissingOutputs(a txn.Attempt) (partitions []string) {
-	for _, d := range c.debts.of(a.Producer.ID) {
+	for _, m := range c.unwritten.of(a.Producer.ID) {
 		// Retiring a producer id gives its commit a new time. No later transaction has that id.
-		if d.Commit != nil && (d.Commit.Decided.UnixMilli() == a.Decided.UnixMilli() || a.Producer.Epoch.Fences()) {
-			partitions = append(partitions, partitionNames(c.awaitedOutputs(d))...)
+		if m.Commit != nil && (m.Commit.Decided.UnixMilli() == a.Decided.UnixMilli() || a.Producer.Epoch.Fences()) {
+			partitions = append(partitions, partitionNames(c.awaitedOutputs(m))...)
 		}
 	}
 	return partitions
 }
 
-// holdsOwnOffsets reports whether a debt's marker for the brokers' __consumer_offsets must still wait for the outputs.
-func (c *Comparison) holdsOwnOffsets(d debt) bool {
-	if d.Kind != debtDue || d.Commit == nil {
+// holdsOwnOffsets reports whether an unwritten marker for the brokers' __consumer_offsets must still wait for the outputs.
+func (c *Comparison) holdsOwnOffsets(m unwrittenMarker) bool {
+	if m.Kind != markerDue || m.Commit == nil {
 		return false
 	}
-	return len(c.MissingOutputs(txn.Attempt{Producer: txn.Producer{ID: d.Producer.ID, Epoch: d.Latest}, Decided: d.Commit.Decided})) > 0
+	return len(c.MissingOutputs(txn.Attempt{Producer: txn.Producer{ID: m.Producer.ID, Epoch: m.Latest}, Decided: m.Commit.Decided})) > 0
 }

@@ -110,7 +110,7 @@ func (c *Comparison) explain(id string) (txn.Explanation, error) {
 
 func (c *Comparison) evidenceOf(x txn.Explanation, survey marker.Survey) *evidence {
 	id, logged := x.Producer.ID, atBrokers(x.Topics)
-	e := &evidence{logged: x, seen: survey.Producers[id], unseen: logged, owed: c.debts.topicsOf(id, debtDue, debtRestored).Without(logged)}
+	e := &evidence{logged: x, seen: survey.Producers[id], unseen: logged, unmarked: c.unwritten.topicsOf(id, markerDue, markerRestored).Without(logged)}
 	if c.surveyor != nil {
 		known, _ := partitionsOf(e.seen)
 		e.unseen = logged.Within(survey.Unavailable).With(logged.Within(survey.Hidden))
@@ -177,11 +177,11 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
-	logged := debtOf(e.logged, debtInDoubt, doubtful.Within(e.logged.Topics))
+	logged := unwrittenOf(e.logged, markerInDoubt, doubtful.Within(e.logged.Topics))
 	logged.MayHaveMarker = e.mayHaveEndedPartly()
-	later := logged.as(debtInDoubt, doubtful.Without(logged.Topics).Without(c.debts.topicsOf(r.ProducerID, debtInDoubt)))
+	later := logged.as(markerInDoubt, doubtful.Without(logged.Topics).Without(c.unwritten.topicsOf(r.ProducerID, markerInDoubt)))
 	later.Status = txnstate.Ongoing.String() // the logged decision is about other partitions
-	missing, err := c.holdingOffsets(debtOf(e.logged, debtRestored, e.missing))
+	missing, err := c.holdingOffsets(unwrittenOf(e.logged, markerRestored, e.missing))
 	if err != nil {
 		return err
 	}
@@ -189,10 +189,10 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	missing.MayHaveMarker = logged.MayHaveMarker || e.some(func(p marker.PartitionState) bool {
 		return p.Epoch > e.logged.Producer.Epoch && !p.Epoch.Fences()
 	})
-	if err := c.debts.put(missing, logged, later); err != nil {
+	if err := c.unwritten.put(missing, logged, later); err != nil {
 		return err
 	}
-	defer wait.Signal(c.debtsChanged)
+	defer wait.Signal(c.unwrittenChanged)
 	return c.retire(r)
 }
 

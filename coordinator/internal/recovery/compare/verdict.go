@@ -13,7 +13,7 @@ func (e *evidence) afterRestore() txn.Retire {
 	var marked []txn.Topic
 	for _, p := range e.seen {
 		switch {
-		case !p.IsOpen, e.owed.Has(p.Topic, p.Partition):
+		case !p.IsOpen, e.unmarked.Has(p.Topic, p.Partition):
 		case e.isDecided(p):
 			marked = append(marked, topicOf(p))
 		default:

@@ -79,7 +79,7 @@ func namesOf(log storage.Log, served []byte) (map[string][]byte, error) {
 	return all, log.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
 		var m ownership.Move
 		switch id, label, ok := ownership.ParseKey(r.Key); {
-		case !ok, label == ownership.Handover:
+		case !ok, label == ownership.ProducerChange:
 		case label != "":
 			all[id] = served
 		case json.Unmarshal(r.Value, &m) == nil && (m.Phase == ownership.Restored || m.Phase == quarantined):

@@ -31,8 +31,8 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 	if err != nil {
 		return ownership.Nobody, err
 	}
-	handover := status.Records[ownership.Handover]
-	there, err := c.txnAtBroker(ctx, name, handover != nil)
+	change := status.Records[ownership.ProducerChange]
+	there, err := c.txnAtBroker(ctx, name, change != nil)
 	switch {
 	case isDenied(err), errors.Is(err, cluster.ErrUnsupported):
 		// No record can be skipped. A producer that the broker has is fenced, like all others.
@@ -40,7 +40,7 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 	case err != nil || there == nil:
 		return ownership.Kcoord, err
 	}
-	if own.Exists && isLeftOver(there, handover) {
+	if own.Exists && isLeftOver(there, change) {
 		return ownership.Kcoord, nil
 	}
 	next := txn.Producer{ID: txn.ProducerID(there.ProducerID), Epoch: txn.Epoch(there.ProducerEpoch)}
@@ -82,7 +82,7 @@ func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere b
 }
 
 // isLeftOver reports whether the broker's id is as kcoord's take or a retirement has left it. A give-back raises its epoch.
-func isLeftOver(there *brokersTxn, handover []byte) bool {
+func isLeftOver(there *brokersTxn, change []byte) bool {
 	if there.State == state.Empty.String() && int64(there.TimeoutMillis) == txn.RetiredTimeout.Milliseconds() {
 		return true
 	}
@@ -91,7 +91,7 @@ func isLeftOver(there *brokersTxn, handover []byte) bool {
 		IsAtBroker bool         `json:"atBroker"`
 		IsTold     bool         `json:"isTold"` // the take has waited for a response, and needed no fence
 	}
-	if json.Unmarshal(handover, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
+	if json.Unmarshal(change, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
 		return false
 	}
 	taken := h.Formers[len(h.Formers)-1]

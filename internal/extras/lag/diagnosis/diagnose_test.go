@@ -84,11 +84,11 @@ func TestDiagnose(t *testing.T) {
 		"blocked by a marker": {func(f *Facts) {
 			f.Blocker = &Blocker{TransactionalID: "x", Started: ago(8 * minute), Obstacle: "t-0 lacks its marker"}
 		}, "stuck 8m0s", "It has ended, but t-0 lacks its marker."},
-		"blocked by a stranger":  {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7}; f.lastCommit(3 * minute) }, "stuck 3m0s", "producer 7. kcoord txns find-hanging"},
-		"a new transaction":      {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
-		"an unknown start":       {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "", ""},
-		"an old timestamp":       {func(f *Facts) { f.WaitingSince, f.Trend = ago(15*second), 60; f.lastCommit(hour) }, "", ""},
-		"an old timestamp waits": {func(f *Facts) { f.WaitingSince = ago(2 * minute); f.lastCommit(hour) }, "stuck 2m0s", ""},
+		"blocked by an unknown producer": {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7}; f.lastCommit(3 * minute) }, "stuck 3m0s", "producer 7. kcoord txns find-hanging"},
+		"a new transaction":              {func(f *Facts) { f.Blocker = &Blocker{Started: ago(second)} }, "", ""},
+		"an unknown start":               {func(f *Facts) { f.Blocker = &Blocker{ProducerID: 7} }, "", ""},
+		"an old timestamp":               {func(f *Facts) { f.WaitingSince, f.Trend = ago(15*second), 60; f.lastCommit(hour) }, "", ""},
+		"an old timestamp waits":         {func(f *Facts) { f.WaitingSince = ago(2 * minute); f.lastCommit(hour) }, "stuck 2m0s", ""},
 
 		"a crash loop, up":   {func(f *Facts) { f.crashLoop(1, 0, 1) }, "stuck 2m0s", ""},
 		"a crash loop, down": {func(f *Facts) { f.crashLoop(1, 0, 1, 0) }, "no-members 0s", ""},

@@ -88,13 +88,13 @@ func init() {
 	add("consumer/static-member-conflicts", func(r *Run) {
 		g := r.newCalmGroup()
 		m1, m2 := g.stableConsumers("i1", "i2")
-		twin, stranger := g.consumer("twin", "i1"), g.consumer("m1", "i9")
+		twin, unknown := g.consumer("twin", "i1"), g.consumer("m1", "i9")
 		twin.join(g.t.name)
-		twin.epoch, stranger.epoch = 3, 3
+		twin.epoch, unknown.epoch = 3, 3
 		twin.ping()
 		twin.leave(-2)
-		stranger.ping()
-		stranger.leave(-1)
+		unknown.ping()
+		unknown.leave(-1)
 		m1.leave(-2)
 		m1.leave(-2)
 		m1.epoch = 3

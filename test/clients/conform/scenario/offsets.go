@@ -40,13 +40,13 @@ func init() {
 		t, u := r.newTopic("t", 2), r.newTopic("u", 1)
 		r.awaitGroupCoordinator(g)
 		c := r.Conn("a")
-		stranger := topicRef{"stranger", [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}}
+		unknown := topicRef{"unknown", [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}}
 		c.commitAs(10, nonMember(g), t.offsets(at(0, 1), at(1, 2)), u.offsets(at(0, 3)))
-		c.commitAs(10, nonMember(g), t.offsets(at(0, 11)), stranger.offsets(at(0, 12), at(1, 13)))
+		c.commitAs(10, nonMember(g), t.offsets(at(0, 11)), unknown.offsets(at(0, 12), at(1, 13)))
 		c.commitAs(10, nonMember(g), t.offsets(at(1, 21), at(2, 22)))
 		c.commitAs(10, nonMember(g), topicRef{}.offsets(at(0, 31)))
 		c.fetchOffsets(10, false, query(g))
-		c.fetchOffsets(10, false, query(g, t.partitions(0, 1, 2), stranger.partitions(0), topicRef{}.partitions(0)))
+		c.fetchOffsets(10, false, query(g, t.partitions(0, 1, 2), unknown.partitions(0), topicRef{}.partitions(0)))
 		c.fetchOffsets(9, false, query(g))
 	})
 

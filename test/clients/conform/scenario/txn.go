@@ -111,12 +111,12 @@ func init() {
 		c := r.Conn("a")
 		p := c.newProducer(4, x, time.Minute, "pid")
 		other := &txn{c, x, awaitProducerID(c.initID(4, nil, time.Minute, -1, -1), "other pid").ProducerID, p.epoch}
-		stranger := &txn{c, r.ID("stranger"), p.pid, p.epoch}
+		unknown := &txn{c, r.ID("unknown"), p.pid, p.epoch}
 		for v := int16(0); v <= 3; v++ {
 			p.add(v, t.partitions(0), none.partitions(0, 1), u.partitions(0))
 			p.add(v, t.partitions(7))
 			other.add(v, t.partitions(0))
-			stranger.add(v, t.partitions(0))
+			unknown.add(v, t.partitions(0))
 			p.withEpoch(p.epoch+1).add(v, t.partitions(0))
 			p.withEpoch(p.epoch-1).add(v, t.partitions(0))
 		}
@@ -162,7 +162,7 @@ func init() {
 		other := &txn{c, x, awaitProducerID(c.initID(4, nil, time.Minute, -1, -1), "other pid").ProducerID, p.epoch}
 		for v := int16(0); v <= 4; v++ {
 			other.addOffsets(v, g)
-			(&txn{c, r.ID("stranger"), p.pid, p.epoch}).addOffsets(v, g)
+			(&txn{c, r.ID("unknown"), p.pid, p.epoch}).addOffsets(v, g)
 			p.withEpoch(p.epoch+1).addOffsets(v, g)
 			p.withEpoch(p.epoch-1).addOffsets(v, g)
 			(&txn{c, "", p.pid, p.epoch}).addOffsets(v, g)
@@ -198,7 +198,7 @@ func init() {
 		r.Note("an id nobody initialised, another's producer id, other epochs")
 		other := awaitProducerID(c.initID(4, nil, time.Minute, -1, -1), "other pid").ProducerID
 		for v := int16(0); v <= 5; v++ {
-			(&txn{c, r.ID("stranger"), p.pid, p.epoch}).end(v, true)
+			(&txn{c, r.ID("unknown"), p.pid, p.epoch}).end(v, true)
 			(&txn{c, x, other, p.epoch}).end(v, true)
 			(&txn{c, "", p.pid, p.epoch}).end(v, true)
 			p.withEpoch(p.epoch+1).end(v, true)
@@ -303,7 +303,7 @@ func init() {
 		c.newProducer(4, x, time.Minute, "pid")
 		c.describeTxn(x)
 		req := kmsg.NewPtrDescribeTransactionsRequest()
-		req.TransactionalIDs = []string{x, r.ID("stranger"), x, ""}
+		req.TransactionalIDs = []string{x, r.ID("unknown"), x, ""}
 		Do[*kmsg.DescribeTransactionsResponse](c, 0, req)
 	})
 

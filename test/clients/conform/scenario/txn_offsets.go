@@ -117,10 +117,10 @@ func init() {
 		p.end(5, true)
 		p.awaitCompletion()
 		c.fetchOffsets(8, true, query(g, t.partitions(0)))
-		r.Note("but not for a zombie or a stranger")
+		r.Note("but not for a zombie or an unknown id")
 		p.withEpoch(p.epoch-1).commit(5, nonMember(g), t.offsets(at(0, 6)))
 		p.withEpoch(p.epoch+1).commit(5, nonMember(g), t.offsets(at(0, 7)))
-		(&txn{c, r.ID("stranger"), p.pid, p.epoch}).commit(5, nonMember(g), t.offsets(at(0, 8)))
+		(&txn{c, r.ID("unknown"), p.pid, p.epoch}).commit(5, nonMember(g), t.offsets(at(0, 8)))
 		other := awaitProducerID(c.initID(4, nil, time.Minute, -1, -1), "other pid").ProducerID
 		(&txn{c, x, other, p.epoch}).commit(5, nonMember(g), t.offsets(at(0, 9)))
 		c.describeTxn(x)

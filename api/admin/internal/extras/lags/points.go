@@ -72,7 +72,7 @@ func (p *plot) choose(events []history.Event) []point {
 			continue
 		}
 		before, after := apply(p.current.offsets, e)
-		if e.Origin() == history.HandedOver && p.isWatching {
+		if e.Origin() == history.MovedToBroker && p.isWatching {
 			after = before
 		}
 		if e.Kind == history.Taken && len(p.current.offsets) > 0 && p.isWatching { // the broker had the same offsets

@@ -58,7 +58,7 @@ type RestorePlan struct {
 // planPatience is how long a plan waits for the first read of the broker's log. It is shorter than the time limit of kcoord's commands.
 const planPatience = 20 * time.Second
 
-// PlanRestore plans the way back to earlier offsets. It reads the offsets before the history: if a change comes in
+// PlanRestore plans a reset to earlier offsets. It reads the offsets before the history: if a change comes in
 // between, the plan expects offsets that are gone, and Apply refuses it.
 func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan, error) {
 	g, err := pl.readGroupToRestore(ctx, req.Group, req.MayAskBroker)

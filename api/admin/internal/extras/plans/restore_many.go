@@ -61,7 +61,8 @@ type Report struct {
 // groupsAtOnce is the number of groups that share their requests to the brokers.
 const groupsAtOnce = 200
 
-// PlanMany plans the way back for many groups, in the order of their ids. It fails if it cannot tell which groups are meant.
+// PlanMany plans a reset of many groups to earlier offsets, in the order of their ids. It fails if it cannot tell which
+// groups are meant.
 func (pl *Planner) PlanMany(ctx context.Context, req *RestoreMany, report func(Report) error) error {
 	if err := pl.checkMany(ctx, req); err != nil {
 		return err

@@ -5,12 +5,12 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
-	"github.com/kcoord/kcoord/internal/peer/handover"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
 // gateKeeper is a Quorum that moves brokers between its gateways.
 type gateKeeper interface {
-	Gate(listener string, broker int32) *handover.Gate
+	Gate(listener string, broker int32) *reroute.Gate
 }
 
 // needsGate reports whether a request of n bytes may write records twice if its client repeats it at another gateway.
@@ -23,7 +23,7 @@ func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
 }
 
 // staysInGate keeps a forwarded Produce in flight until the broker has answered it, or its connection has ended.
-func (k *slot) staysInGate(gate *handover.Gate) {
+func (k *slot) staysInGate(gate *reroute.Gate) {
 	gate.Extend()
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()

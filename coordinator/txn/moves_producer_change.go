@@ -10,10 +10,10 @@ import (
 )
 
 // A producer cannot keep its producer id when its transactional id moves: partitions would refuse the markers of the
-// owner with the lower coordinator epoch. So the new owner issues another one, and a handover remembers the producers
+// owner with the lower coordinator epoch. So the new owner issues another one, and a producerChange remembers the producers
 // that may get it. All other producers of the old id are fenced.
 //
-// Usually the id moves while the producer waits for a response that contains a producer id anyway, and the handover only
+// Usually the id moves while the producer waits for a response that contains a producer id anyway, and the record only
 // answers retries. After any other move the producer gets an abortable error. Then it gets the new id with its abort
 // (transaction version 2), or with an InitProducerId that names the old one (version 1, KIP-360).
 
@@ -27,8 +27,8 @@ type Former struct {
 	MayInit bool `json:"mayInit,omitempty"`
 }
 
-// handover is a private record. It is stored as JSON.
-type handover struct {
+// producerChange is the private record that leads the producers of a moved id to their new producer id. It is stored as JSON.
+type producerChange struct {
 	// Formers has several elements if the producer was idle during several moves. The oldest is first.
 	Formers    []Former  `json:"formers"`
 	Next       Producer  `json:"next"`
@@ -36,7 +36,7 @@ type handover struct {
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
 	At         time.Time `json:"at"`
 
-	// The following fields are here because any other private record makes a name kcoord's. Release e65fcdbe ignores them.
+	// The following fields are here because any other private record makes a name kcoord's.
 	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
@@ -51,14 +51,14 @@ type handover struct {
 }
 
 // waitsFor reports whether a move to an owner waits for the producer. h may be nil.
-func (h *handover) waitsFor(to ownership.Owner) bool { return h != nil && h.WaitsFor == to }
+func (h *producerChange) waitsFor(to ownership.Owner) bool { return h != nil && h.WaitsFor == to }
 
 // maxFormers limits the record of an id that moves back and forth without a transaction.
 const maxFormers = 8
 
 // followedBy returns the producers that may get the new id after the next move. The earlier ones stay while h.Next is
 // unused, because an idle producer still has its old id. h may be nil.
-func (h *handover) followedBy(f Former) []Former {
+func (h *producerChange) followedBy(f Former) []Former {
 	if h == nil || h.IsUsed || f.Status != state.Empty || f.Producer != h.Next {
 		return []Former{f}
 	}
@@ -70,7 +70,7 @@ func (h *handover) followedBy(f Former) []Former {
 }
 
 // answer answers the requests that name a producer id of an old owner. isUnused says whether Next is still available.
-func (h *handover) answer(r Pass, isUnused bool) Passage {
+func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 	p := r.Producer
 	if p.ID == state.NoProducerID || p.ID == h.Next.ID && p.Epoch >= h.Next.Epoch {
 		return Passage{}
@@ -127,11 +127,11 @@ func (f Former) answerRetry(r Pass, next Producer) Passage {
 	return answered(producerFenced)
 }
 
-func decodeHandover(value []byte) *handover {
+func decodeProducerChange(value []byte) *producerChange {
 	if value == nil {
 		return nil
 	}
-	var h *handover
+	var h *producerChange
 	if json.Unmarshal(value, &h) != nil { // without it, the producer is fenced
 		return nil
 	}

@@ -1,7 +1,7 @@
-// Package handover moves a broker's producers from one gateway of a quorum to another, without duplicates.
+// Package reroute moves a broker's producers from one gateway of a quorum to another, without duplicates.
 //
 // A client that learns a new address for a broker drops its old connection, and repeats the requests in flight. Without
-// idempotence, the broker then writes their records twice. So a handover has three steps:
+// idempotence, the broker then writes their records twice. So rerouting a broker takes three steps:
 //
 //  1. The old gateway claims the broker in the quorum's roster. All gateways name its port while the claim lasts.
 //  2. When the broker is assigned to another gateway, the old one holds new Produce requests. It drops its claim once the
@@ -10,7 +10,7 @@
 //
 // Records of transactions need none of this, because the broker recognizes their duplicates. Records with acks=0 always pass,
 // because no client would repeat them.
-package handover
+package reroute
 
 import (
 	"sync"
@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// maxDrain is how long a handover waits for the broker's responses.
+	// maxDrain is how long the old gateway waits for the broker's responses.
 	maxDrain = 2 * time.Second
-	// MaxHold is how long a handover holds requests. If the quorum has not changed the address by then, they are forwarded.
+	// MaxHold is how long the old gateway holds requests. If the quorum has not changed the address by then, they are forwarded.
 	MaxHold = maxDrain + 2*time.Second
 	// refreshTime is how long a refused producer may need to learn the new address. It may reconnect to the old one meanwhile.
 	refreshTime = 5 * time.Second
