@@ -44,7 +44,7 @@ type hello struct {
 	HasServices bool `json:"hasServices,omitempty"`
 	// Leader is the address of the leader, if the sender follows one.
 	Leader string `json:"leader,omitempty"`
-	// Last is the index at which the sender's log ends. Older releases send neither Last nor Voters.
+	// Last is the index at which the sender's log ends.
 	Last uint64 `json:"last,omitempty"`
 	// The other fields are from the sender's roster.
 	Voters   int               `json:"voters,omitempty"`

@@ -40,7 +40,7 @@
 //   - Only a difference counts, so a leader stays if all nodes have its defect, and never resigns without a successor.
 //   - Nodes notice a shared fault at different times, so a difference must last for the defect's patience.
 //   - Handovers that do not help end in a growing pause: see streak.go.
-//   - A fact that an older release does not report is no advantage.
+//   - A fact that a node does not report is no advantage.
 //   - An unfit node keeps its vote, and may win an election. With a wrong clock it campaigns late, and gets no transfer.
 //
 // # Members

@@ -43,7 +43,7 @@ func newOrigin() string { return time.Now().UTC().Format(originTime) + "/" + ran
 // foundedAt returns the time in an origin. It is "" for the quorums of older releases.
 func foundedAt(origin string) string { return origin[:strings.IndexByte(origin, '/')+1] }
 
-// extent returns the number of voters and the last index of the sender. For older releases, the floors give an estimate.
+// extent returns the number of voters and the last index of the sender. Without Last, the floors give an estimate.
 func (h *hello) extent() (voters int, last uint64) {
 	if h.Last > 0 {
 		return h.Voters, h.Last

@@ -20,7 +20,7 @@ const (
 type Health struct {
 	// Stalled means that a write has taken longer than Options.StallTimeout, and has not finished.
 	Stalled bool
-	// ClockOffset is how far the member's wall clock is ahead of the leader's. Older releases report no clock.
+	// ClockOffset is how far the member's wall clock is ahead of the leader's.
 	ClockOffset time.Duration
 	HasClock    bool
 	// Differences are sorted by setting.

@@ -160,5 +160,5 @@ func (s *Snapshot) receiveFile(r io.Reader, f file) error {
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
-	return pebblecheck.CheckTable(s.fs, name) // older releases send their tables unchecked
+	return pebblecheck.CheckTable(s.fs, name)
 }

@@ -91,11 +91,11 @@ type DescribeNodeResponse struct {
 	Instance string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The process is "kcoord watch": it has no port for Kafka clients, and owns no group.
 	WatchesOnly bool `protobuf:"varint,6,opt,name=watches_only,json=watchesOnly,proto3" json:"watches_only,omitempty"`
-	// Absent unless it is requested, and in releases before 0.6.0.
+	// Absent unless it is requested.
 	Condition *NodeCondition `protobuf:"bytes,7,opt,name=condition,proto3,oneof" json:"condition,omitempty"`
 	// The URL of the page, for a browser on the node's machine. Empty: the page is off.
 	Page string `protobuf:"bytes,8,opt,name=page,proto3" json:"page,omitempty"`
-	// Absent unless it is requested, and in releases before 0.7.0.
+	// Absent unless it is requested.
 	Replicas *Replicas `protobuf:"bytes,9,opt,name=replicas,proto3,oneof" json:"replicas,omitempty"`
 	// The node's clock, in milliseconds since 1970.
 	NowMs int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`

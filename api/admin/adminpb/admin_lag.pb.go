@@ -382,7 +382,7 @@ type SharedAccident struct {
 	SinceMs int64 `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// The command that reverses all changes, without flags for the admin API.
 	Command string `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
-	// The command that ends the findings, and changes no offset. Absent before 0.7.0.
+	// The command that ends the findings, and changes no offset.
 	DismissCommand *string `protobuf:"bytes,6,opt,name=dismiss_command,json=dismissCommand,proto3,oneof" json:"dismiss_command,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -68,7 +68,7 @@ type DescribeQuorumResponse struct {
 	Static    bool            `protobuf:"varint,4,opt,name=static,proto3" json:"static,omitempty"`
 	Voters    []*QuorumMember `protobuf:"bytes,5,rep,name=voters,proto3" json:"voters,omitempty"`
 	Observers []*QuorumMember `protobuf:"bytes,6,rep,name=observers,proto3" json:"observers,omitempty"`
-	// The milliseconds since the leader's election. Absent without a leader, and in releases before 0.7.0.
+	// The milliseconds since the leader's election. Absent without a leader.
 	LeadingMs     *int64 `protobuf:"varint,7,opt,name=leading_ms,json=leadingMs,proto3,oneof" json:"leading_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1969,7 +1969,7 @@ type ListFencesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Return at most this many events. 0: 100. The maximum is 1,000.
 	Limit int32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Leave out the events with the rules init and rotated, which have aborted no transaction. Releases before 0.7.0 ignore this.
+	// Leave out the events with the rules init and rotated, which have aborted no transaction.
 	WithoutRestarts bool `protobuf:"varint,2,opt,name=without_restarts,json=withoutRestarts,proto3" json:"without_restarts,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -896,7 +896,7 @@ type DowngradePlan struct {
 	Cluster *UnchangedCluster `protobuf:"bytes,17,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// A shorter text, without the types of records.
 	Summary string `protobuf:"bytes,18,opt,name=summary,proto3" json:"summary,omitempty"`
-	// Why the downgrade needs force. Empty if it needs none. Releases before 0.5.0 leave it empty, and refuse only losses.
+	// Why the downgrade needs force. Empty if it needs none.
 	Refusal       string `protobuf:"bytes,19,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -59,9 +59,9 @@ const ProbeID = "kcoord-probe"
 // Responder describes the other end of a connection.
 type Responder struct {
 	Instance string // empty unless it is a kcoord
-	// Both fields are false outside a quorum, and for releases up to 0.4.0.
+	// Both fields are false outside a quorum.
 	HasLeader, LacksLeader bool
-	// HasNode is false outside a quorum, and for releases up to 0.6.0.
+	// HasNode is false outside a quorum.
 	HasNode bool
 	Node    int32
 }

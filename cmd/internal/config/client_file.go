@@ -119,7 +119,7 @@ func (f *clientFile) whyUnused(a clientAlias, s Setting) string {
 	case strings.HasPrefix(a.key, "sasl.kerberos.") && !strings.EqualFold(cmp.Or(f.account.SASL.Mechanism, "GSSAPI"), "GSSAPI"):
 		return "only for GSSAPI"
 	case a.name == authorityAlias && s.Value != "":
-		// Templates name the system's authorities on another machine, and earlier releases accepted them.
+		// A template may name the system's authorities of another machine, so a missing file is no error.
 		if _, err := os.Stat(strings.TrimSpace(s.Value)); errors.Is(err, os.ErrNotExist) {
 			return "there is no such file, so kcoord trusts the system's authorities: correct the path"
 		}

@@ -113,7 +113,7 @@ func parseAssignors(list string) (assignors, unknown []string) {
 	return assignors, unknown
 }
 
-// checkConsumerGroups warns about values that cannot work. They are no errors, because earlier releases accepted them.
+// checkConsumerGroups warns about values that cannot work. They are no errors, so that existing settings still start.
 func (c *Config) checkConsumerGroups() {
 	s := c.setting(assignorsKey)
 	if assignors, unknown := parseAssignors(strings.TrimSpace(s.Value)); unknown != nil {

@@ -43,11 +43,11 @@ type info struct {
 	Level int `json:"level,omitempty"`
 	// Key lets the node's own requests pass the other sidecars.
 	Key nodekey.Fingerprint `json:"key,omitempty"`
-	// Silent has the node ids of the voters that do not answer this node, if it leads. It is nil in older releases.
+	// Silent has the node ids of the voters that do not answer this node, if it leads.
 	Silent []int32 `json:"silent"`
 	// HasDataBrokers asks the followers to relay requests for the coordinator, if this node leads.
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
-	// Ports has a gateway's addresses by listener and broker. It is nil in older releases, and if their host is unknown.
+	// Ports has a gateway's addresses by listener and broker. It is nil if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
 	// ClosedPorts has the entries that have left Ports. They may open again while the reader is cut off.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
@@ -59,7 +59,7 @@ type info struct {
 	Shared *sidecars.SharedPorts `json:"shared,omitempty"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
-	// Address tells whether clients find the node. It is empty in older releases.
+	// Address tells whether clients find the node.
 	Address clientpath.Verdict `json:"address,omitempty"`
 }
 

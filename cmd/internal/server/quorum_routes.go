@@ -38,7 +38,7 @@ func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 	return ports
 }
 
-// AgreesOnAddresses tells package kafka whether all voters divide the brokers. Older releases do not.
+// AgreesOnAddresses tells package kafka whether all voters divide the brokers.
 func (q *quorumNode) AgreesOnAddresses() bool { return q.agreesOnAddresses.Load() }
 
 // rosterAge tracks since when this node may have missed changes of the voters.

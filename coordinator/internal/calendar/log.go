@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// calendarShard holds one record. Earlier releases replicate it, but do not read it.
+// calendarShard holds one record.
 const calendarShard = upgrade.LedgerShard - 2
 
 // key does not begin with a type of Kafka's records, so indexes treat the record as an orphan. Its value consists of varints:

@@ -21,7 +21,7 @@ import (
 )
 
 // topicShard holds one record for each topic name, the marks (see marks.go) and the absences (see absent.go). Kafka's clients
-// never see it. Releases before 0.7.0 replicate it whole, and ignore the records that they do not know.
+// never see it.
 const topicShard = upgrade.LedgerShard - 1
 
 // topicKeyPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.

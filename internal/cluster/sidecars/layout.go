@@ -187,7 +187,6 @@ func (l *Layout) Facts() *Facts { return l.facts.Load() }
 func (l *Layout) SeesDataBrokers() bool { return l.hasDataBrokers.Load() }
 
 // HasDataBrokers implements relay.Layout. A follower uses the leader's view, so that all nodes name the same coordinators.
-// Leaders of older releases cannot handle relayed requests, and never report data brokers.
 func (l *Layout) HasDataBrokers() bool {
 	if l.o.Quorum == nil || l.o.Quorum.Leads() {
 		return l.SeesDataBrokers()

@@ -36,7 +36,7 @@
 // # Stored form
 //
 // A Record is a private record of its group, in JSON (see codec.go). It keeps the name with kcoord, even if the group does not exist yet.
-// Releases before 0.6.0 ignore it. It ends with a cure, with the deletion or the give-back of its group, or offsets.retention.minutes
+// It ends with a cure, with the deletion or the give-back of its group, or offsets.retention.minutes
 // after the latest refusal. A hold extends that time while the group exists. A topic counts only while the brokers list it with the
 // same id, so a topic that returns keeps its way back.
 //

@@ -32,7 +32,7 @@ type Record struct {
 
 	Producers []Producer `json:"producers,omitempty"`
 
-	// Release 0.6.0 lacks the other fields, and drops them when it writes the record.
+	// Records that release 0.6.0 has written lack the following fields.
 
 	// Inputs has the topics to which the group's members subscribed at the first refusal.
 	Inputs []string `json:"inputs,omitempty"`

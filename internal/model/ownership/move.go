@@ -31,7 +31,7 @@ type Move struct {
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
 	// Accepted names a risk that the plan of the move has accepted. It belongs to the Mover, and all phases keep the value of the
-	// first. Releases before 0.6.0 drop it, so the empty value must accept nothing.
+	// first. Records from before 0.6.0 lack it, so the empty value must accept nothing.
 	Accepted string `json:"accepted,omitempty"`
 	// Cause says why kcoord has begun the move by itself. All phases keep it.
 	Cause string `json:"cause,omitempty"`

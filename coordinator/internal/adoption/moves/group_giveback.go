@@ -34,7 +34,7 @@ const (
 	maxSoon, retrySoon = 1024, 10 * time.Second
 )
 
-// The values of Move.Data describe the group before a give-back. Release e65fcdbe needs them to resume it.
+// The values of Move.Data describe the group before a give-back. They are stored, so they never change.
 const (
 	wasStopped  = "stopped"
 	wasClassic  = "classic"

@@ -9,7 +9,7 @@ import (
 )
 
 // dismissalKind is the kind of the names that have the dismissals of a group. It is stored, so it never changes. With their own
-// name, dismissals do not compete for the group's share, and releases before 0.7.0 only let them expire.
+// name, dismissals do not compete for the group's share.
 const dismissalKind entity.Kind = 'd'
 
 // AddDismissal stores that an operator has dismissed some events of a group, and waits until that is durable.

@@ -189,7 +189,7 @@ func (c *codec) member(p **member) {
 	})
 }
 
-// subscription stores a pattern as the last topic, so that release 0.4.0 can read the record.
+// subscription stores a pattern as the last topic, because the format of the record has no field for it.
 func (c *codec) subscription(m *member) {
 	hasPattern, names := m.pattern != "", m.topics
 	if hasPattern {

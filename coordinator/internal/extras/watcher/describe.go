@@ -14,9 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// In two cases, the watcher must ask the coordinator which topics a group reads.
-// The tasks of a streams group mean nothing without its
-// topology, which the watcher does not store. And the members that release 0.4.0 has stored lack their patterns.
+// In two cases, the watcher must ask the coordinator which topics a group reads. The tasks of a streams group mean nothing
+// without its topology, which the watcher does not store. And the members that release 0.4.0 has stored lack their patterns.
 
 const (
 	// maxDescribed is the number of groups whose descriptions are applied together.

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// proofShard holds one record. Earlier releases replicate it, but do not read it.
+// proofShard holds one record.
 const proofShard = upgrade.LedgerShard - 9
 
 // proofKey does not begin with a type of Kafka's records, so indexes treat the record as an orphan.

@@ -16,7 +16,7 @@ import (
 // wasMoving is the Data of a mark that has replaced a phase in which kcoord did not serve the name.
 const wasMoving = "moving"
 
-// latestPrefix precedes the time in the Data of a mark if the log is the latest one. For older releases, the time is then unknown.
+// latestPrefix precedes the time in the Data of a mark if the log is the latest one.
 const latestPrefix = "latest "
 
 // servedUntil reads the Data of a mark for a name without a move: a time at which kcoord still served it. The zero value
