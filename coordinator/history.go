@@ -27,8 +27,8 @@ func (n *Node) HistoryStats() HistoryStats { return n.history.Stats() }
 // HasHistory reports whether the node records a history. If not, it can still read an older one until that expires.
 func (n *Node) HasHistory() bool { return n.o.History.Enabled }
 
-// SampleSpacing returns the usual time between two samples of an age, for a group that keeps committing. It is longer in
-// a history that was trimmed to its share.
+// SampleSpacing returns the usual time between two samples of the given age, for a group that keeps committing. The time is
+// longer if the group's history was trimmed to save space.
 func (n *Node) SampleSpacing(age time.Duration) time.Duration { return n.history.Spacing(age) }
 
 // GroupHistory returns the durable events of a group, oldest first. It includes all events that were acknowledged before

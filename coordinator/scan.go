@@ -42,7 +42,8 @@ func (n *Node) ScanSomeGroups(shard int, ids []string, visit func(group.Scanned)
 	return n.scan(shard, ids, nil, visit)
 }
 
-// scan reads a resident group from disk if it is no longer in memory.
+// scan visits the given groups of a shard. It reads the stored ones from disk, and also the resident ones that were evicted
+// meanwhile.
 func (n *Node) scan(shard int, resident, stored []string, visit func(group.Scanned)) error {
 	s := n.groups[shard]
 	batch := scanBatches.Get().(*group.ScanBatch)

@@ -122,7 +122,7 @@ func (m *Machine) assigned(e *entry, r Assigned, _ *output) Done {
 	return Done{}
 }
 
-// ignore refuses a request that has no result.
+// ignore is the refusal for a request whose response has no error code.
 func ignore[Req any](Req, int16) Done { return Done{} }
 
 func (m *Machine) consumerDescribe(e *entry, r ConsumerDescribe, _ *output) *kmsg.ConsumerGroupDescribeResponseGroup {

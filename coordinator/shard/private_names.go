@@ -17,7 +17,8 @@ func (p *privateNames) add(key []byte) {
 	}
 }
 
-// prefixes returns the prefixes of the orphans that the load of a name must read. The argument samples may be nil.
+// prefixes returns the key prefixes of the records that must be loaded with a name, although the index does not assign them to
+// it (orphans). The argument samples is a further prefix, or nil.
 func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []byte) (all [][]byte) {
 	if p.mayHave(log, id) {
 		all = ownership.Prefixes(id)

@@ -323,7 +323,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(R
 	s.stepped()
 }
 
-// send gates a delivery until everything that was appended so far is durable, and all confirmations have arrived.
+// send holds a delivery back until all records so far are durable, and all confirmations have arrived.
 func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	d.gate = s.end
 	if s.durable.reaches(d.gate) {

@@ -101,7 +101,7 @@ func askEach(brokers []int32, ask func(id int32) error) []error {
 	return errs
 }
 
-// replicaView has the worst that any broker has shown.
+// replicaView merges the brokers' answers about replicas. Where they differ, it keeps the worst one.
 type replicaView struct {
 	mu         sync.Mutex
 	lags       map[int32]bool // for each known broker

@@ -69,7 +69,8 @@ type Backend struct {
 	walCopy sync.RWMutex
 	// flushing keeps a manual flush from ending the WAL while a checkpoint copies it. It is locked before walCopy.
 	flushing sync.Mutex
-	// lacksRoom is set from a postponed compaction until the reclaimer has compacted everything, or the disk has space.
+	// lacksRoom is set when a compaction is postponed. It is cleared when the reclaimer has compacted everything, or the disk has
+	// space.
 	lacksRoom atomic.Bool
 
 	mu     sync.Mutex

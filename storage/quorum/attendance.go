@@ -19,7 +19,7 @@ const (
 type Attendance struct {
 	// IsGone means that the member has not answered a leader for GoneAfter.
 	IsGone bool `json:"gone,omitempty"`
-	// IsRemoved means that this observer is not reported if it goes.
+	// IsRemoved means that this observer is not reported as missing if it stops answering.
 	IsRemoved bool `json:"removed,omitempty"`
 }
 

@@ -70,8 +70,8 @@ var (
 	slowDisk          = &defect{index: 8, reason: "its disk is slow", patience: maxPatience}
 )
 
-// defectBeside returns why a node is less fit to lead than another one, or nil. The gravest difference decides, so no
-// nodes prefer each other in a circle.
+// defectBeside returns why a node is less fit to lead than another one, or nil. Only the gravest difference counts, so the
+// leadership cannot go round in a circle.
 func (f fitness) defectBeside(other fitness) *defect {
 	isSlower := f.writeTime > slowFactor*other.writeTime
 	knowsMissed := f.HasBroker && f.Missed != nil && other.Missed != nil

@@ -34,7 +34,8 @@ type Limits struct {
 	isOpenByDefault bool // the broker allows everything on resources without ACLs
 }
 
-// LimitsOf returns nil if the broker's decisions hold for a client. It may test some rights on the client's connection.
+// LimitsOf returns the limits that kcoord must enforce for a client, or nil if the broker's own checks are enough. It may test
+// some rights on the client's connection.
 func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	l := &Limits{set: s, addr: ipOf(c.Addr), via: ipOf(c.Via), principals: []string{c.Principal}, causes: map[right]*ACL{}, isUnnamed: c.Principal == ""}
 	if l.addr == l.via {

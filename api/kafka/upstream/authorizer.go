@@ -17,8 +17,8 @@ import (
 // authorizerRetry is the pause before a gateway asks again if a broker did not respond.
 const authorizerRetry = 10 * time.Second
 
-// authorizers tracks whether the brokers have an authorizer. That changes only when a broker restarts. So kcoord asks
-// on each new connection of the refreshes. A gateway also asks all brokers when one has joined or left.
+// authorizers tracks whether the brokers have an authorizer. That changes only when a broker restarts. So kcoord asks whenever
+// it opens a new connection to refresh its metadata. A gateway also asks all brokers when one has joined or left.
 type authorizers struct {
 	hasNone   atomic.Bool // the broker of the refreshes has said so
 	elsewhere atomic.Bool // some broker behind a gateway has one

@@ -52,8 +52,8 @@ func SetNode(resp *kmsg.ApiVersionsResponse, node int32) {
 	resp.UnknownTags.Set(nodeTag, strconv.AppendInt(nil, int64(node), 10))
 }
 
-// ProbeID is the client id with which kcoord tries a port of a kcoord. That port names its coordinator for any key, and does not
-// list the connection as a client.
+// ProbeID is the client id with which one kcoord tests the client port of another, or its own. For this id, the port names its
+// coordinator for any key, and does not list the connection as a client.
 const ProbeID = "kcoord-probe"
 
 // Responder describes the other end of a connection.

@@ -52,7 +52,8 @@ type Options struct {
 	WatchAuthorizer bool
 	// WatchHostACLs lets kcoord read the ACLs. Otherwise Broker.HostACLs is empty.
 	WatchHostACLs bool
-	// HadHostACLs tells whether the latest read before the start found an ACL for a host, or is nil. It applies until a read succeeds.
+	// HadHostACLs tells whether the previous run of kcoord last saw an ACL for a host. It is nil if that is unknown. It applies
+	// until this run has read the ACLs.
 	HadHostACLs *bool
 	// OnHostACLs is called after a read if the answer is new. After an error it is called again. It may be nil.
 	OnHostACLs func(areAny bool) error

@@ -25,7 +25,7 @@ func ContentsText(c backup.Contents) string {
 		FactLine("Transactional ids", "%d", c.TransactionalIDs) + FactLine("metadata.version", "%s", cmp.Or(c.MetadataVersion, "not finalized"))
 }
 
-// TiedBrokersWarning follows each advice to stop kcoord for a restore.
+// TiedBrokersWarning is printed wherever a restore tells the operator to stop kcoord.
 const TiedBrokersWarning = "Stopping kcoord also stops each broker that is tied to its sidecar, as with systemd's drop-ins."
 
 // NewQuorumWarning is shown before a node begins a new quorum with old data.

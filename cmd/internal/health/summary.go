@@ -132,7 +132,8 @@ func (s summary) addRefusals(a *answers) {
 	}
 }
 
-// countRefused counts the groups without a member, and those whose stale members have caused a finding.
+// countRefused counts the groups whose transactional commits name no member, or whose commits by stale members have caused a
+// finding.
 func countRefused(a *answers) int {
 	isRefused := refusedInFindings(a.survey.resp)
 	for _, c := range a.memberChecks.resp.GetChecks() {

@@ -17,7 +17,7 @@ const (
 	// maxStrangerBytes is how much it may send. HTTP/2 lets a client send 64 KiB of each request without waiting.
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
-	// strangerPatience is short, because a flood of connections would close a waiting one as the most silent.
+	// strangerPatience is short, because a waiting connection looks silent, and the most silent one is closed first in a flood.
 	strangerPatience = 250 * time.Millisecond
 )
 

@@ -61,7 +61,7 @@ func (s *server) openListeners() (l listeners, err error) {
 // printsPage reports whether the page is on by default.
 func (s *server) printsPage() bool { return s.isEmbedded || s.config.WatchesOnly }
 
-// addressOf returns the address of a port, or the text off if it is nil.
+// addressOf returns the address of a listener. For a nil listener, it returns the argument off.
 func addressOf(l net.Listener, off string) string {
 	if l == nil {
 		return off

@@ -191,7 +191,7 @@ func (q *quorumNode) Leader() (kafka.Peer, bool) {
 	return i.peer(node), ok && i.Port != 0
 }
 
-// leadersInfo returns false if no leader is known.
+// leadersInfo returns the info that the leader has published, and its node id. The result ok is false if no leader is known.
 func (q *quorumNode) leadersInfo() (_ *info, node int32, ok bool) {
 	m, _, ok := q.replica.Leader()
 	parsed := q.leaderInfo.Load()

@@ -113,7 +113,7 @@ func (c *Checker) topicsInDoubt(req group.Request) (names []string, err error) {
 	return names, err
 }
 
-// mayUseNames reports whether a request reads or writes offsets without the client's own topic ids.
+// mayUseNames reports whether a request may read or write offsets by topic name, and not by topic id.
 func mayUseNames(req group.Request) bool {
 	switch r := req.(type) {
 	case group.Commit:

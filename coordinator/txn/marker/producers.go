@@ -49,7 +49,7 @@ type PartitionState struct {
 	Last time.Time
 }
 
-// ProducerLister is implemented by Brokers that can list producers. With a Surveyor, a restore leaves fewer
+// ProducerLister is implemented by Brokers that can list producers. If they also implement Surveyor, a restore leaves fewer
 // transactions in doubt.
 type ProducerLister interface {
 	Brokers

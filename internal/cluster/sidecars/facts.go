@@ -24,7 +24,7 @@ type Facts struct {
 	Settings map[int32]map[string]string
 	// HidesSettings is true if kcoord's account may not read them.
 	HidesSettings bool
-	// Unanswered tells why live brokers have not reported their settings to a take.
+	// Unanswered has the error of each live broker that did not report its settings when a take asked for them.
 	Unanswered map[int32]error
 }
 

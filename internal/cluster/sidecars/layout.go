@@ -219,7 +219,8 @@ func (l *Layout) NamesOtherSidecar(name entity.Name, broker int32) bool {
 	}
 }
 
-// isLedElsewhere returns false if this node's view may be outdated. Serving the client is always safe.
+// isLedElsewhere reports whether another broker with a sidecar leads the partition of a name. It returns false if this node's
+// view may be outdated, because serving the client is always safe.
 func (l *Layout) isLedElsewhere(name entity.Name, broker int32) bool {
 	f := l.facts.Load()
 	if f == nil || f.IsStale {

@@ -141,7 +141,7 @@ func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) 
 	return hasChanged
 }
 
-// findOffset returns the offset Uncommitted if a sorted list lacks the partition.
+// findOffset returns a partition's offset from a sorted list, or Uncommitted if the list lacks the partition.
 func findOffset(sorted []entity.Offset, topic string, partition int32) entity.Offset {
 	wanted := entity.Offset{Topic: topic, Partition: partition, Offset: Uncommitted}
 	if i, isFound := slices.BinarySearchFunc(sorted, wanted, compareOffsets); isFound {

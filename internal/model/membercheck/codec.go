@@ -46,7 +46,7 @@ func (c *Cache) Size() int {
 	return c.size
 }
 
-// Decode is like the package's function Decode.
+// Decode returns the same as the function Decode, but skips the work for topics that are cached.
 func (c *Cache) Decode(value []byte) *Record {
 	if rest, isCached := bytes.CutPrefix(value, c.prefix); isCached && c.prefix != nil {
 		return decodeInto(&Record{Topics: maps.Clone(c.topics)}, append([]byte("{"), rest...))

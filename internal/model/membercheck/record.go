@@ -91,7 +91,8 @@ type Partition struct {
 type Producer struct {
 	Name Fingerprint `json:"name"` // of its transactional id
 	ID   int64       `json:"id"`   // -1 if the broker owns the transactional id
-	// NextEpoch is the epoch of its next transaction, unless it starts again. Transaction version 2 raises it each time.
+	// NextEpoch is the epoch of the producer's next transaction, unless the producer restarts. Transaction version 2 raises the
+	// epoch with each transaction.
 	NextEpoch int16 `json:"epoch"`
 	// HasBegun means that Begin has run for the transactional id.
 	HasBegun bool `json:"begun,omitempty"`

@@ -17,7 +17,7 @@ const (
 	MaxBytes = 64 << 20
 )
 
-// Buffer has the bytes of its previous user.
+// Buffer is not cleared between uses, so it may still contain the bytes of its previous user.
 type Buffer [Size]byte
 
 var (

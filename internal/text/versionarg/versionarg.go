@@ -11,7 +11,7 @@ import (
 // levels names the feature levels that are also the first number of a release.
 var levels = map[int]string{1: "3.0-IV1", 2: "3.1-IV0", 3: "3.2-IV0", 4: "3.3-IV0"}
 
-// Check returns an error for a number that may mean a release as well as a feature level.
+// Check returns an error if a number is ambiguous, because it could mean either a release or a feature level.
 func Check(text string) error {
 	n, _ := strconv.Atoi(strings.TrimSpace(text))
 	if name, isAmbiguous := levels[n]; isAmbiguous {

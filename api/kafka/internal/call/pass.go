@@ -24,7 +24,7 @@ func OfGroup(id, member string) Question {
 	return Question{Name: entity.Name{Kind: entity.Group, ID: id}, Asker: member}
 }
 
-// OfTxn returns the question for a transactional id.
+// OfTxn returns a Question about a transactional id.
 func OfTxn(id string) Question { return Question{Name: entity.Name{Kind: entity.Txn, ID: id}} }
 
 // Announce returns the question for a request that changes a group, so that the history can name its sender. The member may be

@@ -112,7 +112,8 @@ func (old oldClient) produce(ctx context.Context, address string, values []strin
 	return batch{first.Record.Offset, values}, first.Err
 }
 
-// batchedRecords gets a signal for each record that franz-go has put into a batch. An earlier flush could split the batch.
+// batchedRecords gets a signal for each record that franz-go has put into a batch. A flush must wait for all signals, or it
+// could split the batch.
 type batchedRecords chan struct{}
 
 func (b batchedRecords) OnProduceRecordPartitioned(*kgo.Record, int32) { b <- struct{}{} }

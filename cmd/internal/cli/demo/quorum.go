@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 )
 
-// The offsets of the part quorum.
+// The offsets that the demo's part "quorum" commits.
 const (
 	offsetBeforeKill = 100
 	offsetAfterKill  = 200

@@ -93,8 +93,8 @@ func isSameState(a, b *adminpb.DescribedGroup) bool {
 	return proto.Equal(a, b)
 }
 
-// printChanges prints the descriptions of a group until it gets an error. A stuck member changes nothing, so a ticker
-// looks for such members in between.
+// printChanges prints the descriptions of a group until it gets an error. A stuck member causes no new description, so
+// printChanges also looks for such members every second.
 func printChanges(a *cli.AdminFlags, changes *groupChanges, receive func() (*adminpb.DescribedGroup, error)) error {
 	type result struct {
 		group *adminpb.DescribedGroup

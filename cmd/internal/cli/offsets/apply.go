@@ -30,7 +30,7 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return cli.ApplySaved(ctx, a, &f.ChangeFlags, plan)
 }
 
-// markOwner sends a plan to the broker if that owns the group now. Otherwise kcoord would take the plan for an import.
+// markOwner marks a plan for the broker if the broker owns the group now. Otherwise kcoord would treat the plan as an import.
 func markOwner(ctx context.Context, a *cli.AdminFlags, plan *adminpb.OffsetsPlan) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{plan.GetGroup()}})

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
 )
 
-// joined is what a machine has learned from a quorum that existed before its data folder.
+// joined describes how a new machine has joined an existing quorum, and which settings it has inherited.
 type joined struct {
 	IsVoter   bool              `json:"isVoter"`
 	Inherited map[string]string `json:"inherited"`

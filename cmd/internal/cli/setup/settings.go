@@ -62,7 +62,8 @@ func newNode(b *broker, hosts, names []string, quorum int, joins bool) (n node, 
 	return n, nil
 }
 
-// findHost returns the only host that is one of the names, or else the only one with the same first label.
+// findHost returns the host that matches one of the names. It compares whole names first, and then the parts before the first
+// dot. It returns "" unless exactly one host matches.
 func findHost(hosts, names []string) string {
 	for _, form := range []func(string) string{strings.ToLower, shortName} {
 		found := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {

@@ -14,7 +14,7 @@ import (
 // Effect is something that happens to groups or transactional ids. The values appear in the JSON output.
 type Effect string
 
-// The effects.
+// The effects that a rollback can have on groups and transactional ids.
 const (
 	groupsNotLoaded    Effect = "groups_not_loaded"
 	idsNotLoaded       Effect = "transactional_ids_not_loaded"

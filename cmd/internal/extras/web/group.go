@@ -118,7 +118,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	return g
 }
 
-// eventsSince returns the latest events of a range, oldest first. Only the list of changes may begin before the range.
+// eventsSince merges two lists into the latest events since a time, oldest first. Only changes may contain earlier events.
 func eventsSince(since int64, changes, members *adminpb.ListGroupEventsResponse) (events []*adminpb.GroupEvent, isTruncated bool) {
 	events = slices.DeleteFunc(slices.Clone(changes.GetEvents()), func(e *adminpb.GroupEvent) bool { return e.GetAtMs() < since })
 	mayLackChanges := changes.GetTruncated() && len(events) == len(changes.GetEvents()) // the list begins within the range

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// maxRemembered limits the steps that outlast a restart, because addresses can change with each start.
+// maxRemembered limits how many steps are remembered across restarts. Addresses can change with each start, so the list would
+// grow.
 const maxRemembered = 4096
 
 // memory knows when each step has last worked. The time is zero if that was before the start.

@@ -104,7 +104,7 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 	}
 }
 
-// sweep runs a round for each group that does not wait for one. It returns false if it could not finish.
+// sweep runs a round for each group, unless one is already pending. It returns false if it could not finish.
 func (m *Mirror) sweep(ctx context.Context, isOn, isUrgent bool) bool {
 	for part, err := range m.store.Groups() {
 		if err != nil || !m.sweepPart(ctx, part, isOn, isUrgent) {

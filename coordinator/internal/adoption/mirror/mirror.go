@@ -76,7 +76,7 @@ type Brokers interface {
 	Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
 }
 
-// sources answer the questions of a batch.
+// sources tell the rounds of a batch about the brokers, and about the transactions that are committing.
 type sources struct {
 	brokers    Brokers
 	committing func() ([]Commit, error)

@@ -144,8 +144,8 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 	return resp, err
 }
 
-// initSentAt returns the latest time at which a logged InitProducerId can have been sent, on the monotonic clock. The time in
-// the log may be from a clock that was wrong, or has jumped since.
+// initSentAt returns an upper bound for the time at which a logged InitProducerId was sent, on the monotonic clock. It ignores
+// the time in the log, because the wall clock may have been wrong, or may have jumped since.
 func (m *Txns) initSentAt(id string) time.Time {
 	if at, isOwn := m.sentInits.Load(id); isOwn {
 		return at.(time.Time)

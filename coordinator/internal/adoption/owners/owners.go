@@ -206,7 +206,7 @@ func (w *Owners) ask(ctx context.Context, name entity.Name, req ownership.Reques
 	return w.askUntil(ctx, time.Now().Add(maxHold), name, req)
 }
 
-// askUntil is ask with a deadline for the broker and for a move. The deadline does not apply to the disk.
+// askUntil is like ask, but waits for the broker or for a move only until a deadline. It waits for the disk without a limit.
 func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.Name, req ownership.Request) (any, error) {
 	type result struct {
 		resp any

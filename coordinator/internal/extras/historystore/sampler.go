@@ -99,7 +99,7 @@ func (s *sampler) take(batch *Batch) (pause time.Duration) {
 
 // write adds samples to the histories of their groups.
 func (s *sampler) write(ctx context.Context, batch *Batch) error {
-	// The samples may contain commits that a failure of the shard undoes.
+	// The samples may contain commits that are not durable yet, and that the shard would lose in a failure.
 	if err := awaitDurable(ctx, s.store); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (c *census) add(class int, size int64) {
 	c.bytes += size
 }
 
-// sizeWith returns the most that remains if all names are trimmed to their shares.
+// sizeWith returns an upper bound for the size of the history after all names are trimmed to the given shares.
 func (c *census) sizeWith(s shares) (size int64) {
 	for class := range c.cells {
 		for _, cell := range &c.cells[class] {

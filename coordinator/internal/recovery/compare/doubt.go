@@ -28,7 +28,7 @@ type Search struct {
 	// Suspects has the open transactions of producer ids that kcoord does not serve, unless they have unwritten markers.
 	// A suspect is in doubt if no coordinator knows it, for example because its id was created after the backup.
 	Suspects map[txn.ProducerID]InDoubt
-	// Unavailable are the partitions that may have further suspects.
+	// Unavailable lists the partitions that could not be searched. They may have further suspects.
 	Unavailable txn.Topics
 }
 

@@ -31,7 +31,7 @@ func (c *Comparison) compare(ctx context.Context) error {
 		}
 		cases, _ = c.casesOf(logged, survey)
 	}
-	// The proof of a restore ends with the raised epoch, so the producers are retired first.
+	// Raising the epoch destroys the proof of a restore, so this comes after the producers are retired.
 	if err := c.o.Markers.ExceedEpoch(latestCoordinatorEpoch(logged, survey)); err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence
 		}
 	}
 	for _, l := range logged {
-		// The markers of a retired producer id may be from before a restore that is known.
+		// The markers of a retired producer id may date from before a restore that kcoord already knows about.
 		seen := latestCoordinatorEpoch([]txn.LoggedProducer{l}, survey)
 		if !l.Epoch.Fences() && 0 < c.o.PreviousEpoch && c.o.PreviousEpoch < seen {
 			return fmt.Sprintf("brokers have a marker of transactional id %q with coordinator epoch %d, but the data folder ends with %d",

@@ -66,8 +66,8 @@ func (l *Line) Waiting(offset, at int64) Waiting {
 	return w
 }
 
-// Lost returns the number of deleted offsets from an offset on, without those that a read has found to be markers or
-// aborted records. The result hasRecord is set if a read has found a waiting record among them.
+// Lost returns how many offsets were deleted from the given one on. It leaves out those that are known to be markers or
+// aborted records. The result hasRecord is true if at least one is known to be a record that the group should have read.
 func (l *Line) Lost(offset int64) (offsets int64, hasRecord bool) {
 	r := l.reading(offset)
 	return r.lost, r.hasLostRecord

@@ -104,7 +104,7 @@ func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition
 	return PartitionsOf(g), g.BrokerFailure()
 }
 
-// unsubscribed stands for the offset in a topic that the group has left. No record waits behind it.
+// unsubscribed stands for the offset in a topic that the group has left. It is beyond every record, so it gives no lag.
 const unsubscribed = math.MaxInt64
 
 // clearUnsubscribed ends the lag in the topics that the group has left. The history has no subscriptions, so a partition counts

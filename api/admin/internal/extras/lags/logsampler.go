@@ -95,7 +95,8 @@ func (s *logSampler) round(ctx context.Context, began time.Time) (partitions int
 	return partitions
 }
 
-// dueSamples updates the latest samples, and returns those that must be stored. Among idle topics, it prefers the first names.
+// dueSamples updates the latest samples, and returns those that must be stored. Of the idle topics, it returns only the first
+// maxIdleTopics in names.
 func (s *logSampler) dueSamples(names []string, at int64, logs lag.Ranges) map[string][]history.LogSample {
 	due, idle := map[string][]history.LogSample{}, 0
 	for _, name := range names {

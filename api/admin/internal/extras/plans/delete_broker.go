@@ -61,7 +61,7 @@ func (pl *Planner) DeleteAtBroker(ctx context.Context, id string, by history.Act
 	return deleted, deletionStatus(id, err)
 }
 
-// saveOffsets returns nil only if the watcher has stored exactly the offsets of a group.
+// saveOffsets makes sure that the watcher has stored exactly the offsets that a group has now. Otherwise it fails.
 func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	n := pl.Inspector.Node()
 	if !inspect.IsWatching(n) || !n.HasHistory() || len(g.ID) > history.MaxID {
