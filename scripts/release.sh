@@ -7,7 +7,7 @@
 # VULNDB     URL of the vulnerability database, or "module" for the copy that the Go module proxy has. That copy
 #            can be weeks old, so do not use it for a release that you publish
 set -euo pipefail
-toolchain=go1.26.12
+toolchain=go1.27.5
 govulncheck=golang.org/x/vuln/cmd/govulncheck@v1.11.0
 cyclonedx=github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
