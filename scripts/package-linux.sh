@@ -5,7 +5,7 @@
 #
 # NATIVE_KCOORD  a kcoord that runs on this machine, if the binary does not. It prints the shell completions
 set -euo pipefail
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 [ "$(uname)" = Linux ] || { echo 'package-linux: build packages on Linux' >&2; exit 1; }
 version=${1:?give a version} binary=${2:?give a binary}
 : "${3:?give the file of a package}"
