@@ -285,7 +285,7 @@ func (s *sentMarkers) add(m unwrittenMarker) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
-	name = fmt.Sprintf("%s (late markers %m)", m.TransactionalID, s.count)
+	name = fmt.Sprintf("%s (late markers %d)", m.TransactionalID, s.count)
 	s.byName[name] = &sentMarker{unwrittenMarker: m}
 	return name
 }

@@ -21,7 +21,7 @@ import (
 const unwrittenShard = upgrade.LedgerShard - 8
 
 // unwrittenKey is the format of a key. It does not begin with a type of Kafka's records, so indexes treat the records as orphans.
-const unwrittenKey = "kcoord.markers.%m"
+const unwrittenKey = "kcoord.markers.%d"
 
 // unwrittenMarker is the marker of a completed transaction that some partitions have not got yet. It is stored as JSON.
 type unwrittenMarker struct {
