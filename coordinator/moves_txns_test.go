@@ -177,7 +177,7 @@ func (s *txnSite) crashDuring(move MoveOptions, writes int) (isInterrupted bool)
 	old.Hold()
 	go func() {
 		defer close(ended)
-		_ = move(n, s.t.Context(), []string{"x"}, false, func(MoveReport) {})
+		_ = n.Move(s.t.Context(), []string{"x"}, move, func(MoveReport) {})
 	}()
 	for range writes {
 		time.Sleep(200 * time.Millisecond)
