@@ -60,7 +60,7 @@ apt_unpack() {
 # skipped, or fails in CI.
 with_kafka() {
   apt_install strace strace
-  needs java mvn python3 npm strace && go_test "$@"
+  needs java mvn python3 npm micromamba strace && go_test "$@"
 }
 
 # full_tests NAME FLAGS... runs those tests of the suite NAME that .ci/run lacks. A flag -run selects others.

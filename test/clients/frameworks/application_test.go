@@ -19,7 +19,7 @@ import (
 
 const (
 	partitions = 3
-	logger     = "org.slf4j:slf4j-simple:2.0.17"
+	logger     = "org.slf4j:slf4j-simple:2.0.20"
 	// springLog selects the logger of the JDK, because Spring's errors do not appear in the log of slf4j-simple.
 	springLog   = "-Dorg.apache.commons.logging.LogFactory=org.apache.commons.logging.impl.LogFactoryImpl"
 	positionLog = "-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.consumer.internals.SubscriptionState=info"
@@ -37,7 +37,7 @@ type framework struct {
 
 var (
 	spring = framework{name: "Spring", attempts: 10, failure: "Transaction rolled back",
-		classPath: compileOnce("SpringCopy.java", logger, "org.springframework.kafka:spring-kafka:4.2.0")}
+		classPath: compileOnce("SpringCopy.java", logger, "org.springframework.kafka:spring-kafka:4.2.1")}
 	// Micronaut Kafka asks for version 4.9.4 of the core, but Maven lacks parts of that version.
 	micronaut = framework{name: "Micronaut", attempts: 1, failure: "Error processing record",
 		classPath: compileOnce("MicronautCopy.java", logger,
@@ -46,7 +46,7 @@ var (
 
 	frameworks = []framework{spring, micronaut}
 
-	aiokafka   = framework{name: "aiokafka", attempts: 1, failure: "was not copied", python: "aiokafka==0.14.0"}
+	aiokafka   = framework{name: "aiokafka", attempts: 1, failure: "was not copied", python: "aiokafka==0.15.0"}
 	librdkafka = framework{name: "librdkafka", attempts: 1, failure: "was not copied", python: rig.ConfluentKafka}
 )
 

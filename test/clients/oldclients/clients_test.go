@@ -40,7 +40,7 @@ func java(version, codec string) client {
 	return client{"java-" + version, func(t *testing.T) *exec.Cmd {
 		jars, err := rig.JavaClient(version)
 		rig.Check(t, err)
-		return rig.Java(t.Context(), jars, "-Djava.security.auth.login.config=testdata/jaas.conf", "testdata/WithJava.java")
+		return rig.OldJava(t.Context(), jars, "-Djava.security.auth.login.config=testdata/jaas.conf", "testdata/WithJava.java")
 	}, []string{codec}}
 }
 
@@ -50,7 +50,7 @@ func kafkaPython(protocol string) client {
 
 func python(program string, packages ...string) func(*testing.T) *exec.Cmd {
 	return func(t *testing.T) *exec.Cmd {
-		interpreter, err := rig.Python(packages...)
+		interpreter, err := rig.OldPython(packages...)
 		rig.Check(t, err)
 		return exec.Command(interpreter, "-B", filepath.Join("testdata", program))
 	}

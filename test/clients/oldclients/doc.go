@@ -1,5 +1,5 @@
 // Package oldclients runs real clients of Kafka 0.8 to 0.11 through kcoord, in front of Apache Kafka 4. It needs
-// Java 17, Maven, Python and Node. The first run installs the clients into the user's cache.
+// Java, Maven, micromamba and Node. The first run installs the clients into the user's cache, with an older Java and Python.
 //
 //	go test -tags kafka ./test/clients/oldclients
 //	go test -tags kafka,full ./test/clients/oldclients

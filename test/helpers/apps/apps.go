@@ -115,7 +115,7 @@ func withoutBinding(t rig.T, version, script string, args []string) *exec.Cmd {
 	return exec.Command("env", append([]string{"LIBRDKAFKA=" + file, "python3", "-u", source(t, script)}, args...)...)
 }
 
-var pythonPackages = map[string]string{"librdkafka": rig.ConfluentKafka, "aiokafka": "aiokafka==0.14.0", "kafka-python": "kafka-python==3.0.13"}
+var pythonPackages = map[string]string{"librdkafka": rig.ConfluentKafka, "aiokafka": "aiokafka==0.15.0", "kafka-python": "kafka-python==3.0.13"}
 
 // Script installs a library for Python or Node if it is missing, and returns the command of a script that uses it.
 // The script's path has no extension.

@@ -23,10 +23,21 @@ var ProductionJVM = []string{
 	"-XX:-UseDynamicNumberOfCompilerThreads", // not one of Kafka's options; the CPU time of an ended thread could not be read
 }
 
-// quickJVM returns options that need little CPU. Java's optimizing compiler would take one of two cores.
-func quickJVM() []string {
-	return append(useArchive(), "-Xmx1g", "-Xms128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+// quickOptions need little CPU. Java's optimizing compiler would take one of two cores.
+var quickOptions = []string{"-Xmx1g", "-Xms128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"}
+
+// quickJVM returns the default options of currentJVM.
+func quickJVM() []string { return slices.Concat(useArchive(), quickOptions) }
+
+// jvm is an installation of Java.
+type jvm struct {
+	program, release string
+	options          []string // for each command
 }
+
+// currentJVM allows native code and sun.misc.Unsafe, which Kafka's libraries use. Otherwise Java's warnings would mix
+// with the output of tools.
+var currentJVM = jvm{"java", javaRelease, []string{"--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow"}}
 
 // Jars returns a class path with the broker, the tools and the client of a Kafka version, and with more artifacts such
 // as kafka-streams. The first call fetches them into the user's cache with Maven.
@@ -54,7 +65,7 @@ func fetchJars(dir, version string, artifacts ...string) error {
 	for _, artifact := range artifacts {
 		dependencies = fmt.Appendf(dependencies, mavenDependency, "org.apache.kafka", artifact, version)
 	}
-	dependencies = fmt.Appendf(dependencies, mavenDependency, "org.slf4j", "slf4j-simple", "1.7.36")
+	dependencies = fmt.Appendf(dependencies, mavenDependency, "org.slf4j", "slf4j-simple", "1.7.36") // matches Kafka's slf4j-api
 	return fetchDependencies(dir, dependencies)
 }
 
@@ -68,20 +79,25 @@ func fetchDependencies(dir string, dependencies []byte) error {
 
 // Java returns a command that runs a class or a source file. The arguments may begin with options for the JVM.
 func Java(ctx context.Context, classPath string, args ...string) *exec.Cmd {
+	return currentJVM.mainCommand(ctx, quickJVM(), classPath, args...)
+}
+
+// mainCommand is like command, but also accepts a source file instead of a class.
+func (j jvm) mainCommand(ctx context.Context, options []string, classPath string, args ...string) *exec.Cmd {
 	var err error
 	main := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
 	if strings.HasSuffix(args[main], ".java") {
 		args = slices.Clone(args)
-		classPath, args[main], err = compile(ctx, classPath, args[main])
+		classPath, args[main], err = j.compile(ctx, classPath, args[main])
 	}
-	cmd := java(ctx, quickJVM(), classPath, args...)
+	cmd := j.command(ctx, options, classPath, args...)
 	cmd.Err = errors.Join(cmd.Err, err)
 	return cmd
 }
 
-func java(ctx context.Context, options []string, classPath string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "java",
-		slices.Concat([]string{"-cp", classPath, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}, options, args)...)
+func (j jvm) command(ctx context.Context, options []string, classPath string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, j.program,
+		slices.Concat([]string{"-cp", classPath, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}, j.options, options, args)...)
 	endWithParent(cmd)
 	return cmd
 }

@@ -11,14 +11,15 @@ import (
 
 // compile compiles a source file into the user's cache, because that takes longer than most programs run. It returns the
 // extended class path and the name of the class.
-func compile(ctx context.Context, classPath, file string) (extended, class string, err error) {
+func (j jvm) compile(ctx context.Context, classPath, file string) (extended, class string, err error) {
 	source, err := os.ReadFile(file)
 	if err != nil {
 		return "", "", err
 	}
 	class = strings.TrimSuffix(filepath.Base(file), ".java")
-	dir, err := installOnce(fmt.Sprintf("javac-%s-%.8x", class, sha256.Sum256(append(source, classPath...))), func(dir string) error {
-		out, err := Java(ctx, classPath, "com.sun.tools.javac.Main", "-proc:none", "-source", "17", "-target", "17", "-d", dir, file).CombinedOutput()
+	name := fmt.Sprintf("javac-%s-%s-%.8x", j.release, class, sha256.Sum256(append(source, classPath...)))
+	dir, err := installOnce(name, func(dir string) error {
+		out, err := Java(ctx, classPath, "com.sun.tools.javac.Main", "-proc:none", "--release", j.release, "-d", dir, file).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
@@ -28,7 +29,7 @@ func compile(ctx context.Context, classPath, file string) (extended, class strin
 }
 
 // archiveFile is the place of a broker's parsed classes in the user's cache. With them, brokers and tools start sooner.
-const archiveFile = "kcoord-kafka/archive-" + KafkaVersion + "/classes.jsa"
+const archiveFile = "kcoord-kafka/archive-" + KafkaVersion + "-java-" + javaRelease + "/classes.jsa"
 
 // createArchive runs a broker that writes archiveFile, unless it exists.
 func createArchive(t T) {

@@ -129,7 +129,7 @@ func (b *Broker) Launch() {
 		b.format(file)
 	}
 	// The test's context ends before its cleanups, which may need the broker.
-	args := slices.Concat(b.Wrapper, java(context.Background(), b.JVM, b.ClassPath, "kafka.Kafka", file).Args)
+	args := slices.Concat(b.Wrapper, currentJVM.command(context.Background(), b.JVM, b.ClassPath, "kafka.Kafka", file).Args)
 	b.Process = Background(b.t, b.String(), exec.Command(args[0], args[1:]...))
 }
 

@@ -12,12 +12,16 @@ import (
 )
 
 // ConfluentKafka is the current Python client on top of librdkafka, as an argument for Python.
-const ConfluentKafka = "confluent-kafka==2.16.1"
+const ConfluentKafka = "confluent-kafka==2.16.2"
 
 // Python returns the path of an interpreter that can import some packages, each given as NAME==VERSION.
 func Python(packages ...string) (string, error) {
-	dir, err := installOnce("python-"+strings.Join(packages, "+"), func(dir string) error {
-		if err := runInstaller("python3", "-m", "venv", dir); err != nil {
+	return virtualEnv("python3", pythonRelease, packages)
+}
+
+func virtualEnv(interpreter, release string, packages []string) (string, error) {
+	dir, err := installOnce("python-"+release+"-"+strings.Join(packages, "+"), func(dir string) error {
+		if err := runInstaller(interpreter, "-m", "venv", dir); err != nil {
 			return err
 		}
 		return runInstaller(filepath.Join(dir, "bin", "python"),

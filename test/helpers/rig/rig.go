@@ -12,7 +12,7 @@
 // clients.
 //
 // Processes end with the test, and their logs are shown if it fails. TestMain must call Main, and a main function must
-// call Program. Apache Kafka needs Java 17 and Maven.
+// call Program. Apache Kafka needs Java and Maven.
 //
 // Functions without an error result fail the test. An Address sends each request once. A Cluster retries as a client
 // does, so that an unexpected election fails no test.
