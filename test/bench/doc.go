@@ -6,7 +6,7 @@
 //	go run ./test/bench -sizes 1000 -rounds 21 node
 //	go run ./test/bench -against ./other-kcoord commits
 //
-// It starts kcoord and Apache Kafka itself, so it needs Java 17 and Maven. Nothing else may run on the machine. The flag
+// It starts kcoord and Apache Kafka itself, so it needs Java and Maven. Nothing else may run on the machine. The flag
 // -h lists the modes. A mode fails if a server gives a wrong answer or loses an acknowledged commit; the other modes
 // still run.
 //

@@ -1,7 +1,7 @@
 // Package difftest sends the same random sequences of requests to a real Kafka and to kcoord, and compares the
 // responses.
 //
-// The tests start two Kafkas, and kcoord as the sidecar of the second one. They need Java 17 and Maven. The first
+// The tests start two Kafkas, and kcoord as the sidecar of the second one. They need Java and Maven. The first
 // command takes about three minutes:
 //
 //	go test -tags kafka,full ./test/clients/difftest

@@ -4,5 +4,5 @@
 //
 //	go test -tags kafka,full ./test/clients/ecosystem
 //
-// The tests need Java 17 and Maven. Each one checks the records, and who has served the groups and transactions.
+// The tests need Java and Maven. Each one checks the records, and who has served the groups and transactions.
 package ecosystem

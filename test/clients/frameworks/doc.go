@@ -2,7 +2,7 @@
 //
 //	go test -tags kafka,full -timeout 40m ./test/clients/frameworks
 //
-// The tests need Java 17, Maven and Python.
+// The tests need Java, Maven and Python.
 //
 // # Commits without a member
 //

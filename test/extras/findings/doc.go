@@ -3,7 +3,7 @@
 //	go test -v -tags kafka,full -timeout 30m ./test/extras/findings
 //	go test -v -tags kafka,full -timeout 60m ./test/extras/findings -healthy 30m
 //
-// The tests need Java 17, Maven and Python. Kafka 3.9.1 and 4.4.0 run at the same time, and -run /4.4.0 selects one.
+// The tests need Java, Maven and Python. Kafka 3.9.1 and 4.4.0 run at the same time, and -run /4.4.0 selects one.
 // Each broker has three kcoords: a watch that reads the log, a watch that polls, and a gateway. Both watches observe
 // the applications that connect to the broker. A second set of applications connects to the gateway.
 //

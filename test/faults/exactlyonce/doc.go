@@ -1,5 +1,5 @@
 // Package exactlyonce tests transactions under faults, with real kcoord processes in front of Apache Kafka. It needs
-// Java 17 and Maven, and with the tag full also Python.
+// Java and Maven, and with the tag full also Python.
 //
 //	go test -tags kafka ./test/faults/exactlyonce                      three probes
 //	go test -tags kafka,full -timeout 40m ./test/faults/exactlyonce    all probes, and random faults

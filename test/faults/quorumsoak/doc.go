@@ -1,5 +1,5 @@
 // Package quorumsoak tests a quorum of three real kcoord processes under load and faults, in front of Apache Kafka. It
-// needs Java 17 and Maven.
+// needs Java and Maven.
 //
 //	go test -tags kafka ./test/faults/quorumsoak                      TestProcessFaults, TestOperations
 //	go test -tags kafka,full -timeout 60m ./test/faults/quorumsoak    also TestAllFaults, TestRandomOperations

@@ -1,5 +1,5 @@
 // Package survival runs applications of eight client libraries through routine operations, with Kafka alone as the control.
-// It needs Java 17, Maven, Python with venv, and Node with npm. The table also needs root on Linux, ip, unshare and nsenter.
+// It needs Java, Maven, Python with venv, and Node with npm. The table also needs root on Linux, ip, unshare and nsenter.
 //
 //	go test -tags kafka ./test/faults/survival                          a rebalance, and librdkafka while gateways change their leader
 //	go test -tags kafka,full -v -timeout 90m ./test/faults/survival     also more rebalances, the table and an upgrade; the table needs an idle machine

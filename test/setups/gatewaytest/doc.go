@@ -3,7 +3,7 @@
 //
 //	go test -tags kafka ./test/setups/gatewaytest
 //
-// The tests need Java 17, Maven and Python. They share the brokers, and each one starts its own kcoord. Broker 1 is the
+// The tests need Java, Maven and Python. They share the brokers, and each one starts its own kcoord. Broker 1 is the
 // only controller, so it is never killed.
 //
 // Java, librdkafka and franz-go also run together in one group, which changes its protocol or loses its coordinator.

@@ -5,7 +5,7 @@
 //
 //	go test -tags kafka ./test/setups/kafkatest
 //
-// The tests need Java 17 and Maven. The tag "full" adds older Java clients, librdkafka (which needs Python),
+// The tests need Java and Maven. The tag "full" adds older Java clients, librdkafka (which needs Python),
 // kafka-features against `kcoord dev`, the report for a follower that compacts later than its leader, rollbacks to real
 // older brokers by the report's steps, and the rescue of offsets from the folders of three killed brokers.
 package kafkatest

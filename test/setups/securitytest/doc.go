@@ -1,4 +1,4 @@
-// Package securitytest tests kcoord in front of Apache Kafka with SASL, TLS and an authorizer. It needs Java 17, Maven
+// Package securitytest tests kcoord in front of Apache Kafka with SASL, TLS and an authorizer. It needs Java, Maven
 // and Python.
 //
 //	go test -tags kafka ./test/setups/securitytest
