@@ -38,11 +38,11 @@ type framework struct {
 var (
 	spring = framework{name: "Spring", attempts: 10, failure: "Transaction rolled back",
 		classPath: compileOnce("SpringCopy.java", logger, "org.springframework.kafka:spring-kafka:4.2.1")}
-	// Micronaut Kafka asks for version 4.9.4 of the core, but Maven lacks parts of that version.
+	// Micronaut Kafka is built for version 4 of the core. This is the latest one for which Maven has all parts.
 	micronaut = framework{name: "Micronaut", attempts: 1, failure: "Error processing record",
 		classPath: compileOnce("MicronautCopy.java", logger,
-			"io.micronaut:micronaut-inject-java:4.9.9", "io.micronaut:micronaut-inject:4.9.9", "io.micronaut:micronaut-messaging:4.9.9",
-			"io.micronaut:micronaut-json-core:4.9.9", "io.micronaut:micronaut-jackson-databind:4.9.9", "io.micronaut.kafka:micronaut-kafka:5.9.0")}
+			"io.micronaut:micronaut-inject-java:4.10.15", "io.micronaut:micronaut-inject:4.10.15", "io.micronaut:micronaut-messaging:4.10.15",
+			"io.micronaut:micronaut-json-core:4.10.15", "io.micronaut:micronaut-jackson-databind:4.10.15", "io.micronaut.kafka:micronaut-kafka:5.9.0")}
 
 	frameworks = []framework{spring, micronaut}
 

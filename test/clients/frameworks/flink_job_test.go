@@ -29,7 +29,7 @@ const (
 )
 
 var flinkLibraries = []string{
-	logger, "org.apache.flink:flink-clients:2.1.2", "org.apache.flink:flink-connector-base:2.1.2", "org.apache.flink:flink-connector-kafka:5.0.0-2.1",
+	logger, "org.apache.flink:flink-clients:2.2.1", "org.apache.flink:flink-connector-base:2.2.1", "org.apache.flink:flink-connector-kafka:5.0.0-2.2",
 }
 
 // flinkJob is the job of FlinkCopy.java, and a feed of its input.
