@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -173,11 +172,18 @@ func (s *txnSite) move(move MoveOptions) (last MoveReport) {
 // crashDuring starts a move, and crashes when the given number of writes is durable. It returns false if the move has
 // fewer writes.
 func (s *txnSite) crashDuring(move MoveOptions, writes int) (isInterrupted bool) {
+	run := func(n *Node) { _ = n.Move(s.t.Context(), []string{"x"}, move, func(MoveReport) {}) }
+	return s.crashWhile(run, writes)
+}
+
+func (s *txnSite) restart() { s.crashWhile(func(*Node) {}, 0) }
+
+func (s *txnSite) crashWhile(run func(*Node), writes int) (isInterrupted bool) {
 	n, old, ended := s.Node, s.backend, make(chan struct{})
 	old.Hold()
 	go func() {
 		defer close(ended)
-		_ = n.Move(s.t.Context(), []string{"x"}, move, func(MoveReport) {})
+		run(n)
 	}()
 	for range writes {
 		time.Sleep(200 * time.Millisecond)
@@ -327,7 +333,7 @@ func TestMarkerReachesTheBrokersGroupAfterACrash(t *testing.T) {
 		if failed || verdict.Code != 0 {
 			t.Errorf("%+v", verdict)
 		}
-		s.crashDuring(func(*Node, context.Context, []string, bool, func(MoveReport)) error { return errors.ErrUnsupported }, 0)
+		s.restart()
 		time.Sleep(time.Minute) // the transaction times out
 		s.cluster.mu.Lock()
 		defer s.cluster.mu.Unlock()

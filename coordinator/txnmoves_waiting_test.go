@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"strings"
 	"sync"
 	"testing"
@@ -38,10 +37,6 @@ func (s *txnSite) notes() txn.MoveNotes {
 		s.t.Fatal(err)
 	}
 	return all["x"]
-}
-
-func (s *txnSite) restart() {
-	s.crashDuring(func(*Node, context.Context, []string, bool, func(MoveReport)) error { return nil }, 0)
 }
 
 // sendToBroker imitates api/kafka for an InitProducerId or an EndTxn of version 2 that the broker accepts. It
